@@ -18,7 +18,7 @@ const ENTRY_POINTS = {
 /** Folders that contain runtime assets, such as SQL files and pages. */
 const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
-/** These sources are not shipped, because the migrations install the SQL functions. */
+/** The folder with the source files of the SQL functions. It is not shipped, because the migrations contain copies. */
 export const FUNCTION_SOURCES = join('db', 'destination', 'functions');
 
 /** The files that `order-ingestion init` copies into a new project. */
@@ -90,7 +90,7 @@ const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
 const PLACES: Plugin = {
   name: 'places',
   setup: (compiler) => {
-    // Assets in `dist` mirror the source tree. So that relative paths resolve, prepend a constant with the URL that this file would have in `dist`.
+    // Make `import.meta.url` the URL that this file would have in `dist` if it weren't bundled, so that relative paths to assets still work.
     compiler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
       const code = await readFile(path, 'utf8');
       const place =

@@ -15,7 +15,7 @@ export async function buildTypes(): Promise<string[]> {
     ...{ rootDir: ROOT, outDir: DIST },
   });
   const disk = ts.createCompilerHost(options);
-  // Stub out the process modules. They import everything else, and no public types are inferred from them.
+  // Treat the code of the processes (consumer, web, CLI and so on) as empty. It imports everything else, and no public type depends on it.
   const getSourceFile: typeof disk.getSourceFile = (path, version) =>
     PROCESS.test(relative(ROOT, path)) ? ts.createSourceFile(path, '', version) : disk.getSourceFile(path, version);
   const files = new Set(['index', 'testing/index', 'plugins/webhooks/index']);
@@ -43,6 +43,6 @@ export async function buildTypes(): Promise<string[]> {
   return [...files].map((file) => `${file}.d.ts`);
 }
 
-/** Matches the process modules, except for the two that define the option and report types for `verify` and `republish`. */
+/** Matches the files that implement our processes, except for two that define the public types of `verify` and `republish`. */
 const PROCESS = /^(?!apis\/verify\/(command|republish)\.ts)(apis|consumer|kafka-relay|local|cli)\//;
 const IMPORT = /((?:from|import|declare module) ?\(?['"])(\.\.?\/[^'"]+)\.ts(?=['"])/g;

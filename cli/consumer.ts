@@ -10,7 +10,8 @@ export const consumer = new Command('consumer')
     const program = (await import('../plugins/preset/clone.ts')).findOwnConsumer();
     if (program === undefined) return (await import('../index.ts')).runConsumer(env, config);
 
-    // The custom consumer reads its settings from the environment. The quarantine process reruns this command, so it uses the custom consumer too.
+    // The project has its own consumer script, which reads its settings from the environment. The quarantine process reruns this command,
+    // so it runs that script too.
     Object.assign(process.env, env);
     const { createLogger } = await import('../runtime/logger.ts');
     const logger = createLogger('consumer', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });

@@ -36,7 +36,7 @@ The exit code is 0 when it is done, 1 after an error, and ${EXIT_INTERRUPTED} if
     if (urlVariable !== undefined && !url) throw new ConfigurationError(`The variable ${urlVariable} is not set`);
     const { importQueue: run, previewImport } = await import('../index.ts');
     const stop = new AbortController();
-    // Using `once` lets a repeated signal kill the process immediately.
+    // Handle each signal only once, so that a second Ctrl-C kills the process immediately.
     for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
     const options = { ...flags, queue, url, signal: stop.signal };
 

@@ -5,7 +5,7 @@ import type { Terminal, WebOptions } from './desk/terminal.ts';
 
 export type { WebOptions };
 
-/** Same value as `EXIT.failed`. Lets scripts distinguish a usage error from a problem in the system. */
+/** The exit code for usage errors (same as `EXIT.failed`). It differs from 1, which tells scripts that the system has a problem. */
 const FAILED = 3;
 
 export const URL_OPTION = [

@@ -88,7 +88,7 @@ export const requireCompiler = (purpose: string) =>
     throw new CodedError('ESBUILD_MISSING', what, { cause });
   });
 
-/** Lists the `entries` that exist, plus their local imports. A file that fails to compile is still listed, but `isComplete` is then false. */
+/** Lists the entry files that exist, plus their local imports. If compiling fails, the list may be partial, and `isComplete` is false. */
 export async function listImports(entries: readonly string[]): Promise<{ files: string[]; isComplete: boolean }> {
   const { build } = await requireCompiler('--watch');
   const entryPoints = entries.map((file) => resolve(ROOT, file)).filter((file) => existsSync(file));
@@ -141,7 +141,7 @@ async function write(file: string): Promise<string> {
   // esbuild also reads tsconfig.json, but does not list it as an input.
   const read = [...Object.keys(metafile.inputs), 'tsconfig.json'];
   const times = await timesOf(read.map((path) => resolve(ROOT, path)));
-  // Another process may be running or compiling this program, so replace each file atomically, and write the main file and inputs.json last.
+  // Another process may be using these files, so replace each one atomically. Write the main file after its imports, and the cache key last.
   const isMain = ({ path }: { path: string }) => Number(path === program);
   const files = outputFiles.toSorted((a, b) => isMain(a) - isMain(b));
   for (const { path, contents } of [...files, { path: inputs, contents: times }]) {
@@ -161,7 +161,7 @@ const PROJECT_PLUGIN: Plugin = {
       const constants = `const urlOfSource = ${url}, folderOfSource = ${folder}, pathOfSource = ${JSON.stringify(path)};`;
       return { contents: `${constants}${await readFile(path, 'utf8')}`, loader: 'ts' };
     });
-    // Resolves to the running copy of this package, so that a process never loads two copies.
+    // Resolve imports of this package to the copy that is already running, so that a process never loads two copies.
     compiler.onResolve({ filter: OWN_IMPORT }, ({ path }) => ({ path: ownEntry(path), external: true }));
   },
 };

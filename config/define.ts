@@ -265,7 +265,7 @@ export function environmentOf(
   return overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given);
 }
 
-/** Builds the environment for the source named by `SYSTEM`. The source's `port` is the default `HTTP_PORT`, and its `url` sets `SOURCE_DATABASE_URL`. */
+/** Builds the environment for the source named by `SYSTEM`. Its config provides `SOURCE_DATABASE_URL` and the default `HTTP_PORT`. */
 export function environmentOfSource(config: Config, given: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const env = environmentOf(config, given);
   const { port, attached } = config.sources[env.SYSTEM ?? ''] ?? {};

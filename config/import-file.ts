@@ -87,8 +87,8 @@ function createLoader() {
   };
 
   /**
-   * Resolves with the error if Node cannot find, parse or link a module or its imports. No project code runs: Node links all modules first, and then
-   * evaluates our `data:` module, which throws.
+   * Tests whether Node can find, parse and link a module and its imports, and resolves with the error if not. No project code runs, because
+   * the first module that Node evaluates after linking is our `data:` module, which throws.
    */
   const link = (specifier: string, parent = specifier): Promise<unknown> =>
     run(`import 'data:text/javascript,throw "${LINKED}"'; import ${JSON.stringify(specifier)};`, parent).catch(
@@ -100,7 +100,7 @@ function createLoader() {
     provide: (url: string, source: string): void => void provided.set(url, source),
     /** Whether Node can also load the linked files' dynamic imports. Packages are only resolved, not parsed. */
     async linksLazyImports(): Promise<boolean> {
-      // `link` appends to `lazyImports` while we iterate.
+      // The list grows while we iterate, because linking a file can reveal more dynamic imports.
       for (const { specifier, parent } of lazyImports) {
         const url = await run(`export default import.meta.resolve(${JSON.stringify(specifier)});`, parent).then(
           (found) => (found as { default: string }).default,

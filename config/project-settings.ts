@@ -1,4 +1,4 @@
-// Loads settings from a project's files: `.env`, and the address file for the locally running system.
+// Loads a project's settings from `.env` and from `running.env`, where the `start` command writes the addresses of its servers.
 import { join } from 'node:path';
 import { Value } from 'typebox/value';
 import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';

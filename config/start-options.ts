@@ -39,7 +39,7 @@ export function environmentForSource(config: Config, name: string, options: Star
       `sources.${name}.url is empty. Set the environment variable from which the config reads it`,
     );
   const { files, own } = layersOf(options);
-  // While the system is running locally, its address file provides each source's database URL.
+  // While the `start` command is running, it provides each source's database URL in `running.env`.
   const database = { ...files, ...own }[`SOURCE_DATABASE_URL_${name.toUpperCase()}`];
   return environmentOfSource(config, {
     ...overriding({ ...files, ...(database && { SOURCE_DATABASE_URL: database }) }, own),

@@ -133,7 +133,7 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
   if (isSameSource && !isSameEntry && patterns.length > 0)
     return identityOf(other.name) === identityOf(one.name) ? `${both} are the same pattern. Remove one` : undefined;
 
-  // To compare a pattern with another pattern or a name, we use a table name that matches both.
+  // If a pattern is involved, find a table name that matches both entries, and check whether they would conflict on that table.
   const table = patterns.length > 0 ? commonMatchOf(other.name, one.name) : undefined;
   const applies = ({ source, name }: Entry) =>
     table !== undefined && patternOf(configuredTablesOf(sources[source]?.tables ?? {}), table)?.pattern === name;
@@ -145,7 +145,7 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
   const isSameTable = identityOf(a.table ?? '') === identityOf(b.table ?? '');
   if (table !== undefined && (a.name === b.name || isSameTable))
     return `${both} would give a table such as ${table} the same ${isSameTable ? 'copy' : 'kind'}. Keep them apart with copyOf({ name: '${one.source}.*', table: '${one.source}.*' })`;
-  // Default kind names can collide, because they omit the source name and some characters.
+  // Two tables can get the same default kind name, because it leaves out the source and doesn't preserve special characters.
   if (a.name === b.name)
     return `${both} both have the kind "${a.name}". Give the table that you are adding its own name: copyOf({ name: '...' })`;
   if (isSameTable && (isSameEntry || a.copying?.create || b.copying?.create))

@@ -27,7 +27,7 @@ export function warningsOfKind(kind: AnyKind): string[] {
   ].map((warning) => `kind "${kind.name}": ${warning}`);
 }
 
-/** Warns about deletion handlers that can never run. Only sources report deletions, and `ofTables` lists the kinds used by source tables. */
+/** Warns about deletion handlers that can never run, because no source table uses their kind. `ofTables` lists the kinds that tables use. */
 export function warningsOfDeletions(kinds: readonly AnyKind[], ofTables: readonly AnyKind[]): string[] {
   return kinds.flatMap((kind) => {
     const option = (['onDelete', 'storeDeletion'] as const).find((name) => name in kind);

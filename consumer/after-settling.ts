@@ -16,7 +16,7 @@ export interface PublishContext extends RecordContext {
   publish: Publish;
   /** Whether a message was requeued. If so, publishing its ticket or dead letter is left to the redelivery, to avoid a duplicate. */
   isReturned?: (messageId: string) => boolean;
-  /** Called with successful attempts that are not recorded. */
+  /** Counts the successful attempts that get no record, as with `record: 'failures'`. */
   tally?: (attempts: readonly Attempt[]) => void;
 }
 
@@ -48,8 +48,8 @@ export const finishMessages = (messages: readonly KeptMessage[], context: Publis
   publicationsAfter(() => recordLastAttempts(messages, context), messages, context, Date.now()).then(context.publish);
 
 /**
- * Records must be written first: once a ticket is published, another consumer may run the next attempt and overwrite this attempt in the
- * message's row. `knownAt` is when the due times were computed. It keeps ticket delays from growing if the clock jumps backward.
+ * Writes the attempt records, then resolves with the tickets and dead letters to publish. Records go first, because a ticket starts the next attempt, which
+ * overwrites this one in the message's row. `knownAt` is when the due times were computed. It keeps ticket delays from growing if the clock jumps backward.
  */
 function publicationsAfter(
   record: () => Promise<void>,
@@ -57,7 +57,7 @@ function publicationsAfter(
   context: PublishContext,
   knownAt: number,
 ): Promise<Publication[]> {
-  // Computed first, so that `messages` can be freed while the records are written.
+  // Extract what we need now, so that the messages can be garbage-collected while the records are being written.
   const waiting = waitingOf(messages, context.lanes);
   const letters = messages
     .filter(({ state }) => state === 'dead')

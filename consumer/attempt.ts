@@ -27,7 +27,7 @@ export interface AttemptsContext extends PublishContext, HandlerOptions, AcceptC
   ttl: number;
 }
 
-/** Runs and tracks a commit. If earlier commits are still in progress, `commit` receives a promise that resolves when they finish. */
+/** Runs a commit callback and tracks it. If earlier commits are still in progress, the callback gets a promise that resolves when they finish. */
 export type InTurn = (commit: (earlier?: Promise<unknown>) => Promise<Attempt[]>) => Promise<Attempt[]>;
 
 interface Concluded {

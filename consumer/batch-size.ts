@@ -1,7 +1,7 @@
 /** Size of the first batch after an outage. The size doubles with every batch, so the load ramps up gradually. */
 const FIRST_BATCH = 10;
 
-/** Ramps the batch size limit from `first` up to `largest`. Calls `onLimit` on each update. */
+/** Raises the batch size limit step by step until it reaches the maximum. Calls `onLimit` on each update. */
 export function createBatchSize(largest: number, onLimit: (limit: number) => void, first = FIRST_BATCH) {
   let limit = 0;
   let outages = 0;

@@ -44,8 +44,8 @@ export async function openBroker(context: BrokerContext, closers: Closers): Prom
   await declareTopology(publishing, topology, logger, rabbitmq.replication);
 
   const publisher = await createPublisher(publishing);
-  // Probe for an alarm, during which we would still receive deliveries but couldn't publish. The broker only blocks a connection after its
-  // first publish, so it takes two probes.
+  // Detect a memory or disk alarm on the broker, during which we would receive deliveries but couldn't publish. The broker only blocks a
+  // connection after its first publish, so it takes two probes.
   for (const probe of [PROBE, PROBE]) {
     await publisher.publishAll([probe], Math.min(PROBE_TIMEOUT, outageHold), stop);
   }

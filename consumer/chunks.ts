@@ -8,8 +8,8 @@ import { isSameVersion } from './judge.ts';
 import { supersede } from './supersede.ts';
 
 /**
- * Stores a delivery's chunk, if any. Once all chunks have arrived, the reassembled row is stored as a waiting message, and this delivery
- * acts as its ticket. That way, a large row is only in memory during this call and while an attempt runs.
+ * Stores the chunk of a large row that a delivery carries, if any. After the last chunk, the reassembled row is stored as a waiting
+ * message, and this delivery acts as its ticket. That way, the row is only in memory during this call and while an attempt runs.
  */
 export async function receiveChunk(delivery: Delivery, context: AttemptsContext): Promise<void> {
   const { pool, hold, kinds, trust } = context;
@@ -17,7 +17,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   if (!chunk) return;
   const member = { messageId: chunk.messageId, cycle: 0, attempt: 0, mayHaveRun: redelivered };
   if (!(await hold(() => keepChunk(pool, chunk)))) {
-    // A previous consumer may have used this delivery as the ticket and then crashed, so treat it as a ticket again.
+    // A previous consumer may have reassembled the row and then crashed. In that case, this delivery is the row's ticket.
     if (redelivered) delivery.members.push(member);
     return;
   }

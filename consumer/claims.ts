@@ -13,7 +13,7 @@ import type { Task } from '../runtime/tasks.ts';
 export const CLAIM_INTERVAL = 500;
 /** Redeliveries are delayed by this many milliseconds, so that a consumer that merely lost its connection has time to claim its running attempts. */
 export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
-/** After a reconnect, even a cluster will have requeued the old deliveries within this many milliseconds plus three heartbeats. */
+/** After a reconnect, the broker (even a cluster) requeues the lost connection's deliveries within this many ms plus three heartbeats. */
 const TIME_TO_RETURN = 120_000;
 
 interface ClaimsContext {
@@ -65,8 +65,8 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
       return () => void lists.delete(list);
     },
     /**
-     * Resolves with an "is claimed" predicate, or undefined if there are no claims. Call this before reading the message rows, because a
-     * claim is released after its attempt commits.
+     * Resolves with a function that tells whether a message is claimed, or undefined if none is. Call this before reading the message rows.
+     * Otherwise, an attempt could commit and release its claim between the two reads, and we would run it again.
      */
     async read(): Promise<((message: Message) => boolean) | undefined> {
       const { attempts } = await read();
@@ -81,7 +81,7 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
       if (returnedAt === Infinity)
         returnedAt = performance.now() + TIME_TO_RETURN + 3_000 * configuration.rabbitmq.heartbeat;
     },
-    /** The broker sends redeliveries first, so a fresh delivery after `returnedAt` means that the lane has received them all. */
+    /** Called for a delivery that is not a redelivery. Redeliveries come first, so once all have been requeued, this means that none are left. */
     onFirstDelivery(lane: string): void {
       if (performance.now() > returnedAt) disconnected.delete(lane);
     },

@@ -10,7 +10,7 @@ const COMMITS_AT_ONCE = CONNECTIONS - 2;
 
 /** Batches a lane's finished attempts, and decides when to commit each batch. */
 export function createCommits(options: {
-  /** Concludes a batch. Must commit through `inTurn`. */
+  /** Settles a batch and publishes its records, tickets and dead letters. Must commit through `inTurn`. */
   conclude: (batch: readonly Attempt[], inTurn: InTurn) => Promise<void>;
   /** Returns the maximum batch size. */
   limit: () => number;
@@ -25,7 +25,7 @@ export function createCommits(options: {
   const { conclude, limit, isCareful, isSerial, activities } = options;
   let finished: Attempt[] = [];
   let batches = 0;
-  /** Avoid a `Set` here: after a resize, its old hash tables stay linked, which keeps deleted entries alive until the next full GC. */
+  /** The running commits. Not a `Set`, because V8 can keep a resized set's deleted entries in memory until the next full garbage collection. */
   let commits: readonly Promise<void>[] = [];
   let isDue = false;
 

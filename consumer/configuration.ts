@@ -98,7 +98,7 @@ export function prefetchOf({ concurrency, rate }: Lane, batchSize: number): numb
   return Math.max(1, Math.min(batchSize * BATCHES_AHEAD, 2 * concurrency, atRate));
 }
 
-/** Always caps handler concurrency. The prefetch limit alone isn't enough, because the number of messages per delivery varies. */
+/** Returns a finite handler limit, even for an unlimited lane. The prefetch limit isn't enough, because a delivery can hold many messages. */
 export const concurrencyOf = ({ concurrency }: Lane, batchSize: number): number =>
   concurrency === Infinity ? batchSize * BATCHES_AHEAD : concurrency;
 

@@ -41,7 +41,7 @@ export interface Member extends Position {
   messageId: string;
   /** Only set if the delivery contains the message itself. */
   message?: Message;
-  /** The `issued` header of a single-message delivery, or 0 if the header is absent. */
+  /** When the publisher was called, in Unix microseconds, or 0 if the header is absent. Only set for single-message deliveries. */
   issued?: number;
   /** True if the ticket came from an untrusted user, in which case the last attempt may not have been recorded yet. */
   isForeign?: boolean;
@@ -63,9 +63,9 @@ export interface Delivery<Raw = ConsumeMessage> {
 }
 
 /**
- * Parses a delivery as a ticket, a message, or a list of messages. Never throws. An unreadable delivery becomes a single message,
- * identified by its content hash rather than its claimed ID, so that it cannot affect another message. If `isForOthers` is true for its
- * kind, a message keeps its ID. `sources` lists the RabbitMQ users that may publish new versions. The broker validates user IDs.
+ * Parses a delivery as a ticket, a message, or a list of messages. Never throws. An unreadable delivery becomes one message whose ID is a
+ * hash of its content, so that it cannot affect another message. The exception is a kind left to other consumers (`isForOthers`), whose
+ * messages keep their IDs. `sources` lists the RabbitMQ users, as verified by the broker, that may publish new versions.
  */
 export function readDelivery(
   raw: ConsumeMessage,
@@ -107,7 +107,7 @@ const replacesRedelivery = ({ properties }: ConsumeMessage, sources: ReadonlySet
   (properties.type === TICKET_TYPE || sources.has(properties.userId)) &&
   readCount(properties.headers, HEADERS.redelivered) > 0;
 
-/** The intake executes valid commands itself, so any command that reaches this point was rejected. */
+/** Valid scheduler commands are executed as they are read from an intake queue. Any other command is dead-lettered with this error. */
 const REFUSED_COMMAND =
   'the command is invalid, was not published to an intake queue, or names an ID although its RabbitMQ user is not in SOURCE_USERS. ' +
   'Send it again, and discard this dead letter';
@@ -198,7 +198,7 @@ function versionOf({ number, isWalk, rerun }: ReadVersion, parsed: unknown, isDe
   };
 }
 
-/** Takes the source from `parsed` if possible, so that the message still counts toward that source's balance. */
+/** Wraps an unreadable body as a message. Keeps the source name if there is one, so that the message counts in that source's balance. */
 const unreadable = (kind: string, parsed: unknown, body: Buffer, reason: string): Member =>
   memberOf(
     { messageId: idOfBytes(body), kind, source: sourceOf(parsed), traceparent: undefined, body: () => body },

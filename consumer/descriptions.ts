@@ -67,8 +67,8 @@ interface Pending {
 }
 
 /**
- * Stores the table descriptions sent by sources, and derives kinds for pattern-matched tables. For copies with `create`, also applies the
- * descriptions to the destination. `onUnfit` receives a map from each stalled kind to the reason its rows must wait.
+ * Stores the table descriptions sent by sources, and derives kinds for pattern-matched tables. For copies with the `create` option, also
+ * creates or alters the destination table. `onUnfit` receives a map from each stalled kind to the reason its rows must wait.
  */
 export function createDescriptions(options: DescriptionsOptions, onUnfit: (reasons: Map<TableKind, string>) => void) {
   const { pool, kinds, lanes, logger, migrates = true, served = [] } = options;
@@ -82,10 +82,10 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   /** Caches which description each large row needs, because large bodies aren't loaded until the attempt runs. */
   const largeContents = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
   let refreshedAt = 0;
-  /** The number of kinds at the last lane registration. */
+  /** How many kinds existed when we last registered the lanes. If table patterns add more, we register the lanes again. */
   let registered = kinds.size;
 
-  /** Caches the latest check for a table being copied onto itself. Keyed by the kind name used in messages. */
+  /** Caches the latest `checkSource` call (is the table being copied onto itself?) for each kind name used in messages. */
   const checks = new Map<string, { at: number; done: Promise<void> }>();
   const ownSources = new Map<string, [TableKind, string]>();
 
@@ -111,7 +111,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   };
   const isOverdue = ({ since, failure }: Pending) => failure?.state === 'refused' || Date.now() - since >= TIMES.wait;
 
-  /** Detects a source migration that failed on the copy and has since been reverted. Rows waiting for that migration go into the unchanged table. */
+  /** Whether the destination refused this schema change, and a newer one (such as a revert) has since been applied. If so, rows stop waiting for it. */
   const isObsolete = (id: string, { kind, failure }: Pending): boolean =>
     migrates &&
     failure?.state === 'refused' &&
@@ -172,7 +172,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     learnFrom(all, kinds);
     kept = new Map(all.map((one) => [one.id, one]));
     rekeyed = all.filter(({ keySince }) => keySince > 0);
-    // The destination may have been restored from a backup, so rebuild `applied` from the query. Only keep entries added while the query ran.
+    // Forget which descriptions were applied, in case the destination was restored from a backup. Keep only those applied during the query.
     applied = new Set([...applied].filter((id) => !before.has(id)));
     for (const one of all) {
       const kind = creatorOf(one, kinds);

@@ -7,11 +7,11 @@ export type RunHandler = (message: Message) => End | Promise<End>;
 
 /** Hooks into the steps in `attempt.ts`, for features that only some messages need. Hooks are called in the order listed. */
 export interface Extension {
-  /** May update messages in the destination. That leaves `rows` stale, just as a concurrent update from another process would. */
+  /** May update messages in the destination. The rows passed in then become stale, just as they would if another process updated them. */
   beforeJudging?(messages: readonly Named[], rows: ReadonlyMap<string, KeptMessage>): Promise<void> | undefined;
   /** May move messages out of `verdicts.run`. */
   beforeRunning?(verdicts: Verdicts, messages: readonly Named[]): Promise<void>;
-  /** Wraps the handler. The wrapper must not introduce a promise for messages that the extension doesn't apply to. */
+  /** Wraps the handler. For messages that the extension doesn't apply to, a synchronous handler must stay synchronous. */
   aroundHandler?(next: RunHandler): RunHandler;
   /** Called if the handler ends without producing an attempt to settle. */
   afterInterruption?(message: Message, end: Exclude<End, Attempt>): void;

@@ -42,7 +42,7 @@ export interface HandlerOptions {
   isAnswering: () => Promise<boolean>;
   /** Tracks handlers that outlive their attempt and may still call an external service. */
   strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
-  /** By default, handlers can send any kind in `kinds`. */
+  /** Determines which kinds a handler can send as follow-ups. Defaults to all configured kinds. */
   sending?: Sending;
   logger: Logger;
 }
@@ -112,7 +112,7 @@ export function createHandlers(options: HandlerOptions) {
     const { kind } = content;
     if ('message' in content && content.withLongNumbers) {
       warnOfNumbers(kind, content.withLongNumbers);
-      // Only check once, because the handler may mutate the data before later steps run.
+      // Check for long numbers only once per message, because the handler may mutate the data before later steps run.
       content.withLongNumbers = undefined;
     }
     const deletion = 'deletion' in content ? content.deletion : undefined;
@@ -193,7 +193,7 @@ function leave(run: Run): void {
   run.deadline.leave();
 }
 
-/** Returns the group hold requested by an error, if any. If the message has no group, the error applies to the lane or the message instead. */
+/** If the error asks to hold the message's group, returns that hold. Without a group, the error affects the lane or the message instead. */
 export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
   const hold = placement?.group ? groupHoldOf(error) : undefined;
   const mask = content && 'kind' in content ? content.mask : undefined;

@@ -21,7 +21,7 @@ interface Entry<Raw> extends Named {
   deliveries: Open<Raw>[];
   /** The sequence number of the `take` call that created this entry. */
   turn: number;
-  /** Later deliveries, which are judged once the message is done. */
+  /** Duplicates that arrived while this message was in progress. They are judged once it is done. */
   next: Entry<Raw> | undefined;
   /** True if the message also has a waiting row in the destination. */
   hasRow: boolean;
@@ -43,7 +43,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
   };
 
   return {
-    /** Returns the messages that can be judged now. */
+    /** Starts tracking these deliveries, and returns their messages for judging, except those that are already in progress. */
     take(deliveries: readonly Delivery<Raw>[]): Named[] {
       const taken: Named[] = [];
       turn += 1;

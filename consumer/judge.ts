@@ -12,7 +12,7 @@ export interface NewerVersion {
 export interface Verdicts {
   /** Messages that are ready for their next attempt. */
   run: Message[];
-  /** Messages to judge again later, because their next attempt is already running or another process has just inserted them. */
+  /** Messages to judge again later, because their next attempt is already running or another process has just created their row. */
   claimed: Named[];
   /** Redelivered messages whose attempt is already settled. The previous consumer may have crashed before publishing the record, ticket or dead letter. */
   finish: KeptMessage[];
@@ -30,7 +30,7 @@ export interface Verdicts {
   stale: string[];
   /** Message IDs that appear in a ticket but no longer have a row in the destination. */
   unknown: string[];
-  /** Messages in `run` and `early` that arrived through an untrusted ticket or an expired lease. Their last attempt has to be recorded first. */
+  /** Messages whose last attempt may still need recording, because they came from an untrusted ticket or an expired lease. Each has another verdict too. */
   unrecorded: KeptMessage[];
 }
 
@@ -94,7 +94,7 @@ export function judge(
         verdicts.run.push(row);
         if (redelivered && row.attempt > 0) verdicts.unrecorded.push(row);
       } else if (redelivered && members.length > 0) verdicts.finish.push(row);
-      // Leased messages often finish before their wake-up arrives, so only count a delivery as a duplicate if it contains the message itself.
+      // The delivery is a duplicate only if it carries the message body. Otherwise, it's a wake-up, which often arrives after the message has finished.
       else if (named.members.some(({ message }) => message)) verdicts.stale.push(messageId);
       else verdicts.wakeUps.push(row);
       continue;
@@ -112,14 +112,14 @@ export function judge(
 }
 
 /**
- * Fast path for copies: if a row's previous version is done, the new version runs immediately and replaces it in the settling transaction.
- * Compared with superseding, this saves a transaction, a stored body and a second read. On a concurrent update, the message is judged again
- * as a redelivery. Redeliveries always take the slow path, so that the quarantine counts consecutive crashes against the right version.
+ * Whether a copied row's new version can run immediately, replacing the finished previous version when it settles. Storing it as waiting
+ * first would cost an extra transaction, a stored body and a second read. After a concurrent update, the message is judged again as a
+ * redelivery. Redeliveries never take this shortcut, so that the quarantine counts crashes against the right version.
  */
 const replacesAtOnce = (row: KeptMessage, arrived: Message): boolean =>
   (row.state === 'stored' || row.state === 'deleted') && isOfCopy(arrived) && !isSameVersion(row, arrived);
 
-/** False if the message is unreadable, or has not been parsed yet. */
+/** Whether the message belongs to a `copyOf` kind. False if it is unreadable or has not been parsed yet. */
 const isOfCopy = ({ content }: Message): boolean =>
   content !== undefined && 'kind' in content && content.kind.sink === 'copy';
 
@@ -141,7 +141,10 @@ export const isSameVersion = ({ version, kind }: KeptMessage, arrived: Message):
     ? arrived.version !== undefined && version.digest === arrived.version.digest
     : arrived.version?.isWalk !== false);
 
-/** When a copy with `create` takes over another kind's messages (for example, after a table rename), its table starts out empty. */
+/**
+ * Whether this newer version is for a copy that creates its own table. If the row's kind has changed (say, after a table rename), that
+ * table starts out empty, so even an unchanged row must be written.
+ */
 const mayHaveNewTable = ({ content, version }: Message, known: number): boolean =>
   content !== undefined && 'kind' in content && content.description !== undefined && (version?.number ?? 0) > known;
 

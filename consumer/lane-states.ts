@@ -14,10 +14,12 @@ import type { Tables } from './tables.ts';
 
 /** How often to renew reported holds so that they don't expire, in milliseconds. */
 const HOLD_REPORT_INTERVAL = 20_000;
-/** How long a lane has to be full before the sweeper is notified, in milliseconds. Shorter waits never make a message overdue. */
+/** Tell the sweeper that a lane has a backlog once it has been full for this many milliseconds. Shorter waits never make a message overdue. */
 const BACKLOG_AFTER = 3_000;
 
-/** The latest checkpoint that this consumer has seen for a lane. `isReached` is only set while the checkpoint is waiting to be reported. */
+/**
+ * A lane's latest checkpoint: a request from `verify` to report when the deliveries received so far are done. `isReached` is cleared once we have reported.
+ */
 interface Checkpoint {
   subscription: Pick<Subscription, 'checkpoint'>;
   number?: number;
@@ -81,7 +83,7 @@ export async function openLaneStates(
       hasChanged = false;
       reportedAt = performance.now();
       const all = new Map(holds);
-      // Table holds take precedence on the desk and include the fix, because only an operator can clear them.
+      // If a lane waits for both a table and a service, report the table and how to fix it, because that problem needs an operator.
       for (const [lane, { service, since, explanation }] of tableHolds)
         all.set(lane, { service: `${service} ${explanation}`, since });
       const list = [...all].map(([lane, hold]) => ({ lane, ...hold }));

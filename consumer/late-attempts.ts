@@ -25,7 +25,7 @@ interface RepeatContext extends PublishContext {
   logger: Logger;
 }
 
-/** Whether a late attempt for this message should trigger a rerun. */
+/** Whether this is a table row whose kind mirrors it to an external service (it has `onDelete`). Only these are rerun after a stale attempt. */
 const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
   version !== undefined && kinds.get(kind)?.onDelete !== undefined;
 
@@ -76,7 +76,7 @@ async function checkUnsettled(attempted: readonly Message[], context: RepeatCont
   const fresh = new Map(
     attempted.filter((one) => one.state === 'new' && isRecent(one)).map((one) => [one.messageId, one]),
   );
-  // Another version may also be on its first attempt. Inserting this row makes that attempt conflict when it settles, so it runs again.
+  // Create the missing message rows. If another version is also on its first attempt, it then hits a conflict when it settles, and runs again.
   if (fresh.size > 0) await hold(() => insertAllWaiting(pool, [...fresh.values()]));
   const rows = await read(attempted, context);
   const outdated = attempted.flatMap(({ messageId, version }) => {
@@ -106,11 +106,11 @@ function checkRedeliveries(
   return outdated.length > 0 ? repeat(outdated, context) : undefined;
 }
 
-/** Comparing content isn't enough, because a delivery may have triggered an attempt for a newer version than it carries. */
+/** Whether a delivery is older than the stored message. Ignores content, because the delivery may have run a newer version than it carries. */
 const isBehind = ({ message, cycle }: Member, row: KeptMessage): boolean =>
   message ? (message.version?.number ?? Infinity) < (row.version?.number ?? 0) : cycle < row.cycle;
 
-/** Skips dead and discarded messages, because reviving them starts a new cycle anyway. */
+/** Reruns messages in a new cycle. Skips dead and discarded ones, because they only ever run again in a new cycle anyway. */
 async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Promise<void> {
   const { pool, hold, lanes, trust, logger } = context;
   const open = rows.filter(({ state }) => state !== 'dead' && state !== 'discarded');

@@ -44,9 +44,9 @@ export function createLimiter<Item>(options: {
   handlerOf?: (item: Item) => string;
   /** An item's memory usage once started. These bytes still count after `ended`, until the caller passes them to `free`. */
   bytesOf?: (item: Item) => number;
-  /** Leased items should not wait here, because they count against shared limits as soon as they are leased. */
+  /** Whether an item is leased from the scheduler. Such items shouldn't wait here long, because they already count against shared limits. */
   isLeased?: (item: Item) => boolean;
-  /** Called when `room` or `excess` may have changed. */
+  /** Called when the result of `room()` or `excess()` may have changed. */
   onChange?: () => void;
   /** Called with the hold when it begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
@@ -85,7 +85,7 @@ export function createLimiter<Item>(options: {
     starts?.count();
     return true;
   };
-  /** If the rate limit is reached, also sets a timer for the next allowed start. */
+  /** Whether the rate limit allows a start now. If not, sets a timer for the next allowed start. */
   const isWithinRate = (): boolean => {
     const milliseconds = starts?.nextIn() ?? 0;
     if (milliseconds > 0) {
@@ -153,7 +153,7 @@ export function createLimiter<Item>(options: {
       }
       startNext();
     },
-    /** Returns how many items to lease, up to `most`: as many as could start now or, if broker items are waiting, the scheduler's fair share. */
+    /** Returns how many messages to lease from the scheduler: as many as could start now, or a fair share if broker messages are also waiting. */
     room(most: number): number {
       if (isPaused || isSuspended || isClosed) return 0;
       const leased = waiting.filter(isLeased).length;
@@ -179,9 +179,9 @@ export function createLimiter<Item>(options: {
       startNext();
     },
     /**
-     * Moves the item to the back of the limiter, in case the service only rejects this item. If the item is rejected again, it is released
-     * for the caller to requeue, so that rejected items can't fill the limiter and block the queue. One rejected item is kept as a probe to
-     * end the hold. Leased items are always released, so that every start counts toward the shared limits.
+     * Call this when an item's service is unavailable. The item goes to the back of the line, in case the service fails only for this item.
+     * If it fails again, it is released for the caller to requeue, so that failing items can't fill the limiter. The last failing item is
+     * kept to probe the service. Leased items are always released, so that every start counts toward the shared limits.
      */
     unavailable(item: Item, service: string): 'kept' | 'released' {
       running -= 1;
@@ -253,7 +253,7 @@ function createRate({ starts, milliseconds }: Rate) {
   return {
     /** Milliseconds until a start is allowed. */
     nextIn: (): number => Math.max(0, Math.ceil(allowedAt(0) - performance.now())),
-    /** How many starts are allowed now, up to `most`. */
+    /** How many starts are allowed now, up to the given maximum. */
     left(most: number): number {
       const now = performance.now();
       let left = 0;

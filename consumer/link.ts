@@ -42,7 +42,7 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
   }
   use(first);
 
-  /** Resolves with false if `stop` or `cutOff` is aborted first. */
+  /** Waits until the broker is connected again. Resolves with false if either abort signal fires first. */
   async function reconnected(cutOff: AbortSignal): Promise<boolean> {
     const { signal, release } = follow(stop, cutOff);
     while (isLost() && !signal.aborted) await once(events, 'connected', { signal }).catch(() => undefined);
@@ -79,7 +79,10 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
     const held = () => open()?.held() ?? [];
     let delayed = new WeakSet<ConsumeMessage>();
 
-    /** Pauses once for all redeliveries received so far. Newer deliveries wait too, so that they don't overtake the redeliveries. */
+    /**
+     * Delays redeliveries, so that a consumer that merely lost its connection can claim the attempts it is still running. One pause covers
+     * all redeliveries received so far. Newer deliveries wait too, to keep their order.
+     */
     async function waitForClaims(deliveries: readonly ConsumeMessage[]): Promise<void> {
       const redeliveries = deliveries.filter(({ fields }) => fields.redelivered);
       if (redeliveries.length === 0) claims.onFirstDelivery(lane);

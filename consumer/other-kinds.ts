@@ -20,7 +20,7 @@ import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
-/** Delay before a forwarded message comes back to this lane, in milliseconds. `served` applies if a running consumer supports the kind. */
+/** How long until a forwarded message returns to this lane, in ms. The shorter delay applies if a running consumer supports its kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
 interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
@@ -29,7 +29,7 @@ interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'tr
   logger: Logger;
 }
 
-/** `ownLane` is the lane that the messages are consumed from, if any. */
+/** Forwards messages whose kind only other consumers support. `ownLane` is the lane that the messages came from, if any. */
 export function createOtherKinds(context: Context, ownLane?: string) {
   const { kinds, pool, hold, transport, trust, logger } = context;
   let registered = new Map<unknown, RegisteredKind>();
@@ -55,7 +55,7 @@ export function createOtherKinds(context: Context, ownLane?: string) {
         );
       return { id, cycle, attempt, lane, dueIn: lane === ownLane ? delayOf(message) : 0 };
     });
-    // The target lane may not exist, because this consumer doesn't declare it. If so, the sweeper in that lane's consumer recovers the messages.
+    // The target lane's queue may not exist yet, so allow the ticket to be dropped. That lane's sweeper will recover the messages.
     await context.publish(
       ticketsFor(due, transport, trust.user).map((ticket) => ({
         ...ticket,
@@ -80,7 +80,7 @@ export function createOtherKinds(context: Context, ownLane?: string) {
       const fresh = messages.flatMap((one) => (one.state === 'new' ? { ...one, placement: placeUnread(one) } : []));
       const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
       const isMissed = ({ state, messageId }: Message) => state === 'new' && !inserted.has(messageId);
-      // Reset the due time so that the sweeper skips messages that have a ticket. Delay leased messages until the ticket has woken another consumer.
+      // Reset the due time, so that the sweeper doesn't send a second ticket. Scheduler messages wait longer, so that another consumer wakes up first.
       const dueIn = (message: Message) => (message.placement ? 2 * delayOf(message) : 0);
       const kept = messages.filter(({ state }) => state !== 'new');
       for (const delay of new Set(kept.map(dueIn))) {
@@ -117,7 +117,7 @@ export const passOnOtherKinds = ({ pool, hold, kinds }: Context, otherKinds: Oth
   },
 });
 
-/** Returns a placement with only the send time. A consumer that supports the kind will later schedule or reject the message. */
+/** Places a message of an unknown kind in no lane or group, keeping its send time. A consumer that knows the kind schedules or rejects it later. */
 export function placeUnread({ body }: Message): Placement {
   const outside = { lane: NO_LANE, group: NO_GROUP };
   try {

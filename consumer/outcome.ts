@@ -28,7 +28,10 @@ export const createDecide =
     return { state: 'dead', reason: error.kind === 'transient' ? 'attempts_exhausted' : error.kind, error, title };
   };
 
-/** Sums a policy's retry delays. Excludes the first delay, because a row's own first attempt counts as progress. */
+/**
+ * How long a copied row may wait for other rows while no copy makes progress, in ms. This is the sum of the retry delays, except for the
+ * first, because the row's own first attempt counts as progress.
+ */
 function idleLimitOf(policy: RetryPolicy): number {
   let limit = 0;
   for (let next = 3; next <= policy.maxAttempts; next += 1) limit += delayBefore(next, { ...policy, jitter: 0 });

@@ -33,7 +33,7 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   /** Receives the lane's limiter, so that the caller can pause the lane. */
   onLimiter: (limiter: Limiter<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
-  /** Receives a function that counts the backlog of each delivery in progress. */
+  /** Receives a function that counts, for each open delivery, the unfinished messages that have no waiting row in the destination. */
   onBacklog?: (count: () => ReadonlyMap<unknown, number>) => void;
   /** Called once a batch has been settled, published and acknowledged. */
   onSettled: () => void;
@@ -83,7 +83,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     limit: batchSize.limit,
     isCareful,
     isDisconnected: () => link?.isLost() === true,
-    // Keyed rows must commit in order, or an older batch could overwrite newer rows that have the same key.
+    // If a kind upserts by key, batches must commit in order, or an older batch could overwrite a newer row with the same key.
     isSerial: [...kinds.values()].some(({ name, key }) => key && lanes.of(name) === lane.name),
     activities,
   });
@@ -96,7 +96,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** Messages that another consumer is running. Their deliveries stay unacknowledged in case that consumer dies. */
   const deferred: Named[] = [];
 
-  /** Extracted from the main loop, where local variables would keep the messages in memory until the next deliveries arrive. */
+  /** A separate function, because local variables in the main loop would keep the messages in memory until the next deliveries arrive. */
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
     const { otherKinds } = attempts;
     await otherKinds.refreshFor(raw);
@@ -200,7 +200,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   function onEnd(message: Message, end: End): void {
     if (end === undefined || ('unavailable' in end && end.holdsGroup)) {
-      // Without a lease, a handler is only interrupted when the lane shuts down, so there is nothing to do.
+      // A broker message only gets here when the lane is shutting down. The broker will requeue it, so there is nothing to do.
       if (!isLeased(message)) return;
       if (end) done([message.messageId]);
       else pump.giveBack([message]);
@@ -279,5 +279,5 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
 const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
-/** A placement implies a lease, because `judge` only runs messages from the scheduler when they are leased. */
+/** Only scheduler messages have a placement, and they only run under a lease, so a runnable message with a placement is leased. */
 const isLeased = ({ placement }: Message) => placement !== undefined;

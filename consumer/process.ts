@@ -55,7 +55,7 @@ export async function runConsumer(
   listeners: readonly Listener[] = [],
   options: ConfigOptions = { warnings: [], attached: [], sources: [] },
 ): Promise<void> {
-  // Use a higher value than other processes do, because full GCs limit the consumer's throughput.
+  // Let the heap grow more than in our other processes, because full garbage collections limit the consumer's throughput.
   keepHeapSmall(180);
   allocateYoung();
   try {

@@ -46,14 +46,14 @@ export async function supersede(
   if (changed.length > 0) await hold(() => beginVersions(pool, changed.map(withPlacement)));
   return newer.map(({ named, row, arrived }) => {
     if (isSameVersion(row, arrived)) return named;
-    // Point the delivery at the start of the new cycle.
+    // Add the new cycle's position to the delivery, so that it is not ignored as stale when it is judged again.
     const { messageId } = row;
     const members = [...named.members, { messageId, cycle: row.cycle + 1, attempt: 0 }];
     return { ...named, members, redelivered: true };
   });
 }
 
-/** Sends the records through the attempt log's queue, so listeners are not notified twice about the same attempt. */
+/** Records each message's last attempt before a new cycle overwrites it. Uses the attempt log's queue, so listeners are not notified twice. */
 export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: CycleContext): Promise<void> =>
   recordLastAttempts(
     messages,

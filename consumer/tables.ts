@@ -22,13 +22,13 @@ interface Blocked {
   since: Date;
   /** The statement that fails even with no rows. Undefined if reproducing the error takes a real row, as with a failing trigger. */
   how: How | undefined;
-  /** When to let the next message through as a probe. Used only if `how` is undefined. */
+  /** When to let the next message through to test the table. Applies only if it takes a real row to reproduce the error. */
   triesAt: number;
 }
 
 type Stopped = Pick<Blocked, 'kind' | 'explanation' | 'since'>;
 
-/** TTL in milliseconds for blocks that only a real row can probe. After that, we assume other consumers have stored the messages. */
+/** If no message arrives to test a blocked table for this many milliseconds, unblock it: other consumers have presumably stored them. */
 const BLOCK_TTL = 3 * PROBES.longest;
 
 /**
@@ -43,7 +43,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
   const all = (): Stopped[] => [...new Map<string, Stopped>([...blocked, ...unfit]).values()];
   let holds: ReadonlyMap<string, Hold & { explanation: string }> = new Map();
 
-  /** `name` may be an alias. */
+  /** Looks up a blocked kind by its name or one of its aliases. */
   const blockOf = (name: string): Blocked | undefined =>
     blocked.size === 0 ? undefined : [...blocked.values()].find(({ kind }) => namesOf(kind).includes(name));
 
@@ -84,7 +84,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
   const probe = (kind: TableKind, how: How) =>
     withClient(pool, (client) => probeTable(client, ALL_SINKS, kind, how)).catch(unlessLocked);
 
-  /** Finds the failing statement by probing each one these attempts use, then blocks the kind. */
+  /** Probes the statements that these attempts use to find the one that fails, then blocks the kind. */
   async function diagnose(attempts: readonly Attempt[], kind: TableKind, error: unknown): Promise<void> {
     for (const how of new Set(attempts.flatMap((attempt) => ALL_SINKS.statementOf(attempt) ?? []))) {
       const explanation = await probe(kind, how);
@@ -116,7 +116,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
       context.hold(() =>
         operation().catch(async (error: unknown) => {
           if (!isTableError(error) || !attempts.some(ALL_SINKS.statementOf)) throw error;
-          // A problem with our own tables is an outage.
+          // Check our own tables first. If they fail too, this is an outage and not a problem with one kind's table.
           await probeDestination(pool);
           throw new TableError(error.message, { cause: error });
         }),
@@ -202,7 +202,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
         }
       },
     } satisfies Task,
-    /** Undefined if no table is blocked. */
+    /** Explains which tables are blocked and why, or returns undefined if none is. */
     notReady: (): string | undefined => all().map(describe).join('; ') || undefined,
     /** Maps each lane to its longest-blocked table. Returns the same Map instance until something changes. */
     holds: () => holds,

@@ -11,8 +11,8 @@ export function bulkOf<Item>(described: Columns<Item>) {
   return {
     names,
     /**
-     * Returns SQL for a subquery `i` with one row per item. Its parameters come from `values` and are numbered from `first`. `unnest` goes
-     * in the select list because in a FROM clause it would materialize each array first.
+     * Returns SQL for a subquery, aliased `i`, with one row per item. Bind the result of `values()` to it. `first` is the number of its
+     * first parameter. We call `unnest` in the select list, because a FROM clause would materialize each array.
      */
     unnest: (first = 1): string =>
       `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,

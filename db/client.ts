@@ -28,7 +28,7 @@ type Connected = (error: Error | null, client?: pg.Client) => void;
 export class Client extends pg.Client {
   /** Overrides `pg.defaults.binary`, because our parsers read text. */
   readonly binary = false;
-  /** See `withApplicationParsers`. */
+  /** True while user-written statements run, so that their results go through the application's type parsers (`pg.types`). */
   usesApplicationParsers = false;
   readonly #parameters: URLSearchParams;
   readonly #unreadable: Error | undefined;

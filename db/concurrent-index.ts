@@ -45,7 +45,7 @@ export async function buildIndex(client: pg.Client, index: ConcurrentIndex, sear
   await changeSettings(client, previous);
 }
 
-/** An interrupted build leaves an invalid index behind, which `if not exists` would accept. */
+/** Drops the invalid index that an interrupted build leaves behind. Otherwise `if not exists` would skip the rebuild. */
 async function dropIfInvalid(client: pg.Client, { name, table }: ConcurrentIndex): Promise<void> {
   const [invalid] = await rowsOf<{ name: string }>(
     client,

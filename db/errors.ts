@@ -57,8 +57,8 @@ export class TableError extends Error {
  */
 const REFUSED = /^(09|20|21|22|23|27|2F|38|39|428C9|44|54|P0)/;
 /**
- * A trigger can raise any SQLSTATE, and a row-level security violation looks like a permission error, so both are identified by the
- * PostgreSQL routine that raised the error.
+ * The PostgreSQL routines that reject a row for a trigger or for row-level security. The SQLSTATE cannot identify these errors: a trigger
+ * can raise any code, and a row-level security violation looks like a missing privilege.
  */
 const REFUSING_ROUTINES = ['exec_stmt_raise', 'ExecWithCheckOptions'];
 

@@ -20,14 +20,14 @@ const CATALOGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Builds SQL that losslessly converts a column of row `t` to text that another database can parse. The session must pin the output formats
- * for times, floats and `bytea`. No other setting affects the result.
+ * Builds SQL that losslessly converts a column of row `t` to text that another database can parse. The session must use `TEXT_SETTINGS`,
+ * which set the output formats for times, floats and `bytea`. No other setting affects the result.
  */
 export function textOf({ name, type, baseType = type }: { name: string; type: string; baseType?: string }): string {
   const value = `t.${name}`;
   const element = baseType.replace('[]', '');
   if (element === 'money') return `${value}::${baseType.replace('money', 'numeric')}::text`;
-  // A cast to text drops trailing spaces, and a `bpchar` column without a length would not restore them.
+  // Avoid `::text`, which drops trailing spaces. They would be lost for good, because a `bpchar` column without a length does not pad values.
   if (type === 'bpchar') return `textin(bpcharout(${value}))`;
   const catalog = CATALOGS[element];
   if (catalog === undefined) return `${value}::text`;

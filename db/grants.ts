@@ -18,11 +18,11 @@ export async function bypassFor(client: Database, table: string): Promise<string
 export async function grantFor(error: unknown, client: pg.ClientBase, likely?: string): Promise<string | undefined> {
   if (!isDatabaseError(error, 'insufficient_privilege')) return undefined;
   if (likely && error.routine === 'check_enable_rls') return bypassFor(client, likely);
-  // Server messages may be localized. If the pattern does not match, fall back to the `likely` table.
+  // A localized server message won't match this pattern. In that case, assume that the error is about the table that the query targeted.
   const [, type = likely && 'table', name] =
     /permission denied for (schema|table|view|sequence|function) (.+)/.exec(error.message) ?? [];
   if (type === undefined) return undefined;
-  // The error omits the table's schema, so look it up. The table may differ from `likely` if the error came from a trigger.
+  // The error omits the table's schema, so look it up. If the error came from a trigger, this may not be the table that the query targeted.
   const [found] = await rowsOf<{ user: string; name: string | null; relation: string | null }>(
     client,
     `select '"' || replace(current_user, '"', '""') || '"' as user, quote_ident($1) as name,

@@ -137,8 +137,8 @@ function socketOf({ connection: { stream } }: pg.Client): Socket {
 const LOCK = `hashtextextended('ingestion.migrate', 0)`;
 
 /**
- * The legacy lock from node-pg-migrate, and the only lock used up to release 1.3.0. Those releases block on it inside a statement, and a
- * concurrent index build waits for all older statements, so holding this lock during a build would deadlock.
+ * node-pg-migrate's lock, which keeps releases up to 1.3.0 from migrating while we do. Release it during a concurrent index build to avoid
+ * a deadlock: the build waits for all running statements, including an older process's wait for this lock.
  */
 const RELEASED_LOCK = '7241865325823964';
 
@@ -202,7 +202,7 @@ export interface Migrations {
   after?: () => Promise<unknown>;
 }
 
-/** Returns a step for each pending migration file. `run` holds the names of those already applied. */
+/** Returns a step for each pending migration file. The `run` parameter lists the migrations that have already been applied. */
 export async function findFiles(
   client: pg.Client,
   { folder, schema, searchPath, shownAs, after }: Migrations,

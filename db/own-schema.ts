@@ -16,13 +16,13 @@ export interface OwnTables {
  * migrations in `public.migrations`.
  */
 interface Released {
-  /** The applied migrations. If this does not include `first`, the database is treated as new. */
+  /** The names of the migrations that an older release applied. If the initial migration is not among them, the database is treated as new. */
   run: ReadonlySet<string>;
   first: string;
   /** Listed in the order that consumers lock them. */
   tables: readonly [string, ...string[]];
   functions?: readonly string[];
-  /** Returns DDL for any objects, other than the views, that older releases still need in the previous schema. */
+  /** Returns DDL for anything else that older releases need in the schema that our tables moved out of. Views of the tables are already provided. */
   compatible?: (previous: string) => string;
 }
 
@@ -51,7 +51,7 @@ export async function findOwnSteps(
       grant,
     });
     if (previous !== schema) {
-      // The views must be committed together with the move.
+      // Create the views before any concurrent step, so that they commit in the same transaction that moves the tables.
       const concurrent = steps.findIndex((step) => step.isConcurrent);
       steps.splice(concurrent < 0 ? steps.length : concurrent, 0, {
         name: `views of our tables in schema ${previous}`,

@@ -10,9 +10,9 @@ const REFUSED =
 
 const LOCK = `hashtextextended('ingestion.session', 0)`;
 
-/** The check runs this many times, because the pooler's other clients can interfere with any single run. */
+/** How many times to test whether a pooler shares sessions. A single test could miss it because of the pooler's other clients. */
 const ROUNDS = 20;
-/** The timeout in milliseconds for connecting and querying on the second connection, and for closing any connection. */
+/** The timeout in milliseconds for closing a connection. Also applies to connecting and querying on the extra connection that tests a pooler. */
 const TIMEOUT = 5_000;
 
 /**
@@ -20,7 +20,7 @@ const TIMEOUT = 5_000;
  * a direct connection. Avoids changing settings, because they would leak to the pooler's other clients.
  */
 export async function requireSession(client: pg.ClientBase, url: string): Promise<boolean> {
-  // Some poolers pin a connection to its session once it has used an advisory lock or changed a setting, so we take a lock first.
+  // Some poolers pin a connection to its session once it takes an advisory lock, which makes them safe for us. Trigger that before testing.
   await client.query(`select case when pg_try_advisory_lock(${LOCK}) then pg_advisory_unlock(${LOCK}) end`);
   const own = await sessionOf(client);
   // PostgreSQL sends the real backend PID at connection startup, whereas poolers send a fake one. A match means there is no pooler.
@@ -34,7 +34,7 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
   try {
     await other.connect();
     for (let round = 0; round < ROUNDS; round += 1) {
-      // A round-robin pooler would move us to a different session. A LIFO pooler would hand our session to the other connection.
+      // A pooler that shares sessions either moves us to a different one (round-robin) or hands ours to the other connection (LIFO).
       const isShared = (await sessionOf(client)) !== own || (await sessionOf(other)) === own;
       if (isShared) throw new CodedError('POOLER_SHARES_SESSIONS', REFUSED);
     }

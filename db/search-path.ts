@@ -2,8 +2,9 @@ import type pg from 'pg';
 import { rowsOf } from './pool.ts';
 
 /**
- * An SQL expression that appends the schemas containing extension comparison operators to the search path for the current transaction. Without it, `ltree` keys
- * could not be compared, and `citext` would be compared as text, bypassing its index. This is safe because only superusers can create operator classes.
+ * An SQL expression that makes the comparison operators of extensions available, by appending their schemas to the transaction's search
+ * path. Otherwise, `ltree` keys could not be compared, and `citext` would be compared as text, bypassing its index. This is safe because we
+ * only add schemas with an operator class, which only superusers can create.
  */
 export const FINDS_OPERATORS = `set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''), (
   select string_agg(distinct quote_ident(nspname), ', ') from pg_opclass o join pg_namespace n on n.oid = opcnamespace
@@ -27,8 +28,8 @@ const PATH_OF_ROLE = `(
 export const PREFERS_OUR_SCHEMA = `coalesce(${PATH_OF_ROLE} ~ '^"?\\$user', false)`;
 
 /**
- * SQL that puts `public` first on the `ingestion` role's `search_path`, privileges permitting. A no-op unless our schema is still empty, so
- * that nothing can depend on the old order.
+ * SQL that puts `public` first on the `ingestion` role's `search_path`, privileges permitting. Does nothing once our schema has tables,
+ * because queries may then depend on the existing order.
  */
 export const KEEP_PUBLIC_FIRST = `
 -- A role named ingestion would otherwise create its own tables in the schema with its name.

@@ -6,7 +6,7 @@ export interface Statement {
   name?: string;
   text: string;
   values?: (string | Buffer)[];
-  /** Returns the input for `copy ... from stdin`. Storing the buffer here instead would keep it alive and cause full garbage collections. */
+  /** Returns the input for `copy ... from stdin`. A function, because a buffer stored on the statement would live longer and cause full GCs. */
   data?: () => Buffer;
   /** Called with each chunk of `copy ... to stdout` output. The driver reuses the buffer afterward. */
   onData?: (data: Buffer) => void;
@@ -25,8 +25,8 @@ const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
   const counts: number[] = [];
-  // Drain a copy so that the query does not retain the statements. The driver attaches a function that V8 allocates in the old generation,
-  // which keeps the query alive until the next full GC. Every minor GC would have to copy any retained rows and messages.
+  // Statements are removed from this list as they finish, so that their rows can be garbage collected. Otherwise, every minor GC would have
+  // to copy those rows, because the driver's callback keeps the query object alive until the next full GC.
   const pending = [...statements];
   const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {

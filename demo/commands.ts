@@ -8,7 +8,7 @@ import { UserError } from '../local/user-error.ts';
 /** Commands used by this repository's Makefile. They do not ship with the package. */
 const COMMANDS: Record<string, () => Promise<void>> = {
   sample: async () => loadSample(process.env, (await import('../ingestion.config.ts')).default),
-  // Tests and benchmarks run servers without Docker, even if the system itself runs in Docker.
+  // Installs the server programs that tests and benchmarks need. They run without Docker, even if the system itself uses it.
   requirements: async () => {
     const folder = dataFolder({});
     // Restrict the folder to its owner, because starting the system later stores data here.

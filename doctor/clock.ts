@@ -4,8 +4,8 @@ import type { Report } from './finding.ts';
 const MAX_SKEW = 5_000;
 
 /**
- * Checks for clock skew between a server and this machine. Due times use only the destination's clock, but skew still matters: attempts are
- * timestamped by our processes and expired by the attempt log's clock. `ahead` and `uncertainty` are in milliseconds.
+ * Warns if a server's clock differs from this machine's. Skew makes attempt records expire at the wrong time, because our processes timestamp them and the
+ * attempt log expires them. Due times are unaffected, since they use only the destination's clock. Both numeric arguments are in milliseconds.
  */
 export function checkClock(report: Report, address: string, ahead: number, uncertainty: number): void {
   if (Math.abs(ahead) - uncertainty <= MAX_SKEW) {

@@ -45,7 +45,7 @@ const RULES: Rule[] = [
       `the host name in ${address} cannot be resolved: correct it in ${setting}, or check the DNS server of this machine`,
   ],
 
-  // TLS
+  // TLS and host access errors
   [
     /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
     ({ address }) =>
@@ -72,7 +72,7 @@ const RULES: Rule[] = [
       `${address} does not accept user ${user} for database ${name} from here: add a line to its pg_hba.conf, and reload the server`,
   ],
 
-  // Logins
+  // Errors about credentials, virtual hosts and database names
   [
     /28P01|password must be a string|ACCESS.REFUSED|WRONGPASS|NOAUTH|AuthenticationFailed|Authentication failed|responded with 401/,
     ({ setting, address, user }) =>
@@ -99,7 +99,7 @@ const RULES: Rule[] = [
       `database ${name} does not exist: correct ${setting}, or run: createdb --owner ${user || 'USER'} ${name}`,
   ],
 
-  // Unavailable servers
+  // Errors from outdated, overloaded or unreachable servers
   [/wire version/, ({ address }) => `the MongoDB at ${address} is too old: upgrade it to version 4.4 or later`],
   [
     /53300|too many (clients|connections)/i,

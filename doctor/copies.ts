@@ -18,7 +18,7 @@ interface Copy {
   kind: TableKind;
   isFollowed: boolean;
   table: Table;
-  /** The copied columns. Assumes that the source table has the same primary key as the destination table. */
+  /** The copied columns. They always include the destination table's primary key, which we assume is also the source's. */
   columns: string[];
 }
 

@@ -49,7 +49,7 @@ const TIMEOUT = 30_000;
 /** The maximum number of database connections per process. See docs/operations.md. */
 const MAX_CONNECTIONS = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
 
-/** PostgreSQL 13 is the first version with `gen_random_uuid`. */
+/** The oldest supported PostgreSQL major versions. Every database needs at least 13, which introduced `gen_random_uuid`. */
 const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };
 
 interface Check {
@@ -98,7 +98,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
   return [...findings, ...examined.flat()];
 }
 
-/** `env` contains only the valid settings. `given` also includes the invalid ones. */
+/** Lists the checks that apply to this setup. `env` contains only the valid settings, while the `given` parameter includes invalid ones too. */
 async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.ProcessEnv): Promise<Check[]> {
   const { kinds, sources, notify } = config;
   const logger = pino({ level: 'silent' });
@@ -195,7 +195,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find(
     (url = '') => /^https?:/.test(url) && (URL.canParse(url) || faultOfLogin(url)),
   );
-  /** A process reads its port from the `own` setting, but the `start` command uses `ofStart`. Check whichever is set, preferring `own`. */
+  /** Checks a running process on its configured port. The process's own port setting takes precedence over the one for the `start` command. */
   const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
     env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
   const sourceToken = env.SOURCE_API_TOKEN ?? '';

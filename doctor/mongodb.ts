@@ -29,7 +29,7 @@ export async function checkMongodb(
     const asked = Date.now();
     const { localTime } = (await db.command({ hello: 1 })) as { localTime: Date };
     const answered = Date.now();
-    // Unlike `hello`, this fails if the server requires authentication and the URL has no credentials.
+    // Listing indexes also tests the login: unlike the `hello` command, it fails if the server requires credentials and the URL has none.
     const indexes = await listIndexes(db.collection(COLLECTION));
     const { version } = (await db.command({ buildInfo: 1 })) as { version: string };
     report.ok('connection', `${target.address} accepts connections (MongoDB ${version})`);
@@ -62,7 +62,7 @@ interface Status {
   };
 }
 
-/** `changesExpiry` is true if the TTL index differs from ATTEMPT_LOG_TTL. */
+/** Checks the MongoDB user's privileges. `changesExpiry` means that consumers must also alter the TTL index to match ATTEMPT_LOG_TTL. */
 async function checkPermissions(report: Report, db: Db, { user }: Target, changesExpiry: boolean): Promise<void> {
   const { authInfo } = (await db.command({ connectionStatus: 1, showPrivileges: true })) as Status;
   const allowed = new Set(

@@ -17,13 +17,13 @@ const ALMOST_ALL = 0.9;
 export interface Database {
   setting: string;
   url: string;
-  /** Undefined for another application's database, which we do not migrate. */
+  /** Our migrations and expected schema for this database. Undefined for another application's database, which we do not migrate. */
   store?: Store;
   /** The oldest supported major version of PostgreSQL. */
   oldest: number;
-  /** `connections` is the most that our processes can open. `by` names those processes in the report. */
+  /** The maximum number of connections that our processes can open, and a label for those processes, such as "a source API". */
   opened: { connections: number; by: string };
-  /** Called first, whether or not migrations are pending. */
+  /** Extra checks that run once the server is known to be usable, even if migrations are pending. */
   whenConnected?: (client: pg.Client) => Promise<void>;
   /** Called if no migration is pending. */
   whenReady?: (client: pg.Client) => Promise<void>;

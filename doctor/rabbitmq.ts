@@ -101,7 +101,7 @@ function checkVersion(report: Report, { version }: BrokerConnection, { address, 
   else report.ok('version', `version ${version} is supported`);
 }
 
-/** Checks the retry transport, and resolves with the combined topology that all processes need for that transport. */
+/** Checks that the broker supports the configured way of delaying retries. Resolves with all exchanges and queues that our processes need. */
 async function checkTransport(
   report: Report,
   connection: BrokerConnection,
@@ -256,7 +256,7 @@ async function checkWithManagement(
   const existing = (await replication.management.get(`/queues/${replication.management.vhost}`)) as { name: string }[];
   const names = new Set(existing.map(({ name }) => name));
   const primary = realName(settings.rabbitmq, PRIMARY_QUEUE);
-  // On RabbitMQ 4 and later, the timeout is a queue argument, so there is nothing to check until the queue exists.
+  // On RabbitMQ 4 and later, the consumer timeout is a queue argument, so there is nothing to check until the queue exists.
   const advice =
     names.has(primary) || major < 4
       ? await adviseOnTimeout(replication.management, primary, longestInFlight(settings))
@@ -278,7 +278,7 @@ async function checkWithManagement(
   }
 }
 
-/** Must run last, because the broker blocks any connection that publishes during an alarm. */
+/** Checks for memory and disk alarms. Must run last, because the broker blocks any connection that publishes during an alarm. */
 async function checkAlarm(
   report: Report,
   connection: BrokerConnection,

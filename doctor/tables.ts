@@ -45,7 +45,7 @@ export async function checkTables(
   await checkGroups(report, client, kinds);
 }
 
-/** Warns about how the next consumer to start will handle changes to a kind's lane, `group`, `ordered` or `onDead`. */
+/** Warns if a kind's lane, `group`, `ordered` or `onDead` has changed, and says what will happen when the next consumer starts. */
 async function checkGroups(report: Report, client: pg.Client, kinds: Kinds): Promise<void> {
   const lanes = lanesOf(kinds);
   const stored = await readRules(client);

@@ -47,7 +47,7 @@ export const relayAttempts = (options: RelayOptions): Promise<void> =>
     },
   });
 
-/** Rejects if RabbitMQ or Kafka fails, or if `stop` is aborted. Unconfirmed events are requeued in their original order. */
+/** Relays attempts until RabbitMQ or Kafka fails or the stop signal fires, then rejects. Unconfirmed events are requeued in their original order. */
 async function runSession(options: RelayOptions, works: () => void): Promise<never> {
   const { rabbitmq, metrics, logger, stop } = options;
   const closers = createClosers(logger);
@@ -117,9 +117,7 @@ const kafkaMessageOf = (record: AttemptRecord) => ({
 });
 type KafkaMessage = ReturnType<typeof kafkaMessageOf>;
 
-/**
- * Drops invalid deliveries. Any client can publish to the exchange, and a poison message must not block the events behind it.
- */
+/** Converts a delivery to Kafka messages. Drops malformed or oversized input, which any client could publish, so it cannot block the queue. */
 function messagesOf({ content }: ConsumeMessage, logger: Logger): KafkaMessage[] {
   try {
     return readRecords(content)

@@ -22,7 +22,7 @@ export function addressesOf(running: readonly Running[], password: string, desk:
 export const addressTable = (addresses: readonly string[][]): string[] =>
   inColumns(addresses, false).map((line) => `  ${line}`);
 
-/** The banner shown after a successful start. `next` comes from `nextStep`. */
+/** The banner shown after a successful start. The `next` parameter is a hint on how to send a first message. */
 export const readyText = (addresses: readonly string[][], seconds: string, next: string): string => `
 Everything is ready (${seconds} s).
 

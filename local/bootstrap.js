@@ -64,7 +64,7 @@ function installPackages() {
   if (status !== 0) fail('npm ci failed, see above.');
 }
 
-/** Whether the system is running from this checkout. If so, `requirements` fails, since tests and benchmarks must not use stale packages. */
+/** Whether the system is running from this checkout. If so, the `requirements` command exits here, since tests must not use stale packages. */
 function isRunning() {
   try {
     const file = resolve(root, env.LOCAL_DIR || '.local', 'launcher.json');

@@ -23,7 +23,7 @@ interface Installer {
   signal?: AbortSignal;
 }
 
-/** Lists the required programs that are not installed. `more` adds the programs that plugins need. */
+/** Lists the required programs that are not installed. The `more` parameter names any extra programs that plugins need. */
 export const missingRequirements = (more: readonly Requirement[], path = process.env.PATH): Requirement[] =>
   ([...more, 'rabbitmq-server', 'epmd'] as const).filter(
     (program) => !(program === 'rabbitmq-server' ? findRabbitmq(path) : findOnPath(program, path)),
@@ -41,8 +41,8 @@ async function installRequirements(more: readonly Requirement[], installer: Inst
 }
 
 /**
- * Like `installRequirements`, but for non-root users on Debian, unpacks the programs into the data folder. Resolves with an environment
- * that has the programs on its PATH.
+ * Installs missing server programs and resolves with an environment that has them on its PATH. For non-root users on Debian, the programs
+ * are unpacked into the data folder instead of being installed system-wide.
  */
 export async function installForProject(
   more: readonly Requirement[],
@@ -57,7 +57,7 @@ export async function installForProject(
     await installRequirements(more, installer);
     return env;
   }
-  // Include previously unpacked programs, because unpacking replaces the whole folder.
+  // Search the original PATH, so that programs we unpacked earlier count as missing. Unpacking replaces their folder, so we need them again.
   const missing = missingRequirements(more, env.PATH);
   const packages = [...new Set(missing.map((requirement) => PACKAGES['apt-get'][requirement]))];
   installer.say(`Downloading ${packages.join(', ')} to ${folder} with apt-get, which takes about a minute ...`);

@@ -55,7 +55,7 @@ const IN_DOCKER = [
   service('Grafana', 'GRAFANA_PORT', 'grafana:3000', http, { note: 'read-only' }),
 ];
 
-/** The intake port inside a container. */
+/** The container port on which the web process receives webhooks (INTAKE_PORT). */
 export const INTAKE_IN_DOCKER = 8010;
 
 export const isWeb = ({ variable }: Service): boolean => variable === 'WEB_PORT';
@@ -192,7 +192,7 @@ export function layOut(
     }),
   ];
   const apis = [...systems, ...attached].map(({ name, api }) => ({ name, ...at(api) }));
-  // If two entries have the same name, the first one wins.
+  // Our own sources come first, so that they take precedence over an entry with the same name in the user's SOURCE_API_URLS.
   const sources = [...apis.map(({ name, url }) => `${name}=${url}`), env.SOURCE_API_URLS];
   const shared = { ...settingsOf(used), QUEUE_MEMBERS: '1', SOURCE_API_URLS: sources.filter((api) => api).join(',') };
 

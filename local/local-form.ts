@@ -22,7 +22,7 @@ import { type Part, supervise, type Supervised } from './supervise.ts';
 import { UserError } from './user-error.ts';
 import { type Description, watchProject } from './watch.ts';
 
-/** A snapshot of the config and its settings. With `--watch`, every project change creates a new snapshot. */
+/** The config and its settings at one point in time. With `--watch`, every change to the project creates a new one. */
 interface Version {
   project: Project;
   env: NodeJS.ProcessEnv;
@@ -39,7 +39,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   /** Maps setting names to ports. A service keeps its port until the launcher stops. */
   const ports: Record<string, number> = {};
   let consumers: number[] | undefined;
-  /** The most recently printed addresses. */
+  /** The most recently printed service addresses, as JSON. A restart prints them again only if they have changed. */
   let shown: string | undefined;
   let apiToken: string | undefined;
 
@@ -144,7 +144,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
 
   /** Restarts our processes whenever the project changes, until the system is stopped. */
   const restartOnChange = async (given: NodeJS.ProcessEnv) => {
-    // A change to any of these requires different servers. For example, each source without `attached` has its own database.
+    // Summarizes which databases we run, to detect config changes that need a full restart. Each non-attached source has its own database.
     const serversOf = ({ project, env }: Version) =>
       JSON.stringify([
         Object.keys(project.sources).filter((name) => !project.sources[name]?.attached),

@@ -13,7 +13,7 @@ import type { Part, Runner } from './supervise.ts';
  */
 export const connectionsFor = (consumers: number): number => 100 + 5 * Math.max(consumers - 1, 0);
 
-/** `check` runs `STORE_QUERY` against the stopped database and resolves with the output. */
+/** A server to supervise. PostgreSQL servers also have a `check` function, which reads their storage format before they start. */
 type ServerPart = Part & { check?: () => Promise<string> };
 
 /** Defines the servers a project needs when running without Docker. `ports` maps setting names to ports. */

@@ -13,7 +13,7 @@ const ROW_VALUES = [
   /(?<=\bERROR: {2}.*(?::|value)) ".*/,
 ];
 
-/** Redacts row values from a server log line, since lines without a message ID cannot be erased later. The desk still shows the full error. */
+/** Redacts row values from a server log line. Erasing a message finds log lines by message ID, so it would miss these. The desk keeps the full error. */
 export const withoutRowValues = (line: string): string =>
   ROW_VALUES.reduce((rest, pattern) => rest.replace(pattern, ' …'), line);
 

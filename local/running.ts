@@ -76,8 +76,8 @@ function readLock(file: string): (Launcher & { id: string }) | undefined {
 }
 
 /**
- * Saves the running system's addresses to an env file in the data folder, for a shell or `node --env-file`. Returns the saved settings. CLI
- * commands authenticate with `apiToken`.
+ * Saves the running system's addresses, and the API token for CLI commands, to an env file in the data folder. The file works with a shell
+ * or `node --env-file`. Returns the saved settings.
  */
 export function writeRunning(
   running: readonly Running[],

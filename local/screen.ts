@@ -20,8 +20,8 @@ const ALARMING =
   /\b(WARNING|ERROR|FATAL|PANIC):|\[(warning|error|critical)\]|^\d+:\w .{20,30} # |"s":"[EF]"|^exited with code/;
 
 /**
- * Matches harmless warnings caused by server startup, the consumer's probe for the delayed-message plugin, processes waiting for the first
- * consumer to declare the queues, or a `store` yielding to another transaction.
+ * Matches harmless server warnings that we hide. They come from server startup, our probe for the delayed-message plugin, queues that no
+ * consumer has declared yet, and the deliberately short lock timeout for `store` calls.
  */
 const EXPECTED =
   /the database system is |x-delayed-message|probe for the delayed-message exchange|Channel error on connection|not_found: no (queue|exchange) |due to lock timeout/;
@@ -75,7 +75,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
     try {
       appendFileSync(join(logs, `${name}.log`), `${stripVTControlCharacters(line)}\n`);
     } catch {
-      // A full disk must not crash the launcher and leave everything else running.
+      // Ignore write errors. If a full disk crashed the launcher, its child processes would be orphaned.
     }
   };
 

@@ -30,14 +30,14 @@ export interface ServerOptions {
 /** A link to one of a service's pages, shown in the address table. */
 export type Link = readonly [title: string, path: string, note: string];
 
-/** A server or a process with an address. */
+/** Anything that the launcher runs on a port: a server such as RabbitMQ, or one of our Node processes. */
 export interface Service {
   title: string;
   /** The name of the port setting, which doubles as the service's ID. */
   variable: string;
   /** The service and its port in the Compose file, such as `rabbitmq:5672`, or empty if the port is not published. */
   container: string;
-  /** `host` is where our processes listen. Servers always listen on 127.0.0.1. */
+  /** Builds the service's URL. `host` applies only to our Node processes: databases and the broker always listen on 127.0.0.1. */
   url: (port: number, password: string, host?: string) => string;
   /** The default port, if defined by the config. 0 selects a free port. */
   port?: number;

@@ -29,8 +29,8 @@ export const assignedSettings = (project: Project): string[] => [
 ];
 
 /**
- * The launcher ignores this legacy setting name. Releases up to 1.2.0 always ran their own destination, so a project may have it set to a
- * production database. Only the current name overrides the launcher's destination.
+ * The old name of DESTINATION_DATABASE_URL, which the launcher ignores. Releases up to 1.2.0 always ran a local destination, so a project
+ * may have this set to a production database without expecting `start` to use it.
  */
 const RELEASED_DESTINATION = RELEASED_NAMES.DESTINATION_DATABASE_URL;
 
@@ -45,7 +45,7 @@ export const launcherEnvironment = (
 export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
   const names = [...assignedSettings(project).flatMap(namesOf), RELEASED_DESTINATION];
   const ignored = Object.fromEntries(names.map((name) => [name, undefined]));
-  // Shorter than a process's own default, so that Ctrl-C stops everything within 10 s.
+  // Default to a shorter stop timeout than standalone processes use, so that Ctrl-C stops everything within 10 s.
   const STOP_TIMEOUT = env.STOP_TIMEOUT || '3s';
   const schemas = { ...settingsFor(project.kinds), ...portsOf(project) };
   const settings = readConfiguration(schemas, { ...env, ...ignored, STOP_TIMEOUT });

@@ -58,7 +58,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   if (stop.signal.aborted) return 0;
   const choice = chooseForm(settings.RUN_WITH, docker);
   form = choice.form;
-  // Skip this check in Docker, where a container may get variables that this process lacks.
+  // Fail early if the web process could not start. Skipped for Docker, where a container may get environment variables that we lack.
   if (form === 'local') checkForWeb(config.kinds);
   const { heldBy, release } = await takeLock(folder, form);
   if (heldBy) {
@@ -146,8 +146,8 @@ export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>):
 const DATA = /^(db\d+|destination|endput|attempt_log|mongodb|redis|rabbitmq|programs(\.unfinished)?|compiled)$/;
 
 /**
- * Stops the system and deletes its data. RUN_WITH limits this to Docker or to the data folder. Deletes only what the launcher
- * created, because LOCAL_DIR may be any folder.
+ * Stops the system and deletes its data. RUN_WITH=docker keeps the local data, and RUN_WITH=local keeps the Docker volumes. Deletes only
+ * what the launcher created, because LOCAL_DIR may be any folder.
  */
 export async function clean(given: NodeJS.ProcessEnv, config: Config): Promise<void> {
   const env = environmentOf(config, given);

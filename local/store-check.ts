@@ -2,12 +2,12 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { commandLine } from './command-line.ts';
 import { UserError } from './user-error.ts';
 
-/** A database's storage format record. Versions before 0.1.0 are detected by their `dead_letters` table, and 0.1.0 itself has no record. */
+/** A database's name and storage format. `isTooOld` marks data from before 0.1.0, recognized by its `dead_letters` table. */
 type Answer = { name: string } & ({ isTooOld: true } | (StoreFormat & { isTooOld?: never }));
 
 const NAME = '$$name$$, current_database()';
 
-/** SQL that prints an `Answer` as JSON, or nothing. The last statement fails harmlessly if there is no record. */
+/** SQL that prints a database's storage format as JSON. Release 0.1.0 has no `store_format` table, so there the last statement fails harmlessly. */
 export const STORE_QUERY =
   'set search_path to public, ingestion; ' +
   `copy (select jsonb_build_object(${NAME}, $$isTooOld$$, true) where to_regclass($$dead_letters$$) is not null) to stdout; ` +

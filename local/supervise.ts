@@ -9,13 +9,13 @@ export interface Runner {
 
 export interface Part {
   name: string;
-  /** Calls `started` as soon as the part can be stopped. Resolves once the part is ready, and rejects if it exits first. */
+  /** Starts the process and passes it to the callback as soon as it can be stopped. Resolves once it is ready, and rejects if it exits first. */
   start: (started: (runner: Runner) => void) => Promise<void>;
 }
 
 type Sleep = (milliseconds: number, value: undefined, options: { signal: AbortSignal }) => Promise<unknown>;
 
-/** Starts a part and restarts it whenever it exits. If the first start fails, `ready` rejects and there is no retry. */
+/** Starts a server or process and restarts it whenever it exits. If the first start fails, the `ready` promise rejects and there is no retry. */
 export function supervise(part: Part, say: (text: string) => void, sleep: Sleep = sleepFor) {
   const stopping = new AbortController();
   const isStopping = () => stopping.signal.aborted;
@@ -23,7 +23,7 @@ export function supervise(part: Part, say: (text: string) => void, sleep: Sleep 
   const start = () =>
     part.start((runner) => {
       current = runner;
-      // `stop` was called while the part was still starting.
+      // If a stop was requested while the process was still starting, kill it now.
       if (isStopping()) void runner.kill();
     });
   const watch = async () => {

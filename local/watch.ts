@@ -27,7 +27,7 @@ function descriptionOf({ kinds, sources, programs, settings }: Config): Descript
   return { sources: Object.fromEntries(described), programs, settings, sql };
 }
 
-/** A prefix that distinguishes the description from anything else the config prints. */
+/** Marks the output line that carries the config's JSON summary, to distinguish it from anything that the config file itself prints. */
 const MARK = 'order-ingestion description: ';
 
 /** The output of the hidden command `describe-config`. */
@@ -88,7 +88,7 @@ export async function watchProject(config: Config, { env, say, stop, onChange }:
     // Keep rescanning while an import is unresolved, because the file may be about to be created.
     if (!sources.isComplete) sources = await findSources();
     const changed = changesBetween(known, await readStamps());
-    // The second pause lets an editor finish saving.
+    // After detecting a change, pause once more so that the editor can finish saving.
     if (changed.length === 0 || !(await pause())) continue;
     say(`Changed: ${changed.map((file) => relative(ROOT, file)).join(', ')}`);
     sources = await findSources();
@@ -96,7 +96,7 @@ export async function watchProject(config: Config, { env, say, stop, onChange }:
     try {
       description = await readDescription(env, stop);
       sources = await findSources();
-      // Record stamps for new files only. Known files keep their old stamps, so that an edit during this restart triggers another restart.
+      // Record size and mtime for new files only. Known files keep their old values, so that an edit during this restart triggers another one.
       known = new Map([...(await readStamps())].map(([file, stamp]) => [file, known.get(file) ?? stamp]));
       forgetCompiled();
       await onChange(description);

@@ -54,8 +54,8 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
 }
 
 /**
- * Returns the size limit for a stored body. Only received messages and source rows get the higher limit, and are recognized by starting
- * with their own message ID. An oversized delivery cannot fake this, because its ID is a hash of the body itself.
+ * Returns the size limit for a stored body. Received messages and source rows get a higher limit, and we recognize them because their body
+ * starts with their message ID. A delivery rejected as oversized cannot pass this test, because its ID is a hash of its body.
  */
 export function limitOfKept(messageId: string, body: Buffer | string): number {
   if (body.length <= MAX_BODY_BYTES) return MAX_BODY_BYTES;
@@ -135,7 +135,7 @@ export const fieldsOf = (value: unknown): Record<string, unknown> =>
 export const timeOrderedId = (time: number, name: string): string =>
   uuidOf(hexOf(Math.max(0, time)) + hash('sha256', name, 'hex'));
 
-/** Returns twelve hex digits. V8 converts two small integers several times faster than one large number. */
+/** Formats a 48-bit number as twelve hex digits. It is split in half because V8 converts two small integers much faster than one large number. */
 const hexOf = (number: number): string =>
   Math.floor(number / 2 ** 24)
     .toString(16)

@@ -3,7 +3,7 @@ import { hashOf } from './body.ts';
 import { CAUSED_BY, LONGEST_MESSAGE, OMISSION, storableError } from './failure.ts';
 import { withoutIds } from './ids.ts';
 
-/** The maximum length of a cause, in characters. */
+/** The maximum length, in characters, of a cause: the normalized error text by which dead letters are grouped. */
 const LONGEST = 300;
 
 const QUOTES = /["'`“„«‘]/;
@@ -30,9 +30,9 @@ const QUOTED_NAME = `(?:"${NAME}"|'${NAME}'|\`${NAME}\`)`;
 /** Matches quoted identifiers, recognized by the surrounding words. All other quoted text is treated as a value. */
 const NAMES = new RegExp(
   [
-    // PostgreSQL.
+    // Table, column and constraint names in PostgreSQL errors, which may contain spaces.
     String.raw`(?<=\b(?:relation|table|column|constraint) )"[\p{L}_][\p{L}\p{N}_$. -]{0,126}"`,
-    // PostgreSQL, Node.js, Ajv, TypeBox, Zod and Valibot.
+    // Names in errors from PostgreSQL, Node.js, Ajv, TypeBox, Zod and Valibot.
     String.raw`(?<=\b(?:[Tt]able|[Cc]olumn|[Tt]ype|[Ff]ield|[Pp]roperty|constraint|index|domain|enum|schema|function|view|sequence|trigger|policy|` +
       String.raw`parameter|format|module|package|Unrecognized keys?:|Unrecognized key\(s\) in object:|Invalid key: Expected) )${QUOTED_NAME}`,
     String.raw`(?<=\((?:reading|setting) |destructure property '[^']{1,127}' of )${QUOTED_NAME}`,
@@ -106,10 +106,10 @@ const PARAMETERS: Rule[] = [
     /(?<![^\s(=])(?!data\.)[\p{L}\p{N}_#…][\p{L}\p{N}_#….%/-]*\.(?:pdf|csv|xlsx?|docx?|txt|png|jpe?g|gif|webp|mp[34]|tmp)\b(?![.(]\w| must| is not a function)/giu,
     '#',
   ],
-  // Remove the leftover prefix of an email address such as o'brien@example.com.
+  // Email redaction turns o'brien@example.com into o'…, so remove the remaining prefix too.
   [/\b[\w.]+'…/g, '…'],
 ];
-/** Collapses lists and objects that contain only placeholders, so that their size does not affect the cause. */
+/** Collapses lists and objects whose values have all been stripped, so that errors that differ only in the number of items group together. */
 const LISTS: Rule[] = [
   [/(?<=[#…])(?:, ?[\w$-]*[#…]+(?![\w#…]|: ?[#…]))+/g, ''],
   [/(\([^()]*\))(?:, ?\1)+/g, '$1'],
@@ -157,7 +157,7 @@ function causeOfOne(error: string): string {
   return applied(LISTS, causes.join(': ').replace(/\s+/g, ' ').trim());
 }
 
-/** Strips quoted values and numbers from an error. The output must not change, because release 1.3.0 derived its cause keys from it. */
+/** Release 1.3.0's way of stripping values from an error. Its output must not change, because stored dead letters are grouped by its hash. */
 export const outlineOf = (errorMessage: string): string => tidied(keepingNames(errorMessage, NAMES));
 
 function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (text: string) => text): string {
@@ -176,8 +176,8 @@ function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (
 }
 
 /**
- * Returns the cause text for a stored dead letter. If an older release computed `key`, uses that release's normalization, so that all dead
- * letters with the same key get the same text.
+ * Returns the normalized error text for a stored dead letter. `key` is the hash that groups it with similar errors. If an older release
+ * computed that hash, we use that release's normalization, so that the whole group shows the same text.
  */
 export function causeUnder(key: string, death: { reason: string; errorKind: string; errorMessage: string }): string {
   const { reason, errorKind, errorMessage } = death;

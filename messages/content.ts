@@ -25,7 +25,7 @@ const UNTRUSTED =
   'it brings a change of a table, but only the RabbitMQ users in SOURCE_USERS, and that of the consumer, can change what is stored. ' +
   'If it came through RabbitMQ federation, set trust-user-id on the upstream, which otherwise clears the user_id';
 
-/** `isVersion` is true if the message carries a version of a source row. Never throws. */
+/** Interprets a parsed body as a message of the named kind. `isVersion` is true if it carries a version of a source row. Never throws. */
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
   const content = readFields(name, parsed, kinds, isVersion);
   if ('kind' in content && content.kind.hide)
@@ -56,7 +56,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   try {
     const message = kind.read(parsed);
     if (description) return { kind, message, description };
-    // Prefer the metadata from `read`: a kind that decodes the payload again may find a type that was missing before.
+    // Prefer the metadata that `kind.read` returned, because decoding the payload again may reveal a message type that the stored body lacks.
     const received = receivedOf(parsed) && (receivedOf(message) ?? receivedOf(parsed));
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
@@ -73,7 +73,7 @@ function descriptionFor(kind: AnyKind, origin: unknown): string | undefined {
   return typeof needed === 'string' ? needed : undefined;
 }
 
-/** Returns the parts of a row's content that can be derived from `origin` alone. */
+/** Looks up a source row's kind and the table description it needs, using only the message's `origin` field. */
 export function contentOfOrigin(name: string, origin: unknown, kinds: Kinds) {
   const kind = kindOfBody(name, fieldsOf(origin), kinds, true);
   return typeof kind === 'string' ? undefined : { kind, description: descriptionFor(kind, origin) };
@@ -98,7 +98,7 @@ function kindOfBody(
   return typeof target === 'object' ? target.kind : (target ?? unknown);
 }
 
-/** Whether a consumer with more kinds might be able to read this unreadable message. False for untrusted copies, which all consumers reject. */
+/** Whether an unreadable message might be readable by a consumer with more kinds. False for table changes from an untrusted sender. */
 export const mayNeedOtherKind = (content: Content): boolean =>
   'unreadable' in content && content.unreadable !== UNTRUSTED;
 
@@ -116,7 +116,7 @@ function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }:
     if (claimed === undefined) return { unreadable: 'message_id is missing or not a UUID in lower case' };
     const content = readContent(kind, parsed, kinds, version !== undefined);
     if (claimed === messageId || 'unreadable' in content) return content;
-    // The message was unreadable on arrival and got a hash as its ID. Storing it under that ID could create a duplicate.
+    // The message was unreadable on arrival, so its ID is a hash of its body. Processing it could duplicate one sent under its real ID.
     return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
   } catch (error) {
     return { unreadable: textOf(error) };
@@ -134,8 +134,8 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
 }
 
 /**
- * Messages that were unreadable on arrival use a hash of their body as their ID. For any that are now readable, for example through `upgrade`, this maps the
- * hash ID to the sender's original ID. Skips kinds with `identify`, because their row may be stored under yet another ID, and only edits check for that.
+ * Recovers the sender's ID for messages that were unreadable on arrival, and so got a hash as their ID, but are readable now. Returns a map from hash to
+ * original ID. Skips kinds with `identify`: their row may already exist under a third ID, which is only checked when an operator edits the message.
  */
 export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string, string> {
   const ownIds = new Map<string, string>();

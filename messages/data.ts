@@ -64,7 +64,7 @@ function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
     throw new BodyError(`data is not valid: ${textOf(error)}`);
   }
   if (result instanceof Promise) {
-    // Zod also returns a promise if a transformation throws.
+    // The schema is async, or a Zod transform has thrown, which also yields a promise. Prevent an unhandled rejection before we throw.
     result.catch(() => undefined);
     throw new BodyError(
       'data cannot be validated, because a function in its schema is asynchronous or has thrown an error. ' +
@@ -81,7 +81,7 @@ function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
 const keysOf = (path: StandardSchemaV1.Issue['path'] = []): string[] =>
   Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
 
-/** If the kind defines `upgrade`, pass its converter as `convert`. */
+/** Builds non-throwing functions that test data against a schema. The `convert` argument is needed only for kinds with an `upgrade` option. */
 export function checkerOf(schema: DataSchema, convert?: Read): Checker {
   const checker = isStandard(schema) ? checkerOfStandard(schema) : checkerOfTypeBox(schema);
   return {

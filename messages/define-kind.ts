@@ -65,7 +65,7 @@ type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
 /** Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type. */
 type TypeHandler<Data, Result> = { handle(data: Data, context: HandlerContext): Result }['handle'];
 
-/** The awaited result type of a kind's handler. `Results` maps each event type in `on` to that handler's return type. */
+/** The awaited result type of a kind's handler. For kinds that use the `on` option, `Results` maps each event type to its handler's result. */
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
 
 /** Options for `defineKind`. A kind must define `handle`, `on`, `steps` or `store`. */
@@ -118,8 +118,9 @@ export interface KindDefinition<
   /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
   store?: Store<ResultOf<Result, Results>>;
   /**
-   * Runs instead of `handle` when a source row is deleted. `key` contains only the row's key columns, in the same form the handler receives. Reading
-   * any other field throws. If `onDelete` is set, a late attempt for a stale version causes the current version to be reprocessed.
+   * Runs instead of `handle` when a source row is deleted. `key` contains only the row's key columns, in the same form the handler
+   * receives. Reading any other field throws. With this option, if an attempt for an older version of a row finishes late, the current
+   * version is processed again so that its effects come last.
    */
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
   /** Runs instead of `store` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
@@ -221,13 +222,13 @@ export function defineKind(given: object): AnyKind {
       try {
         return titleOf(convert(unchecked), body);
       } catch {
-        // Only pass unvalidated data to `title` for TypeBox schemas. Other schemas may transform the data into a different shape.
+        // The data may be invalid. Use it raw for the title only with TypeBox, because with other schemas the callback may expect a transformed shape.
         return isStandard(data) ? defaultTitle(receivedOf(body)) : titleOf(unchecked, body);
       }
     },
     record(message) {
       const whole: unknown = titleOf(message.data, message);
-      // Truncate the title, which could be as large as a whole payload or row, because records pass through the broker.
+      // Attempt records pass through the broker, so truncate the title, which could otherwise be as large as a whole payload or row.
       const text =
         typeof whole === 'string' && (receivedOf(message) || 'key' in message)
           ? storableText(whole, LONGEST_TITLE)

@@ -39,7 +39,7 @@ export interface Description {
   key: readonly string[];
   /** Identifies the source table and its key columns. Survives renames, but changes if the table or a key column is replaced. */
   keyId: string;
-  /** The version at which the key was last replaced. Messages with lower versions belong to an earlier key. */
+  /** The source's version number when the table's key was last replaced. Messages with lower versions identify their rows by an earlier key. */
   keySince?: number;
   hasRowSecurity?: boolean;
   /** The columns that are neither published nor explicitly excluded with `except`. Omitted if there are none. */

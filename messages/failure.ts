@@ -199,7 +199,7 @@ function messageOf(thrown: unknown): string {
   if (typeof thrown !== 'object' || thrown === null) return String(thrown);
   const { message, name, code } = partsOf(thrown);
   if (typeof message === 'string' && message !== '') return message;
-  // Fall back to the code. When a host with several addresses refuses a connection, Node's error has an empty message.
+  // Fall back to the error code. When a host with several addresses refuses a connection, Node's error has an empty message.
   if (thrown instanceof Error) return textsAmong(code, name)[0] ?? '';
   return Object.keys(thrown).length === 0 ? '' : inspect(thrown, { depth: 1, breakLength: Infinity });
 }
@@ -235,7 +235,10 @@ export const isPlain = (text: string): boolean => !text.includes('\0') && text.i
 export const storableText = (text: string, longest = LONGEST_MESSAGE): string =>
   text.length <= longest && isPlain(text) ? text : text.replaceAll('\0', '').slice(0, longest).toWellFormed();
 
-/** When an error's middle is cut out, the tail always starts after one of these separators. Masks rely on this to redact partly cut values. */
+/**
+ * When we cut the middle out of a long error, the text resumes after one of these separators. Redaction relies on this to recognize hidden
+ * values whose beginning was cut off.
+ */
 export const RESUMES_AFTER = /: |\n| - /;
 /** Marks where text was cut from an error. Plain ASCII, so that any database encoding can store it. */
 export const OMISSION = '...\n';

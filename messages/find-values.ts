@@ -14,7 +14,7 @@ type Rewrite = readonly [pattern: RegExp, convert: (part: string) => string];
 
 /** Values shorter than this only match as whole words. */
 export const SHORT = 4;
-/** A prefix this long is enough to leak a value, so it counts as a match even if the rest differs. */
+/** Matching this many leading characters of a hidden value counts as a leak, even if the rest of the text differs. */
 const REVEALING_LENGTH = 16;
 const MAX_LAYERS = 5;
 const WORD = /[\p{L}\p{N}]/u;
@@ -25,7 +25,7 @@ const TRUNCATION = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
 export function createFinder(values: Iterable<string>): (text: string) => Span[] {
   // A value may contain something that looks like an escape, which gets decoded with the surrounding text. So search for its decoded forms, too.
   const exact = [...values].flatMap((value) => layersOf(value).map((layer) => lowered(plainLetters(layer)))).sort();
-  // Skip short numbers, which would cause false positives once their punctuation is stripped.
+  // Also search for each value without its punctuation. Skip single characters and short numbers, which would match by chance.
   const bare = exact
     .map((value) => value.replace(PUNCTUATION[0], ''))
     .filter((value) => !/^(?:.?|\d{0,5})$/.test(value));
@@ -79,7 +79,7 @@ function through([pattern, convert]: Rewrite, text: string, search: (rewritten: 
   return matches.map((match) => ({ ...match, from: originOf(match.from).from, to: originOf(match.to - 1).to }));
 }
 
-/** Counts the items that satisfy `holds`, using binary search. All such items must be at the start of the array. */
+/** Counts the items that satisfy the predicate, using binary search. All such items must be at the start of the array. */
 function countWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
   let low = 0;
   for (let high = items.length; low < high;) {
@@ -167,7 +167,7 @@ const BINARY: Rewrite = [
     const digits = run.replace(/\s/g, '');
     const hex = digits.match(/[\da-f]{8}[\da-f]*/gi)?.map((part) => Buffer.from(part.slice(part.length % 2), 'hex'));
     const base64 = [0, 1, 2, 3].map((offset) => Buffer.from(digits.slice(offset), 'base64'));
-    // Drop non-text bytes to avoid searching them.
+    // Keep only the runs of valid text in the decoded bytes, so that we don't search binary noise.
     const texts = [...(hex ?? []), ...base64].join('\0').match(/[^\0\ufffd]{2}[^\0\ufffd]*/g) ?? [];
     return `${texts.filter((text) => Buffer.byteLength(text) >= SHORT).join('\n')}\n`;
   },

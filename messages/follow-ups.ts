@@ -51,7 +51,7 @@ export function withFollowUps(outcome: Outcome, followUps: readonly FollowUp[]):
   return isPostponed ? outcome : { ...outcome, followUps };
 }
 
-/** Collects the follow-ups that `parent` sends during one attempt. For `store`, `earlier` holds the follow-ups the handler already sent. */
+/** Collects the follow-ups sent during one attempt. When collecting for `store`, pass the handler's follow-ups as the last argument. */
 export function collectFollowUps(parent: Message, sending: Sending, earlier = NONE) {
   const followUps = [...earlier];
   let bytes = earlier.reduce((sum, { body }) => sum + body.length, 0);
@@ -120,8 +120,9 @@ function checkOptions(options: unknown): void {
 }
 
 /**
- * A keyed follow-up gets the same ID as a message published with that key from the `FOLLOW_UP_SOURCE` system. Other IDs are derived from the parent.
- * They include the source row's version, because cycle numbers restart if a row reappears after retention has deleted its message.
+ * Derives a follow-up's ID. With a key, it is the ID that any message from `FOLLOW_UP_SOURCE` with that kind and key would get. Without
+ * one, it is a hash of the parent's ID, cycle and step, plus the follow-up's index. The source row's version is included too, because cycle
+ * numbers restart if a row reappears after retention has deleted its message.
  */
 function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {
   if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: kind.aliases?.[0] ?? kind.name, key });

@@ -43,6 +43,6 @@ export type ReturnTo = string | ((letter: Metadata & { diedIn: string | undefine
 export interface SendingBack {
   errorHeader?: string;
   returnTo?: ReturnTo;
-  /** In milliseconds. */
+  /** For how many milliseconds we watch a message that we sent back, in case it fails again. */
   watch: number;
 }

@@ -45,7 +45,7 @@ export function jsonIn(text: string): object | undefined {
   }
 }
 
-/** Copies a body, replacing every non-null hidden field. Anything nested too deeply is hidden too. `mask` is applied to the metadata. */
+/** Copies a body, replacing every non-null hidden field and anything nested too deeply. `mask` redacts strings that may quote hidden values. */
 function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
@@ -53,7 +53,7 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
   const isForeign = hide.length > 0 && fieldsOf(received).death !== undefined;
   // An unnamed value, such as a positional task argument, could be any hidden field, so treat it as hidden.
   const isUnnamed = (path: string) => isForeign && /^\.data(.*\.args)?$/.test(path) && isObject(data);
-  // Some frameworks write their errors into the data.
+  // Besides metadata, mask the data of another program's dead letter, where some frameworks write errors that quote hidden values.
   const mayRepeat = (path: string) => REPEATING.test(path) || (isForeign && path.startsWith('.data'));
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
@@ -132,7 +132,7 @@ const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
   shown.length !== now.length ||
   now.filter((item, n) => !isDeepStrictEqual(item, shown[n])).length > 1;
 
-/** Returns a mask that redacts a message's hidden values. They are collected lazily from each representation of the message in `forms`. */
+/** Returns a mask that redacts a message's hidden values. On first use, it collects them from all the given representations of the message. */
 export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   let mask: Mask | undefined;
   return (text) => {

@@ -13,7 +13,7 @@ const PLAIN_NAME = /^(?:[A-Z]?[a-z]*\d*(?:[_-][A-Z]?[a-z]*\d*)*|[A-Z]*\d*(?:[_-]
 const PADDED_BASE64 = /(?<![\w+/])(?:[a-z\d+/]{4}){4,}[a-z\d+/]{2}[a-z\d+/=]=(?![^\s,;:)])/gi;
 const QUANTITY = /^-?\d+[a-zA-Z]{1,5}$/;
 
-/** Scores features that are rare in words: digits, case changes and unusual letter pairs. The threshold grows with the token's length. */
+/** Whether a token looks randomly generated, judging by its digits, case changes and unusual letter pairs. Longer tokens need more of these. */
 function isRandom(token: string, limit = 2 + token.length * 0.15): boolean {
   if (token.length < 6 || QUANTITY.test(token) || ((token.length < 14 || /[_-]/.test(token)) && PLAIN_NAME.test(token)))
     return false;
@@ -29,10 +29,10 @@ function isRandom(token: string, limit = 2 + token.length * 0.15): boolean {
 }
 
 function withoutId(token: string): string {
-  // A Nano ID has 21 characters, and may contain separators itself.
+  // Split off a prefix such as `cus_`. Try a 21-character Nano ID first, because its own `_` or `-` could be mistaken for the end of a prefix.
   const [, prefix = '', rest = ''] =
     /^((?:[a-z]+[_-])*)([\w-]{21})$/.exec(token) ?? /^((?:[a-z]{2,}[_-]|[A-Z]{2,}-)*)(.*)/.exec(token) ?? [];
-  // Real names rarely look like Stripe IDs, so use a lower threshold for that shape.
+  // A token shaped like a Stripe ID is rarely a real name, so it needs less evidence to count as random.
   if (isRandom(rest, /^[a-z]{2,5}_(?=.*[A-Z])[a-zA-Z\d]{14,}$/.test(token) ? 2 : undefined)) return `${prefix}#`;
   if (/^[A-Z]{2,5}-[A-Z\d]{5,}$/.test(token)) return token.replace(/-.*/, '-#');
   return token.replace(/(?<=\p{L})\d{6,}/gu, '#');

@@ -112,8 +112,8 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
 }
 
 /**
- * Like `receivedMessageOf`, but if the kind uses the scheduler, also validates the data and adds a placement. Invalid messages get no
- * placement, so they cannot block a group.
+ * Like `receivedMessageOf`, but if the kind uses the scheduler, also validates the data and determines the message's group and due time.
+ * Invalid messages bypass the scheduler, so they cannot block a group.
  */
 export function placedMessageOf(incoming: Incoming, lanes: Lanes): ReceivedMessage {
   const { kind } = incoming;
@@ -133,7 +133,7 @@ function timeByKind(kind: AnyKind, message: unknown): Date | undefined {
   const when: unknown = kind.later?.(message);
   if (when === undefined || when === null) return undefined;
   const time = timeOf(fieldsOf(when));
-  // Throw, or a misspelled field would make the message run immediately.
+  // Reject a result without a time. Otherwise, misspelling `delay` or `at` would make the message run immediately.
   if (!time) throw new BodyError('it must return { delay } or { at } with a value, or undefined for at once');
   return time;
 }

@@ -18,8 +18,8 @@ export interface LongNumber {
 
 const shared = globalThis as Record<symbol, WeakMap<object, Map<string, string>> | undefined>;
 /**
- * Tracks which strings were originally long numbers. Maps every object or array containing a long number, at any depth, to its direct
- * children's digits by key. The map is global because a kind may come from another copy of this package.
+ * Tracks which strings were long numbers in the JSON. Every object or array with such a number at any depth has an entry, which maps its
+ * own long-number fields to their digits. The map is global because a kind may come from another copy of this package.
  */
 const marks = (shared[Symbol.for('order-ingestion: long numbers')] ??= new WeakMap<object, Map<string, string>>());
 const marksOf = (value: unknown) => marks.get(value as object);
@@ -41,7 +41,7 @@ export function parseJson(text: string): unknown {
 
 export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
 
-/** Adds the long numbers found in `exact` to `marks`. Returns true if there were any. */
+/** Finds long numbers by comparing the exact and the rounded parse of the same JSON, and records them in `marks`. Returns true if any exist. */
 function mark(exact: Fields, rounded: Fields, levels: number): boolean {
   let own: Map<string, string> | undefined;
   for (const key in exact) {
@@ -76,7 +76,7 @@ export function longNumbersIn(holder: unknown, key: string): readonly LongNumber
   return found;
 }
 
-/** Copies the marks from `original` to its shallow copy, so that long numbers still serialize as numbers. Returns the copy. */
+/** Tells `writeJson` which strings of a shallow copy were long numbers in the original, so that it writes them as numbers. Returns the copy. */
 export function inheritLongNumbers<Copy extends object>(
   copy: Copy,
   original: unknown,
@@ -93,8 +93,8 @@ const RAW = randomUUID();
 const RAW_NUMBER = new RegExp(`"${RAW}([^"]+)"`, 'g');
 
 /**
- * Like `JSON.stringify`, but round-trips through `parseJson`. Large doubles use exponent notation. Long numbers keep their original form,
- * provided that there is a replacer or `value` came from `parseJson` or `inheritLongNumbers`.
+ * Like `JSON.stringify`, but round-trips through `parseJson`. Large doubles use exponent notation. Numbers that were parsed into strings
+ * are written as numbers again, but only if a replacer is given or the value came from `parseJson` or `inheritLongNumbers`.
  */
 export function writeJson(value: unknown, replacer?: (name: string, value: unknown) => unknown): string {
   if (!replacer && !marksOf(value)) return replaceRounded(JSON.stringify(value), withExponent);
@@ -163,8 +163,8 @@ function isRounded(text: string): boolean {
 }
 
 /**
- * Many libraries print doubles with 16 or 17 digits, such as 21.100000000000001 for 21.1. In a large number, these digits may be cents, so only
- * small numbers qualify.
+ * Whether the extra digits are only noise from printing a double with 16 or 17 digits, such as 21.100000000000001 for 21.1. Large numbers
+ * never qualify, because their last digits may be cents.
  */
 const isPrintedDouble = (text: string, number: number): boolean =>
   Math.abs(number) < 1e9 && [16, 17].some((digits) => canonical(number.toPrecision(digits)) === canonical(text));

@@ -83,7 +83,7 @@ function faultOfOrder({ group, ordered, onDead }: Partial<Record<keyof AnyKind, 
   return undefined;
 }
 
-/** Checks that kinds sharing a lane agree on its options. A conflict is reported for the later kind. `users` lists all the lane's kinds. */
+/** Checks that a kind's lane options agree with those of the earlier kinds in the same lane. `users` lists all the lane's kinds. */
 export function faultOfSharing(kind: AnyKind, lane: string, users: readonly AnyKind[]): string | undefined {
   const options = optionsOfLane(kind);
   const earlier = users.slice(0, users.indexOf(kind)).filter((other) => faultOfKind(other) === undefined);

@@ -62,7 +62,7 @@ export function lanesOf(kinds: Kinds): Lanes {
     return fault === undefined ? [] : `kind "${kind.name}": ${fault}`;
   });
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
-  // Patterns can add kinds at runtime, but never lanes, so this set is fixed.
+  // A table pattern can add kinds at runtime, but they use existing lanes, so the lanes can be computed once.
   const names = new Set([PRIMARY_LANE, ...[...kinds.values()].map(nameOf)]);
   const all = new Map([...names].map((name) => [name, laneOf(name, using(name))]));
   return {
@@ -79,13 +79,13 @@ export function lanesOf(kinds: Kinds): Lanes {
   };
 }
 
-/** Pass `isPrimary` if the config is available, because its first kind can be primary without `primary: true`. */
+/** Returns a kind's lane name. Pass `isPrimary` if you have the config, whose first kind can be primary without `primary: true`. */
 export const laneNameOf = (kind: AnyKind, isPrimary = kind.primary === true): string =>
   (typeof kind.lane === 'string' ? kind.lane : kind.lane?.name) ?? (isPrimary ? PRIMARY_LANE : kind.name);
 
 /**
- * Checks whether the primary kind has changed without `primary: true`, and if so returns a warning. `name` is the value to persist. It
- * remains the previous name while that kind is still configured, so the warning repeats until the user picks a primary kind.
+ * Returns the primary kind's name to store, and a warning if another kind has become primary merely by being first in the config. If the
+ * previous one is still configured, its name is returned, so the warning repeats until the user sets `primary: true`.
  */
 export function comparePrimary(before: string | undefined, kinds: Kinds): { name: string; warning?: string } {
   const { name = '', primary } = primaryKindOf(kinds) ?? {};

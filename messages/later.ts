@@ -18,7 +18,7 @@ export function timeOf({ delay, at }: When, now = Date.now()): Date | undefined 
   return time === undefined ? undefined : withinAYear(delay === undefined ? 'at' : 'delay', time, now);
 }
 
-/** Like `timeOf`, for a field that is not named `at`. */
+/** Parses a due time that is at most a year ahead. If it is invalid, throws a `BodyError` that names the given field. */
 export const timeIn = (field: string, given: unknown, now = Date.now()): Date =>
   withinAYear(field, readTime(field, given), now);
 

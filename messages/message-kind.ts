@@ -56,7 +56,7 @@ export interface KindOptions {
   sink?: SinkName;
   /** The step names, in order. */
   steps?: readonly string[];
-  /** Whether the kind has a handler for a received message's type. If not, the message is counted and ignored. Defaults to all types. */
+  /** Whether the kind has a handler for a received message's type. If not, the message is counted and ignored. By default, all types are handled. */
   handles?(metadata: Metadata & { error?: string | undefined }): boolean;
   /** @internal The keys of `on`. */
   handledTypes?: readonly string[];
@@ -151,7 +151,7 @@ export interface TableKind<Message = unknown> extends Kind<Message> {
   columns: readonly string[];
 }
 
-/** A `TableKind` with an `answer` on its HTTP route. Webhook routes are the exception. */
+/** A `TableKind` whose HTTP route, if it has one, always has a response text. This does not apply to webhook routes. */
 export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
 
 export const DEFAULT_ANSWER = 'The message was accepted.';
@@ -295,6 +295,6 @@ function checkAliases(kind: AnyKind, all: readonly AnyKind[]): void {
   }
 }
 
-/** Whether the kind's table may be missing at startup, because it only appears after the source sends a description. */
+/** Whether the kind's destination table may still be missing at startup. This applies to tables that we create or that a pattern has matched. */
 export const appearsLater = ({ copying, matched }: AnyKind): boolean =>
   copying?.create === true || matched !== undefined;

@@ -8,7 +8,7 @@ import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';
 import type { Position, Progress } from './steps.ts';
 
-/** `canceled` and `erased` mark permanently discarded messages. A canceled message was never dead-lettered in its current cycle. */
+/** Why a message is dead or discarded. `canceled` and `erased` are permanent discards. A canceled message was never dead in its current cycle. */
 export type DeadLetterReason =
   'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
@@ -110,7 +110,7 @@ interface MessageBase extends Arrived, Position {
   followsFailure?: boolean | undefined;
   /** True if the current cycle's content was erased. */
   isErased?: boolean | undefined;
-  /** The older version that is still in the destination until the first attempt is settled. Only set on a `new` version of a copied row. */
+  /** The older version, which stays in the destination until this one's first attempt is settled. Only set for copied rows in the state `new`. */
   replaces?: KeptMessage | undefined;
 }
 

@@ -3,11 +3,14 @@
 import { fieldsOf } from './body.ts';
 import { inheritLongNumbers, type LongNumber, longNumbersIn, type Path } from './json.ts';
 
-/** Below this limit, a double is exact to a tenth of a cent. */
+/** We only round numbers below this limit, where a double is still accurate to a tenth of a cent. */
 const LARGEST_FRACTION = 1e13;
 /** Below this limit, doubles are subnormal and lose precision. */
 const SMALLEST_FRACTION = 2 ** -1022;
-/** Tells money from quotients. Money has up to six decimal places, while PostgreSQL gives quotients below a trillion at least eight. */
+/**
+ * Numbers with up to this many decimals may be money, so we never round them. Division in PostgreSQL gives at least eight decimals for
+ * results below a trillion, so averages can still be rounded.
+ */
 const PLACES_OF_AMOUNTS = 6;
 
 export function isLongFraction({ digits }: LongNumber): boolean {
@@ -41,7 +44,7 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
   const rounded = (chosen: readonly LongNumber[]) => replaceNumbers(data, chosen, Number);
   const paths = new Set(refusalsOf(data).map(({ path }) => keyOf(path)));
   const refused = fractions.filter(({ path }) => paths.has(keyOf(path)));
-  // In a union of objects, a violation may come from a member that the sender did not intend.
+  // A union reports the violations of all its members, so a number rejected by one member may not need rounding for another.
   const isInUnion = refused.some(({ path }) => path.some((_, n) => paths.has(keyOf(path.slice(0, n)))));
   const likely = rounded(refused);
   if (!isInUnion && accepts(likely)) return likely;
@@ -53,13 +56,13 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
     (refused.length < fractions.length ? fewestOf(fractions, fits) : undefined) ??
     (acceptsUpgraded &&
       (acceptsUpgraded(data) ? [] : fewestOf(fractions, (chosen) => acceptsUpgraded(rounded(chosen)))));
-  // Round invalid data too, so that the validation error points to the real problem.
+  // If no rounding makes the data valid, still round the rejected fractions, so that the validation error points to the real problem.
   return needed ? rounded(needed) : likely;
 }
 
 const keyOf = (path: Path): string => path.join('/');
 
-/** These limits keep a message from being validated thousands of times. */
+/** These limits bound the search for numbers to round, which could otherwise validate a message thousands of times. */
 const MAX_COMBINED = 4;
 const MAX_RESTORED = 16;
 
@@ -85,7 +88,7 @@ function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) =
   return undefined;
 }
 
-/** Copy-on-write: only objects and arrays that contain a replaced number are cloned. */
+/** Returns the data with the given numbers replaced. Only objects and arrays that contain one are cloned, and the input is not mutated. */
 export function replaceNumbers(
   data: unknown,
   numbers: readonly LongNumber[],
@@ -112,7 +115,7 @@ const NEUTRAL = new Set<unknown>(['null', 'undefined', 'union']);
 
 /** Whether the schema requires a number and rejects strings for a top-level field, or for its items if `isList` is set. */
 export function needsNumber({ refusalsOf, acceptsUpgraded }: Checker, field: string, isList: boolean): boolean {
-  // An upgrade function may expect a string here.
+  // The kind's upgrade function may accept a string that the schema rejects, so we cannot be sure that a number is required.
   if (acceptsUpgraded) return false;
   const refusals = refusalsOf({ [field]: isList ? ['1'] : '1' });
   if (refusals.some(({ path, expected }) => path.length === 0 && expected === 'union')) return false;

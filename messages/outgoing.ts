@@ -11,7 +11,7 @@ export interface Outgoing {
   source: string;
   /** For a source row: its table, its primary key, and the ID of the table description it depends on. */
   row?: { table: string; key: Readonly<Record<string, string | undefined>>; description?: string };
-  /** See `Version`. Not included in the body. */
+  /** Stored versions below this number are replaced even if their content is the same. Not included in the body. */
   rerun?: number | undefined;
   data?: unknown;
   /** The data as JSON text. It is not parsed, so numbers keep all their digits. */
@@ -31,7 +31,7 @@ export interface Outgoing {
 
 /** Sent instead of data when a row was deleted, or when a row or outbox entry must be dead-lettered. */
 export type Notice =
-  /** `filtered` means that the row exists but does not match `where`. `key_data` is the key in the form that handlers receive. */
+  /** `filtered` means that the row still exists but fails the table's filter. `key_data` is the key in the form that handlers receive. */
   | { deleted: 'keep' | 'follow'; filtered?: true; key_data?: unknown; successor?: { message_id: string; key: object } }
   | { refused: string }
   | { refused_by_source: string; sent: object }
@@ -47,7 +47,7 @@ export const idOfReceived = (kind: string, key: string): string => idOfName(JSON
 /** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
 export const HTTP_SOURCE = 'storefront';
 
-/** Derives the ID of a user's first HTTP message from the request's key, or from its body if there is no key. */
+/** Derives an HTTP message's ID from the user and the request's key, or its body if there is no key. A repeat after a failure gets another ID. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
   idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));
 

@@ -46,7 +46,7 @@ function nameOf(key: unknown): string {
 /** The fallback group for deletions when the row's group is unknown. If they were ungrouped, a group hold would pause the whole lane. */
 const DELETED_ROWS = '(deleted rows)';
 
-/** Returns the message's group. Deletions and unreadable versions have no data to derive a group from, so they inherit `groupOfRow`. */
+/** Returns the message's group. Deletions and unreadable versions have no data to derive it from, so they keep the row's previous group. */
 export function groupOfContent(content: Content, groupOfRow?: string): string {
   if ('message' in content) return content.group ?? NO_GROUP;
   if ('unreadable' in content) return groupOfRow ?? NO_GROUP;

@@ -25,7 +25,7 @@ export interface Plugin {
   keepsMessages?: true;
   /** Returns errors that are fatal only to the web process, such as a missing secret that no other process needs. */
   webFaults?: (kinds: Kinds) => string[];
-  /** Reports configured queue or exchange names that collide with ours. These abort startup, so that we never use another program's. */
+  /** Reports other programs' queues and exchanges in the config whose names collide with ours. Startup then fails, so we never take them over. */
   brokerFaults?: (kinds: Kinds, rabbitmq: OwnBroker) => string[];
   /** Returns config errors that involve more than one kind. */
   faults?: (kinds: Kinds) => string[];

@@ -103,9 +103,9 @@ export interface RecordContext {
 }
 
 /**
- * Logs each message's last attempt from its row. Await this before updating the row: the update overwrites the attempt, and the consumer
- * may have crashed before logging it. Skips attempts that are at least `maxAge` ms old or that the kind does not log, and messages not yet
- * attempted in this cycle. Also skips canceled messages (already logged) and erased messages (a record would restore the erased content).
+ * Writes each message's last attempt from its row to the attempt log, in case the consumer crashed before doing so. Await this before
+ * updating the row, which overwrites the attempt. Skips attempts that are at least `maxAge` ms old or that the kind does not log. Also
+ * skips messages that have no attempt in this cycle, are canceled (already logged), or are erased (a record would restore their content).
  */
 export function recordLastAttempts(
   messages: readonly KeptMessage[],
@@ -142,7 +142,7 @@ export function recordOfAttempt(
 export function recordedOf(message: KeptMessage, kinds: Kinds): RecordedContent | undefined {
   const { state, error, progress, cycle, attempt } = message;
   const content = contentOf(message, kinds);
-  // The attempt ended a step, so `progress.step` is the step that ran.
+  // Waiting without an error means that a step has finished or been postponed, so `progress.step` is the step that ran.
   if (state === 'waiting' && !error && progress) return recordedStep(content, progress.step);
   return recordedAttempt(content, progress, { cycle, attempt: attempt - 1 });
 }

@@ -50,8 +50,8 @@ export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string 
   hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';
 
 /**
- * Returns the TTL in milliseconds for a dead letter's copy in the broker, or undefined for no TTL. The copy must not outlive the message, because
- * `erase` needs the message to find it. RabbitMQ only expires messages at the head of a queue, so the TTL is capped at the project's retention.
+ * Returns the TTL in milliseconds for a dead letter's copy in the broker, or undefined for none. The copy must not outlive the message, which erasure needs to
+ * find it. The TTL is capped at the project's retention, because RabbitMQ only expires the head of a queue, so one long-lived copy would hold up the rest.
  */
 export function expirationOf(kinds: Kinds, kind: string): number | undefined {
   const time = Math.min(...Object.values(retentionOf(kinds)), ...Object.values(retentionOf(kinds, kinds.get(kind))));
@@ -120,7 +120,7 @@ function faultsOfLateAttempts(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
   );
 }
 
-/** Describes each `keep` option that retains a kind in `some` for less than `time` ms. */
+/** Finds the `keep` options of the given kinds that are shorter than `time` ms, and describes each for an error message. */
 function shorterThan(time: number, kinds: Kinds, some: readonly AnyKind[]): string[] {
   const options = some.flatMap((kind) =>
     KIND_FIELDS.filter((field) => retentionOf(kinds, kind)[field] < time).map((field) => {

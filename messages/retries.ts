@@ -21,7 +21,7 @@ export const retryPolicyOf = (maxAttempts: number, retryDelays: string): RetryPo
 /** Returns a lookup from kind name to retry policy. Throws a `ConfigurationError` listing any invalid options. */
 export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) => RetryPolicy {
   const faults: string[] = [];
-  // Keyed by the options object, because kinds created later from a pattern share their placeholder's options.
+  // Keyed by the options object instead of the name, because kinds that a table pattern creates at runtime share the pattern's options.
   const policies = new Map<RetryOptions | undefined, RetryPolicy>();
   for (const { name, retries } of kinds.values()) {
     if (retries === undefined) continue;

@@ -45,12 +45,12 @@ function fieldOf(schema: DataSchema, name: string): unknown {
   }
 }
 
-/** Returns the value unchanged if it fails validation, so that deleting an invalid row still resolves its dead letter. */
+/** Parses a key value with its schema. An invalid value is returned as is, so that deleting an invalid row still resolves its dead letter. */
 function transformed(field: unknown, value: unknown): unknown {
   if (!isStandard(field)) return value;
   const result = field['~standard'].validate(value);
   if (!(result instanceof Promise)) return result.issues ? value : result.value;
-  // Zod returns a promise if a transformation throws.
+  // Zod returns a rejected promise if a transformation throws. Avoid an unhandled rejection.
   result.catch(() => undefined);
   return value;
 }

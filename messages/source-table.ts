@@ -44,7 +44,7 @@ export interface TablePattern {
   entries: readonly SourceTable[];
 }
 
-/** Controls whether a source publishes data added or moved by migrations. */
+/** Controls whether a source publishes columns and tables that a migration has added or moved. */
 export interface Decisions {
   /** With `wait`, new columns and tables with secret-looking names are withheld until the config allows them. Defaults to `publish`. */
   newSecrets?: 'wait' | 'publish' | undefined;
@@ -89,7 +89,7 @@ interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'map'>> {
   name?: string;
   /** The kind's previous names. */
   aliases?: readonly string[];
-  /** See `Kind`. */
+  /** Makes this the primary kind, which handles messages without a type. */
   primary?: true;
   /** By default, all copies share the `copies` lane. They run no handlers, so they do not block each other. */
   lane?: string | LaneOptions;
@@ -128,7 +128,7 @@ export const copyOf =
   (source: string): TableKind => {
     const { columns, aliases, primary, lane = 'copies', retries, schema, table = source } = options;
     const { create = false, record = 'all', except, where } = options;
-    // Cast, because `Copying` is a public type and the source converts the values anyway. Don't wrap `map`: the source hashes its code.
+    // The cast is safe, because the source converts the returned values to text. A wrapper would hide the user's code, which the source hashes.
     const map = options.map as Copying['map'];
     const name = (options.name ?? '*').replace('*', () => nameOf(source, columns === undefined));
     const listed = columns ?? [];
@@ -164,8 +164,8 @@ const warningsOfCopy = ({ deletes, ...options }: Readonly<Record<string, unknown
 ];
 
 /**
- * Derives a kind name: `public."Line items"` becomes `Line_items`. `ticket` is reserved, so that table keeps its schema prefix. For
- * backward compatibility, copies with a column list get ASCII-only names.
+ * Derives a kind name: `public."Line items"` becomes `Line_items`. A table named `ticket` keeps its schema prefix, because that kind name
+ * is reserved. For backward compatibility, copies with a column list get ASCII-only names.
  */
 function nameOf(table: string, keepsLetters: boolean): string {
   const name = table

@@ -3,7 +3,7 @@ import type { Send } from './send.ts';
 import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 
-/** An object can be a `Date`, a `Buffer`, an array or a JSON column value. Pass money as a string to avoid rounding. */
+/** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
 export type Row = Readonly<Record<string, Value>>;
 
@@ -52,7 +52,7 @@ export interface Progress {
   results: Readonly<Record<string, unknown>>;
   /** The step that ran last. */
   step: string;
-  /** The message's position when its next step began or was postponed. */
+  /** The cycle and attempt in which a step last finished or was postponed. The current step's attempts are counted from there. */
   cycle: number;
   attempt: number;
 }

@@ -56,8 +56,8 @@ export const tablesOf = (configured: ConfiguredTables, names: readonly string[])
 ];
 
 /**
- * Returns the kinds to register at startup for a source's patterns. `copyOf` creates one kind per table, so a placeholder kind stands in
- * for them. It carries the lane and retry options, so that processes can declare queues before any table is known.
+ * Returns the kinds to register at startup for a source's table patterns. `copyOf` creates one kind per table, but no table is known yet,
+ * so it gets a placeholder kind. The placeholder has the lane and retry options that processes need to declare their queues.
  */
 export const kindsOfPatterns = (source: string, configured: ConfiguredTables): AnyKind[] =>
   (configured.patterns ?? []).flatMap((found) =>
@@ -123,7 +123,7 @@ export function hideOf(kinds: Kinds, name: string, origin: unknown): Hide | unde
   return matching.find((kind) => kind?.name === name)?.hide;
 }
 
-/** Whether `hideOf` could return any fields for this kind, given some origin. */
+/** Whether a kind may have hidden fields. An unknown kind may, because a table pattern could still create it. */
 export function mayHide(kinds: Kinds, name: string): boolean {
   const known = kinds.get(name);
   return known ? known.hide !== undefined : [...kinds.values()].some(({ standsFor }) => standsFor);

@@ -59,7 +59,10 @@ export interface Publisher {
    * Rejects with a `TransientError` if no consumer replies within the timeout. In that case, retry the call before reusing the key.
    */
   cancel(kind: AnyKind | string, options: { key: string }): Promise<'canceled' | 'too_late' | 'unknown'>;
-  /** Like `cancel`, but makes the message `due` immediately. Ordered groups keep their order. `too_late` means that the message has finished. */
+  /**
+   * Makes the waiting message with this key due immediately. Ordered groups keep their order. `too_late` means that the message has
+   * finished. Otherwise behaves like `cancel`.
+   */
   runNow(kind: AnyKind | string, options: { key: string }): Promise<'due' | 'too_late' | 'unknown'>;
   /** Waits for pending calls, then closes the connection. An open connection keeps the process alive. */
   close(): Promise<void>;
@@ -94,7 +97,7 @@ export function createPublisher(
     process.emitWarning(`publisher.send: ${warning}`),
   );
 
-  /** Resolves once the broker confirms. For a command, `reply` resolves with undefined if the connection closes or the call times out first. */
+  /** Resolves once the broker confirms. For a command, the result holds a promise of the reply, which yields undefined on disconnect or timeout. */
   async function publish(publication: Omit<Publication, 'routingKey'>, route: Route, stop: AbortSignal) {
     const { use } = await (broker ??= connect(url, { name: system, prefix, timeout }));
     const { correlationId } = publication;
@@ -221,7 +224,7 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
     const publisher = await confirming.createPublisher(connection);
     const intakeKeyOf = createIntakeKeys((probes) => publisher.publishAll(probes, timeout));
     const known = new Map<string, { key: Promise<string>; until: number }>();
-    /** Falls back to `primary_queue` if the lane has no queue. That happens for the primary kind, or before any consumer has started. */
+    /** Returns the lane's routing key, or that of `primary_queue` if the lane has no queue of its own, e.g. before any consumer has started. */
     const laneKeyOf = (lane: string): Promise<string> => {
       const found = known.get(lane);
       if (found && performance.now() < found.until) return found.key;
@@ -232,7 +235,7 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
       return key;
     };
     let latest = Promise.resolve('');
-    /** Resolves in call order, even though some lookups need a round trip to the broker. */
+    /** Looks up a routing key. Results resolve in call order, so that a slow lookup cannot reorder messages. */
     const keyFor = (route: Route): Promise<string> =>
       (latest = latest.then(async () => (await intakeKeyOf(route)) ?? laneKeyOf(route.lane)));
     return { connection, publisher, keyFor };

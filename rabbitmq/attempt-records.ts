@@ -61,10 +61,10 @@ const Tally = Type.Object({
 export type Tally = Static<typeof Tally>;
 const tallyValidator = Compile(Tally);
 
-/** A tally longer than this is sent without its title. Headers must fit in one frame, and a row's title contains its whole key. */
+/** Above this JSON length, we omit the sample record's title, which can contain a row's whole key. AMQP headers must fit in one frame. */
 const LONGEST_TALLY = 2_000;
 
-/** Announces a tally in a header. The body is an empty list of records, so subscribers that only read records are not affected. */
+/** Announces the count of unrecorded attempts in a header. The body is an empty list, so subscribers that only read records are unaffected. */
 export function tallyAnnouncement(tally: Tally): Publication {
   const whole = JSON.stringify(tally);
   const text =

@@ -10,7 +10,7 @@ const CHUNK_BYTES = 250_000;
 /** Splits a row version's publication into chunks. Each body is a JSON header line followed by the chunk's bytes. */
 export function inChunks(whole: Publication): Publication[] {
   const { messageId, type: kind, body } = whole;
-  // Count each chunk against the consumer's prefetch limit as if it were a list of the same size.
+  // Chunks are large, so make each one count as a full list of messages toward the prefetch limit of its consumer.
   const headers = { ...whole.headers, [HEADERS.members]: MAX_IN_LIST };
   return Array.from({ length: Math.ceil(body.length / CHUNK_BYTES) }, (_, n) => {
     const start = n * CHUNK_BYTES;

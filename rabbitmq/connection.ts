@@ -25,9 +25,9 @@ const SOCKET = { noDelay: true, writableHighWaterMark: 256 * 1024 };
 /** The combined timeout for the TCP, TLS and AMQP handshakes, in milliseconds. The shorter value applies when there are several nodes to try. */
 const CONNECT_TIMEOUT = 10_000;
 const CONNECT_TIMEOUT_OF_SEVERAL = 4_000;
-/** Milliseconds between reads from a paused connection. Must be less than the shortest heartbeat. */
+/** How often a paused connection still reads from its socket, in ms. Must be below the shortest heartbeat interval, or amqplib disconnects. */
 const PAUSED_READ = 400;
-/** A grace period after a pause, in milliseconds. Replies may still be queued behind unread deliveries. */
+/** How long to ignore failed health checks after a paused connection resumes, in ms. Their replies may be stuck behind unread deliveries. */
 const CATCH_UP = 10_000;
 
 export interface BrokerConnection {
@@ -182,7 +182,7 @@ type Node = Pick<BrokerConnection, 'model' | 'prefix'>;
  */
 async function checkNode(node: Node, limit: number): Promise<Answer> {
   const asking = askForMajority(node);
-  // Split the timeout in two. When a suspended process resumes, the first timer fires immediately, even if the reply has already arrived.
+  // Use two timers. If the process was suspended, the first fires as soon as it resumes, and the second leaves time to read a waiting reply.
   const answer = (await inTime(asking, limit / 2)) ?? (await inTime(asking, limit / 2));
   if (answer) return answer;
   throw new Error(
@@ -218,7 +218,7 @@ function joinWrites(stream: Duplex): void {
 
 const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
 
-/** Redeclares the existing `primary_queue` binding. This operation requires a cluster majority. */
+/** Tests whether the node can reach a cluster majority by redeclaring an existing binding, a harmless operation that needs one. */
 async function askForMajority(node: Node): Promise<Answer> {
   try {
     await onChannel(node, (channel) =>

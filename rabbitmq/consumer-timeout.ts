@@ -21,8 +21,8 @@ interface QueueDetails {
 }
 
 /**
- * Returns configuration advice if the queue's consumer timeout may be shorter than `longest`, the maximum time in ms that a delivery stays
- * unacknowledged. Queues lack `x-consumer-timeout` if they were declared by release 0.1.0 or before RabbitMQ 4.
+ * Returns configuration advice if the queue's consumer timeout may be too short. `longest` is the maximum time in ms that a delivery stays
+ * unacknowledged. Queues declared by release 0.1.0, or on RabbitMQ before version 4, have no `x-consumer-timeout` of their own.
  */
 export async function adviseOnTimeout(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,

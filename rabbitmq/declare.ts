@@ -193,8 +193,8 @@ export function brokerOf(settings: {
 }
 
 /**
- * Rejects with a `BrokerUnavailableError` if the cluster has fewer than `members` nodes. Nodes that are down still count, because they
- * receive their replica when they recover.
+ * Rejects with a `BrokerUnavailableError` if the cluster has too few nodes for the queue's replicas. Nodes that are down still count,
+ * because they receive their replica when they recover.
  */
 export async function requireNodes(queue: string, { members, management }: Replication): Promise<void> {
   if (members === 1) return;

@@ -48,7 +48,7 @@ export async function filterQueue(
   }
 }
 
-/** Takes `wanted` messages, or fewer if the queue runs out. Uses a new consumer per batch, so that the broker sends no extra messages. */
+/** Takes the requested number of messages, or fewer if the queue runs out. A new consumer per batch keeps the broker from sending extra ones. */
 async function take(channel: Channel, queue: string, wanted: number): Promise<ConsumeMessage[]> {
   const batch: ConsumeMessage[] = [];
   const full = new AbortController();

@@ -5,7 +5,7 @@ import type { Publication } from './publisher.ts';
 import { TICKET_TYPE } from './tickets.ts';
 import { INTAKE_KEY, ORDERS_EXCHANGE } from './topology.ts';
 
-/** Guarantees that the source will not resend anything it published before `at`, a Unix timestamp in milliseconds. */
+/** A source's promise not to resend anything it published before the given time (Unix milliseconds). */
 interface Heartbeat {
   source: string;
   at: number;

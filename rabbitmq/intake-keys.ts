@@ -16,12 +16,12 @@ export interface Sending {
 /** Resolves with undefined if the message goes directly to its lane's queue. Rejects with a `BrokerUnavailableError`. */
 export type IntakeKeyOf = (sending: Sending) => Promise<string | undefined>;
 
-/** The cache TTL for a negative result (the kind is not ordered), in milliseconds. */
+/** How long to remember that a kind is not ordered before probing the broker again, in milliseconds. */
 const UNBOUND_FOR = 1_000;
 
 /**
  * Consumers bind a routing key for each ordered kind, so probing the broker reveals which kinds are ordered. A probe needs only publish
- * permission. Results are cached for the lifetime of the connection, which closes if a publish fails.
+ * permission. Positive results are cached for the lifetime of the connection, which closes if a publish fails.
  */
 export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   const answers = new Map<string, { isBound: Promise<boolean>; until: number }>();
@@ -40,7 +40,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
     const known = answers.get(key);
     if (known && performance.now() < known.until) return known.isBound;
     const ask = async () => {
-      // The second probe detects an alternate exchange, which would make every key look bound and cause messages to miss their lane.
+      // Also probe a key that is never bound. If it is routed too, an alternate exchange is catching everything, so the first probe proves nothing.
       if (await isRouted(key)) return !(await isRouted(NOWHERE));
       answer.until = performance.now() + UNBOUND_FOR;
       return false;
@@ -53,7 +53,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   return async ({ kind, isOrdered, needsIntake }) => {
     const key = orderedKey(kind);
     if (isOrdered) return key;
-    // A message and its commands must take the same route, regardless of what each sender knows about the kind.
+    // Ask the broker even for an unordered kind's commands and scheduled messages, so that all senders route them to the same intake queue.
     const mayBeBound = (isOrdered === undefined || needsIntake) && Buffer.byteLength(key) <= LONGEST_KEY;
     if (mayBeBound && (await isBound(key))) return key;
     return needsIntake ? INTAKE_KEY : undefined;

@@ -8,7 +8,7 @@ interface Delivery {
   content: Buffer;
 }
 
-/** A process-wide limit. The Helm chart sizes the temp directory at twice this value. */
+/** The maximum total size of a process's spill files. The Helm chart sizes the temp directory at twice this value. */
 const MAX_BYTES = 512 * 1024 * 1024;
 let usedBytes = 0;
 

@@ -107,12 +107,12 @@ interface Effect {
   remedy?: string | undefined;
 }
 
-/** docs/upgrading.md recommends this delivery limit for queues whose limit cannot be disabled. */
+/** A delivery limit this high counts as unlimited. docs/upgrading.md recommends it for queues whose limit cannot be disabled. */
 const HARMLESS_LIMIT = 1_000_000;
 
 /**
- * Policies override queue arguments for `overflow` and `delivery-limit`. Queue arguments override policies for `dead-letter-exchange` and
- * `dead-letter-strategy`. For length limits and TTLs, the lower value wins.
+ * Lists the harmful effects of policies on a queue. Policies override queue arguments for `overflow` and `delivery-limit`, but not for
+ * `dead-letter-exchange` and `dead-letter-strategy`. For length limits and TTLs, the lower value wins.
  */
 function effectsOn({ arguments: own, holdsCopies }: Queue, settings: ReadonlyMap<string, Setting>): Effect[] {
   const delay = own['x-message-ttl'];
@@ -191,7 +191,7 @@ function replaces({ value, policy }: Setting, known: Setting): boolean {
   // A negative delivery limit means unlimited.
   if (typeof value === 'number' && typeof known.value === 'number')
     return value >= 0 && (known.value < 0 || value < known.value);
-  // If two policies have the same priority, assume the worst case.
+  // An operator policy overrides a regular one. Between tied policies, assume the worst: any other value replaces the safe `reject-publish`.
   return policy.isOperator !== known.policy.isOperator || known.value === 'reject-publish';
 }
 

@@ -6,7 +6,7 @@ import { DEAD_LETTER_EXCHANGE } from './topology.ts';
 
 /** The maximum length of the error header, in characters. This keeps the header table small. */
 const LONGEST_HEADER_TEXT = 200;
-/** The maximum length of kind and source names. AMQP short strings hold 255 bytes, and manually published messages can use any name. */
+/** Kind and source names are cut to this length to fit AMQP's 255-byte strings. A manually published message can have names of any length. */
 const LONGEST_NAME = 60;
 
 /**

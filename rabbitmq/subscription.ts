@@ -14,7 +14,7 @@ const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 const MAX_PAUSE = 10_000;
 /** The minimum prefetch limit, regardless of how many messages each delivery contains. */
 const MIN_PREFETCH = 3;
-/** If the prefetch limit is too high by this factor, lower it immediately. Waiting until the limit is reached would use too much memory. */
+/** If the prefetch limit is too high by this factor, lower it at once. Normally we wait until it is reached, but that would use too much memory. */
 const FAR_TOO_HIGH = 16;
 /** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
@@ -44,13 +44,14 @@ export async function createSubscription(
   const channel: Channel = await connection.model.createChannel();
   const weightOf = weigh ?? (() => 1);
   const waiting: ConsumeMessage[] = [];
-  /** Running totals for `waiting`. */
+  /** The total message count and size of the deliveries that are waiting to be batched. */
   const ready = { messages: 0, bytes: 0 };
   /** Oldest first. Not a `Set`, which would retain acknowledged bodies until the next full GC. */
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let unpause: (() => void) | undefined;
-  // Spill to disk only for other programs' queues. Our own messages are small enough to trickle through a paused connection.
+  // Spilling to disk ends a long pause before the broker disconnects us. Our own queues don't need it: their messages are small enough to
+  // get through a paused connection in time.
   const overflow = typeof name === 'string' ? createOverflow() : undefined;
   let pauseTimer: NodeJS.Timeout | undefined;
   let noRoom = '';
@@ -129,7 +130,7 @@ export async function createSubscription(
    */
   const isAtLimit = () =>
     unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
-  /** True if most of the prefetch window is empty or taken up by finished messages. A consumer that is just busy must not fetch more. */
+  /** Whether to fetch beyond the prefetch limit. True only if messages in progress fill less than half the window, so a busy consumer gets no more. */
   const hasRoom = (inProgress: number): boolean => {
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);

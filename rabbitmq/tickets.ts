@@ -37,21 +37,21 @@ export interface RetryTransport {
   readonly name: RetryTransportName;
   /** Delays in milliseconds that need their own queue. */
   readonly ttlDelays: readonly number[];
-  /** Rounds `milliseconds` up to a nearby supported delay, or down if there is none. A ticket that arrives early is republished with the remaining delay. */
+  /** Rounds a delay up to a nearby supported value, or down if there is none. A ticket that arrives early is republished with the remaining delay. */
   delayFor(milliseconds: number): number;
   /** Returns where to publish a ticket so that it arrives in the lane after `delay`, which must come from `delayFor`. */
   route(delay: number, lane: string): Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
 }
 
-/** The broker does not support the configured transport. */
+/** The broker lacks the delayed-message plugin that the `RETRY_TRANSPORT` setting asks for. */
 export class RetryTransportUnavailableError extends Error {
   readonly code = 'RETRY_TRANSPORT_UNAVAILABLE';
   override readonly name = 'RetryTransportUnavailableError';
 }
 
 /**
- * Chooses the transport based on `RETRY_TRANSPORT`. `auto` prefers `plugin` and falls back to `ttl`. `delays` lists the retry policy's
- * delays in milliseconds. Throws a `RetryTransportUnavailableError` if the plugin is required but missing.
+ * Chooses how to delay retries. With `RETRY_TRANSPORT=auto`, prefers the delayed-message plugin and falls back to TTL queues. Delays are in
+ * milliseconds. Throws a `RetryTransportUnavailableError` if the plugin is required but missing.
  */
 export function chooseRetryTransport(
   setting: 'auto' | RetryTransportName,
@@ -130,8 +130,8 @@ export function ticketsFor(
 }
 
 /**
- * Creates tickets for messages that are due now. Set `redelivered` if the ticket replaces a redelivery. In that case, the previous consumer
- * may still settle the attempt but fail to publish afterward, so the ticket's consumer must complete that step.
+ * Creates tickets for messages that are due now. Set `redelivered` if the ticket replaces a redelivery. The previous consumer may still
+ * commit its attempt without publishing the record and the next ticket or dead letter, so the flag tells the new consumer to publish them.
  */
 export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], userId?: string): Publication[] =>
   shareTickets(

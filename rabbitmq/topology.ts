@@ -15,7 +15,7 @@ interface Binding {
   exchange: string;
   queue: string;
   routingKey: string;
-  /** For a headers exchange. */
+  /** The header values to match, if the queue is bound to a headers exchange. */
   arguments?: Record<string, string>;
 }
 export interface Exchange {
@@ -142,8 +142,8 @@ export const orderedLanesOf = ({ all }: Lanes): string[] =>
   [...all.values()].flatMap(({ name, ordered }) => (ordered ? name : []));
 
 /**
- * The intake queues for the given lanes, excluding the exchange. Bindings are never removed. Otherwise, a consumer with an outdated config
- * could disable a kind's ordering.
+ * The intake queues and bindings for the given lanes. We never remove bindings, because a consumer with an outdated config could then
+ * disable a kind's ordering.
  */
 export const intakeTopology = (broker: Broker, lanes: Lanes, names = orderedLanesOf(lanes)): Topology => ({
   exchanges: [],
@@ -199,7 +199,7 @@ export const kafkaRelayTopology = (broker: Broker): Topology => ({
   bindings: [bindingOf(broker, ATTEMPTS_EXCHANGE, KAFKA_QUEUE, '#')],
 });
 
-/** The consumer topology. The `ttl` transport needs one queue per entry in `ttlDelays` (ms), and `plugin` needs the delayed exchange. */
+/** The consumer topology. Retries need either the delayed-message exchange or one wait queue for each delay in `ttlDelays` (ms). */
 export function consumerTopology(
   broker: Broker,
   retry: { ttlDelays: readonly number[]; delayedExchange: boolean },

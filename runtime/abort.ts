@@ -51,8 +51,8 @@ export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | 
 }
 
 /**
- * Deduplicates concurrent calls to an expensive `read` and caches the result. `lasts` maps the read's duration to the cache TTL. `now` is a
- * monotonic clock. All times are in milliseconds. Errors from `read` propagate to the callers.
+ * Wraps an expensive read so that concurrent calls share one run, and caches the result. The `lasts` callback computes the cache TTL from
+ * how long the read took. The clock must be monotonic, and all times are in milliseconds. Errors are not cached.
  */
 export function shareReading<T>(
   read: () => Promise<T>,
@@ -75,7 +75,7 @@ export function shareReading<T>(
   };
 }
 
-/** Returns the exponential backoff after `failures` consecutive failures, in milliseconds. Jitter shortens it by up to 25%. */
+/** Returns the exponential backoff for the given number of consecutive failures, in milliseconds. Jitter shortens it by up to 25%. */
 export function backoffDelay(
   failures: number,
   { shortest, longest }: { shortest: number; longest: number },

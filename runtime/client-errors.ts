@@ -19,7 +19,7 @@ const TOO_LARGE: Answer = [
   `The URL and the headers are larger than ${limitOf(maxHeaderSize)}. Send fewer cookies or a shorter token, or raise the limit of the server with --max-http-header-size in NODE_OPTIONS.`,
 ];
 
-/** How long to let a client finish sending headers, in milliseconds. Closing sooner would reset the connection before the response is read. */
+/** How long the socket stays open after we reject oversized headers, in ms. Closing while the client is still sending would lose our response. */
 const LINGER = 2_000;
 
 /** Handles a server's `clientError` event. */

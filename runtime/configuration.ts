@@ -89,7 +89,7 @@ function describeFault(
     : example === ''
       ? `is not valid. ${description}`
       : `must look like ${String(example)}`;
-  // URLs can contain passwords, so their values are not shown either.
+  // Never show the value of a secret, or of a URL, which may contain a password.
   const isShown = isSecret !== true && !/_URLS?$/.test(name) && fault.startsWith('must');
   return `${name}${isShown ? ` is "${value}" but` : ''} ${fault}`;
 }
@@ -131,7 +131,7 @@ export function faultOfUrls(text: string, schemes: string): string | undefined {
 
 function faultOf(url: string, schemes: string): string | undefined {
   if (!new RegExp(`^(${schemes})://`).test(url)) {
-    // `amqps?` becomes `amqp:// or amqps`.
+    // Spell out the scheme pattern, so that `amqps?` reads "amqp:// or amqps://".
     return `does not begin with ${schemes.replace(/^(\w+)s\?$/, '$1:// or $1s')}://`;
   }
   const fault = faultOfUrl(url);

@@ -34,7 +34,7 @@ export function readEnvFile(file, keepsHash = () => true) {
       warn('it is ignored. Write NAME=value, or begin a comment with #');
       continue;
     }
-    /** Omit unusual names from warnings, because they may be fragments of a multiline secret. @type {Warn} */
+    /** Warns about this variable. An unusual name is left out, because it may be a fragment of a multiline secret. @type {Warn} */
     const doubt = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
     const rest = [right.replace(/^[\s\p{Cf}]+/u, ''), ...lines.slice(line)].join('\n');
     const quoted = /^['"`]/.test(rest) ? readQuoted(rest, doubt) : undefined;

@@ -1,8 +1,8 @@
 import { CodedError } from './logger.ts';
 
 /**
- * Stored in each database, so that older releases refuse to open a database they would damage. The format number is incremented by every
- * release that stores something new. Release 0.1.0 uses format 1 but did not record it.
+ * A format version stored in each database, so that older releases refuse to open a database they would damage. Every release that stores
+ * something new increments it. Release 0.1.0 used format 1 but did not record it.
  */
 export interface StoreFormat {
   format: number;

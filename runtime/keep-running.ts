@@ -16,9 +16,9 @@ interface Options {
 const BACKOFF: Backoff = { shortest: 250, longest: 5_000 };
 
 /**
- * Runs `session` until `stop` is aborted, restarting it with backoff whenever it ends or fails. The session calls `works` once it is
- * healthy, which resets the backoff. If each session is a single poll, the minimum backoff acts as the polling interval. Rejects only if
- * `onFailure` throws. Errors after `stop` is aborted are ignored.
+ * Runs a session until the signal aborts, restarting it with backoff whenever it ends or fails. The session gets a callback to call once it
+ * is healthy, which resets the backoff. If each session is a single poll, the minimum backoff acts as the polling interval. Rejects only if
+ * `onFailure` throws. Errors after the abort are ignored.
  */
 export async function keepRunning(
   session: (works: () => void) => Promise<void>,

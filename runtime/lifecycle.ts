@@ -94,7 +94,7 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
     },
     async ({ signal, err }) => {
       if (err) {
-        // The process is in an unknown state. Exit without cleanup, because a graceful shutdown would hide the crash from the crash guard.
+        // The process is in an unknown state, so exit without cleanup. A graceful shutdown would also hide that a message may have crashed us.
         logger.fatal({ err }, 'exiting because of an uncaught error');
         process.exit(1);
       }
@@ -175,8 +175,8 @@ export async function startHealthServer(options: {
 export const keepHeapSmall = (percent = 130): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
 
 /**
- * Disables pretenuring. In-flight messages survive a minor GC, so V8 would start allocating them in the old generation. Although
- * short-lived, they would then retain everything they reference until the next full GC.
+ * Disables V8's pretenuring. In-flight messages survive a minor GC, so V8 would start allocating them in the old generation. There, even
+ * finished messages would keep everything they reference alive until the next full GC.
  */
 export const allocateYoung = (): void => setFlagsFromString('--no-allocation-site-pretenuring');
 

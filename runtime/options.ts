@@ -23,7 +23,7 @@ export const ignoredOptions = (given: object, options: readonly string[]): strin
     .filter(([name, value]) => value !== undefined && !options.includes(name))
     .map(([name]) => `${name} is not an option, so it is ignored. ${suggest(name, options)}`);
 
-/** Lists a type's option names. The compiler checks that `all` is exhaustive. */
+/** Lists a type's option names at run time. They are passed as object keys so that the compiler can check that none is missing. */
 export const optionsOf = <Options>(all: Record<keyof Options, 1>): string[] => Object.keys(all);
 
 /** Validates an options object in the config, if present. */

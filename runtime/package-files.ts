@@ -34,7 +34,7 @@ export async function listSqlFolder(folder: string): Promise<string[]> {
   return names.length > 0 ? names : readdir(folder);
 }
 
-/** Throws a `ConfigurationError` if running from a bundle. `what` is the name of the caller that needs non-SQL package files. */
+/** Guards features that need our non-SQL files, which bundles lack. In a bundle, throws a `ConfigurationError` that names the feature. */
 export function refuseInBundle(what: string): void {
   if (isBundled)
     throw new ConfigurationError(

@@ -18,7 +18,7 @@ export function isProgrammingError(error: unknown): boolean {
 export const explainFailure = (error: unknown, prefix = ''): string =>
   (isProgrammingError(error) ? 'programming error: ' : prefix) + reasonOf(error);
 
-/** Logs a failure that will be retried. Programming errors are logged at error level. Anything else logs `outage` as a warning. */
+/** Logs a failure that will be retried: a programming error at error level, and anything else as a warning with the given outage message. */
 export function logFailure(logger: Logger, fields: { err: unknown; [name: string]: unknown }, outage: string): void {
   if (isProgrammingError(fields.err))
     logger.error(

@@ -1,4 +1,4 @@
-/** Memoizes a pure function's most recent call. Consecutive messages often share a timestamp or error, and each conversion takes a microsecond or more. */
+/** Memoizes a pure function's most recent call. This pays off because consecutive messages often have the same timestamp or error to convert. */
 export function rememberingLast<Argument extends string | number | object, Result>(
   convert: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

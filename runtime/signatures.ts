@@ -3,7 +3,7 @@ import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
 
 export const isSecret = (secret: unknown): secret is string => typeof secret === 'string' && secret.trim() !== '';
 
-/** Computes the HMAC-SHA256 of `head` plus the body. Node decodes headers as Latin-1, so encoding `head` as Latin-1 restores the original bytes. */
+/** Computes the HMAC-SHA256 of a prefix plus the body. The prefix comes from headers, which Node decodes as Latin-1, so we encode it that way. */
 export const signatureOf = (key: KeyObject, head: string, body: Uint8Array, encoding: 'hex' | 'base64'): string =>
   createHmac('sha256', key).update(head, 'latin1').update(body).digest(encoding);
 

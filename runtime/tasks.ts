@@ -38,7 +38,7 @@ export function createTasks(logger: Logger) {
   setMaxListeners(0, signal);
   const runners: ReturnType<typeof startTask>[] = [];
   const tasks = {
-    /** Aborted by `stop`. */
+    /** Aborted when the tasks are told to stop. */
     signal,
     /** Skips undefined entries, which represent tasks that the config does not need. */
     start(...added: (Task | undefined)[]): void {
@@ -90,7 +90,7 @@ function startTask(task: Task, logger: Logger, stop: AbortSignal) {
       failures += 1;
       log(error);
       const delay = maxBackoff ? backoffDelay(failures, { shortest: interval, longest: maxBackoff }) : interval;
-      // Cap the pause, so that `restFactor` does not delay recovery after a run that timed out.
+      // The pause can grow with the run's duration, so cap it. Otherwise, a run that timed out would delay recovery.
       schedule(Math.min(withRest(delay), maxBackoff ?? interval));
       throw error;
     }

@@ -9,7 +9,7 @@ export type TestQuery = <Row extends object = Record<string, unknown>>(
   values?: unknown[],
 ) => Promise<Row[]>;
 
-/** A message's final outcome. `attempts` includes the last attempt. */
+/** A message's final outcome. The attempt count includes the final attempt. */
 export type TestOutcome =
   | { state: 'stored' | 'deleted'; attempts: number; reason?: undefined; error?: undefined }
   | {

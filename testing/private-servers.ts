@@ -14,7 +14,7 @@ const DATABASE = 'destination';
 
 /** Starts PostgreSQL and RabbitMQ in a temporary folder. Cleans up if startup fails. */
 export async function startPrivateServers() {
-  // For non-root users, `start` may have unpacked RabbitMQ into the project. Reuse those binaries, but nothing else from that folder.
+  // For non-root users, the `start` command may have unpacked RabbitMQ into the project's data folder. Reuse only those binaries.
   const env = await withUnpacked(process.env, dataFolder(process.env));
   const missing = missingRequirements([], env.PATH);
   // A test never installs anything, even as root.

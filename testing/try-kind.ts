@@ -87,7 +87,7 @@ type Ending<Result> =
   | In<'dead', Result, 'error' | 'reason'>
   /** The handler threw `Unavailable`, so the attempt does not count. */
   | In<'unavailable', Result, 'service'>
-  /** `on` has no handler for this type, so the message would be counted but not processed. */
+  /** The kind's `on` option has no handler for this type, so the message would be counted but not processed. */
   | In<'ignored', Result, never>
   /** A step returned `notYet`. */
   | In<'postponed', Result, 'step'>;
@@ -120,7 +120,7 @@ const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp
   ...withoutUndefined({ key: options.key, delay: options.delay, at: placement.at }),
 });
 
-/** There is no config, so accept any kind. If the kind is given by name, its data is not validated. */
+/** Resolves a follow-up's kind. `tryKind` has no config to check against, so any kind is accepted. If given by name, its data is not validated. */
 const anyKind: Sending['kindOf'] = (given) =>
   typeof given === 'string' ? defineKind({ name: given, data: ANY_DATA, handle: () => undefined }) : (given as AnyKind);
 
@@ -199,7 +199,7 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
   }
 }
 
-/** A message with metadata is encoded as a received message, a format that allows larger bodies and arbitrary characters. */
+/** A message with metadata is encoded like a webhook, in a format that allows larger bodies and arbitrary characters. */
 function bodyOf(kind: AnyKind, id: string, data: unknown, metadata: Metadata): Buffer | undefined {
   if (Object.keys(metadata).length === 0)
     return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source: SOURCE, data }));

@@ -18,7 +18,7 @@ export function withoutBase(raw: IncomingMessage, base: string): string {
   return `/${rest}`;
 }
 
-/** The public URL's pathname, set for requests whose host matches that URL. */
+/** For requests addressed to the host of the configured public URL, holds that URL's pathname. */
 const configured = new WeakMap<IncomingMessage, string>();
 
 /** Redirects `/ops` to `/ops/`. `publicUrl` is the server's external URL. */
@@ -31,7 +31,7 @@ export function registerBasePath(app: FastifyInstance, publicUrl: string | undef
   });
 }
 
-/** A matching path cannot point to another host, because it has no empty segment and no backslash. */
+/** Matches paths that are safe in links. Empty segments and backslashes are excluded, because they could make a link point to another host. */
 const PLAIN_PATH = /^(?:\/[\w.~%@-]+)+$/;
 
 /**

@@ -1,5 +1,5 @@
-// Caps the memory used by request bodies. Each body needs one reservation for reading and another for handling, which uses many times the
-// body's size. Small bodies have separate budgets, so they never wait for large ones.
+// Caps the memory used by request bodies. A request reserves memory twice: to read its body, and then to handle it, which takes many times
+// the body's size. Small bodies have separate budgets, so they never wait for large ones.
 import type { IncomingMessage } from 'node:http';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
@@ -15,11 +15,11 @@ declare module 'fastify' {
 }
 
 const MIB = 1024 * 1024;
-/** Bytes read without a reservation, since Node buffers this much anyway. A client that stalls this early blocks no other request. */
+/** We read this many bytes before reserving memory, since Node buffers them anyway. A client that stalls this early blocks no other request. */
 const CHUNK = 64 * 1024;
 /** The minimum upload rate, in `bytes` per `interval` ms. A slower client loses its reservation if other requests are waiting. */
 const MIN_PACE = { bytes: 256 * 1024, interval: 5_000 };
-/** Handling reservations expire after this many milliseconds, so that a hung hook cannot block other requests forever. */
+/** Memory reserved for handling a body is released after at most this many milliseconds, so that a hung hook cannot block other requests. */
 const MAX_HANDLING = 60_000;
 
 export function limitBodyMemory(app: FastifyInstance): void {
@@ -54,7 +54,7 @@ export function limitBodyMemory(app: FastifyInstance): void {
       body.close();
     }
   });
-  // Unlike onResponse, onSend runs even if the client has disconnected, and only after the route is done with the body.
+  // Release the memory in onSend. By then the route is done with the body, and unlike onResponse, this hook runs even after a disconnect.
   app.addHook('onSend', (request, _reply, _payload, done) => {
     const reservation = handled.get(request);
     clearTimeout(reservation?.timer);

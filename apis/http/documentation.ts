@@ -128,7 +128,7 @@ export function documentRoutes(app: FastifyInstance): void {
   });
 }
 
-/** For example, maps `GET /v0/dead-letters/:message_id` to `getDeadLettersByMessageId`. */
+/** Derives an OpenAPI operation ID. For example, `GET /v0/dead-letters/:message_id` becomes `getDeadLettersByMessageId`. */
 function operationIdOf(method: string, url: string): string {
   const words = url
     .replace(/^\/v0\//, '')

@@ -120,7 +120,7 @@ export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpP
   return (given: unknown) => {
     const value = httpPart === 'body' ? given : Value.Default(schema, readTexts(schema, given as object));
     if (validator.Check(value)) return { value };
-    // Unknown properties are reported twice, so drop the duplicate error that comes from the `false` schema.
+    // The validator reports each unknown property twice, as 'additionalProperties' and as 'boolean'. Drop the second error.
     const faults = withoutOtherAlternatives(validator.Errors(value))
       .filter((fault) => fault.keyword !== 'boolean')
       .map((fault) => {

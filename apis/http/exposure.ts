@@ -2,7 +2,7 @@
 
 const isLoopback = (host: string): boolean => /^(localhost|(::ffff:)?127(\.\d+){3}|::1)$/i.test(host);
 
-/** Worded cautiously, because a containerized process always binds to a network interface and cannot tell who has access. */
+/** The warning does not claim that the port is public, because in a container we always bind to a network interface and cannot tell. */
 const listensOn = (host: string): string => `listens on ${host}, so everyone who can reach its port`;
 
 export const exposureOfWeb = (host: string, reading: string): string | undefined =>

@@ -41,7 +41,7 @@ export async function createHttpServer(options: {
   stoppedParts?: () => Promise<string | undefined>;
   /** Maps a lower-level error to an API error. Returns undefined for unexpected errors. */
   translateError?: (error: unknown) => ApiError | undefined;
-  /** The result of `listOrigins`. */
+  /** The additional origins whose pages may call this server, as returned by `listOrigins`. */
   allowedOrigins?: readonly string[];
   /** True inside a host application, which is then responsible for checking the host name. */
   isMounted?: boolean;

@@ -20,7 +20,7 @@ export function routeUpgrades(app: Pick<FastifyInstance, 'server' | 'routing'>, 
   pathsOf.set(server, paths);
   server.on('upgrade', (request: IncomingMessage, _socket, head: Buffer) => {
     const asked = (request.url?.split('?', 1)[0] ?? '').split('/').slice(1);
-    // The other listeners go first, because @fastify/websocket routes all upgrades itself.
+    // Defer routing until the other listeners have run, because @fastify/websocket, if present, routes all upgrades itself.
     if (paths.some((one) => matches(one, asked))) process.nextTick(route, app, request);
     else if (server.listenerCount('upgrade') === 1) treatAsPlain(server, request, head);
   });
@@ -36,14 +36,14 @@ function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage):
     return;
   }
   socket.on('error', () => socket.destroy());
-  // Any response other than the handshake rejects the upgrade, so close the socket.
+  // If the route sends a normal HTTP response, it has rejected the upgrade, so close the socket.
   response.once('finish', () => socket.destroySoon());
   app.routing(request, response);
 }
 
 /**
- * Replays an upgrade request as plain HTTP by removing its `Connection` header. Some clients send `Upgrade` with every request, and Node
- * ignores that header only if there is no upgrade listener.
+ * Replays an upgrade request as plain HTTP, by removing its `Connection` header. Some clients send `Upgrade` with ordinary requests. Node
+ * normally serves them as usual, but stops doing so once we add an upgrade listener.
  */
 function treatAsPlain(server: Server, request: IncomingMessage & { socket: Socket }, head: Buffer): void {
   const { method = 'GET', url = '/', httpVersion, rawHeaders, socket } = request;

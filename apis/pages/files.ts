@@ -29,7 +29,7 @@ export const PAGE_POLICY: Record<string, string[]> = {
   'frame-ancestors': ["'none'"],
 };
 
-/** Strips the CSP header from scripts and styles. It only applies to documents, and would account for a tenth of the page weight. */
+/** Strips the CSP header from scripts and styles, where it has no effect but would make up a tenth of the bytes transferred. */
 function setHeaders(reply: FastifyReply, path: string): void {
   if (/\.(js|css)$/.test(path)) reply.raw.removeHeader('content-security-policy');
 }

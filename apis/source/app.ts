@@ -31,7 +31,7 @@ export async function createApp(
         { name: 'health', description: 'Health of the process.' },
       ],
     },
-    // Readiness ignores the broker: most routes work without it, and a run reports a broker outage in `waits_for`.
+    // Readiness ignores the broker, because most routes work without it. Broker outages appear in the publishing status (`waits_for`).
     notReady: async () => (await database.notReady()) ?? (await lease?.probe().then(() => undefined, reasonOf)),
     stoppedParts: () => services.openTables().then(({ stopped }) => describeStopped(stopped), reasonOf),
     translateError,

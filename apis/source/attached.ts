@@ -16,7 +16,7 @@ export const ATTACHED_API: OwnApi = {
   routes: registerRows,
 };
 
-/** Publishes an application's tables and `ingestion.send` messages. Tables that match a pattern are added to `kinds`. */
+/** Creates a source for an application's tables and outbox. For tables that match a pattern in the config, it adds entries to `kinds`. */
 export function attachedSource(context: SourceContext, configured: ConfiguredTables, kinds?: Kinds): Source {
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };

@@ -15,7 +15,7 @@ export function createSourceDatabase(
 ) {
   let waitingFor: string | undefined = 'the source database is being prepared';
   return {
-    /** Retries preparation until it succeeds or `signal` aborts. Rejects only on a session-sharing pooler or a programming error. */
+    /** Retries until the database is prepared or `signal` aborts. Rejects only on a bug, or if a pooler shares sessions between clients. */
     async prepare(signal: AbortSignal): Promise<void> {
       const attempt = async () => {
         await refuseStandby(pool);

@@ -8,10 +8,10 @@ import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { inParts } from '../../runtime/parts.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 
-/** If a batch has at least this many messages of one kind, they are packed into lists. */
+/** If a batch has at least this many messages of one kind, we pack several of them into each AMQP message. */
 const LIST_THRESHOLD = 200;
 
-/** `user` is the source's RabbitMQ user. Consumers accept row versions only from trusted users. */
+/** Converts a batch to AMQP messages. The RabbitMQ user is included because consumers accept row versions only from trusted users. */
 export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, user: string | undefined): Publication[] {
   const { version, isSnapshot, inLists = false } = batch;
   const kinds = new Map<string, Outgoing[]>();
@@ -22,7 +22,7 @@ export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, use
   }
   const versioned = version === undefined ? {} : { user, version, isSnapshot };
   return [...kinds].flatMap(([kind, messages]) =>
-    // Group by `rerun`, because all messages in a list share the same headers.
+    // Messages that are packed together share their headers, so only pack those with the same `rerun` header.
     [...new Set(messages.map(({ rerun }) => rerun))].flatMap((rerun) =>
       toPublications(
         messages.filter((message) => message.rerun === rerun),
@@ -40,7 +40,10 @@ interface Properties {
   isSnapshot?: boolean | undefined;
 }
 
-/** Creates one publication per message, or packs messages into lists, which is a third cheaper. All must share a kind, source and `rerun`. */
+/**
+ * Creates one AMQP message for each message, or packs them into lists, which costs a third less. All messages must have the same kind,
+ * source and `rerun` value.
+ */
 export function toPublications(
   messages: readonly Outgoing[],
   { lane, user, version, isSnapshot }: Properties,

@@ -18,13 +18,13 @@ import { concernsTable } from '../../tables/read/problems.ts';
 export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'> {
   lanes: Lanes;
   runId: string;
-  /** See `Reading`. */
+  /** True if publishing was requested through the API, and false if it is continuous. */
   isRequested: boolean;
   /** Publishing gives up after this many milliseconds without progress. */
   outageLimit: number;
   /**
-   * The shortest retention period, in milliseconds. Older batches are dropped, because their messages may already have been published by
-   * another process and then purged.
+   * The shortest retention period, in milliseconds. A batch that has waited longer than this is read again instead of being sent, because
+   * another process may have published its messages, and retention may have purged them since.
    */
   retention?: number;
   tracing?: Tracing | undefined;
@@ -79,7 +79,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     return done;
   }
 
-  /** `publications` is undefined for a sequence, whose routing depends on the broker's bindings. */
+  /** Publishes a batch. For an ordered batch, the AMQP messages are built here, because their routing depends on the broker's current bindings. */
   async function send(batch: SourceBatch, publications: Publication[] | undefined, readAt: number): Promise<void> {
     const current = session ?? (await options.connect());
     if (abort.aborted) {

@@ -30,7 +30,7 @@ export function createSourceMetrics(registry: Registry) {
 }
 type SourceMetrics = ReturnType<typeof createSourceMetrics>;
 
-/** Avoids `Type.Union`. Fastify compiles a validator per union on the first response, which takes as long as publishing thousands of rows. */
+/** A nullable string. With `Type.Union`, Fastify would compile a validator per union during the first response, which is slow. */
 const textOrNull = (description?: string) =>
   Type.Unsafe<string | null>({ type: ['string', 'null'], ...(description !== undefined && { description }) });
 
@@ -97,7 +97,7 @@ export function createPublishing(
   const withoutRun: Reports = { waits: () => undefined, logger: options.logger };
   let reports = withoutRun;
   let latest: OwnRun | undefined;
-  /** Everything published before this time has been confirmed to the inlet, except for stopped tables. */
+  /** Messages published before this time have been removed from the change list or outbox, so they will not repeat. Excludes stopped tables. */
   let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
 
@@ -139,7 +139,7 @@ export function createPublishing(
     }
   }
 
-  /** Never rejects. */
+  /** Publishes until the run ends, then records the result and releases the lease. Never rejects. */
   async function carryOut(
     { run, abort }: Omit<OwnRun, 'done'>,
     held: HeldLease | undefined,
@@ -270,7 +270,7 @@ export function createPublishing(
 
 export type Publishing = ReturnType<typeof createPublishing>;
 
-/** Maintains `waits_for`, which shows the oldest reason that still applies. */
+/** Returns a callback that tracks why the run is waiting. It sets `run.waits_for` to the oldest reason that still applies. */
 function waitsOf(run: Run): Reports['waits'] {
   const reasons = new Map<object | 'alarm', string>();
   return (what, reason) => {

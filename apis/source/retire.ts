@@ -23,8 +23,8 @@ interface Retirement {
 }
 
 /**
- * Removes a source's or table's messages from the balance and resolves with the count. Destination rows are kept. For a table that is still
- * configured, only its removed kinds are retired. Rejects with a `ConfigurationError` if the item to retire is still in the config.
+ * Removes the messages of a source or table from the balance, and resolves with their count. Destination rows are kept. If a table is still in the
+ * config, this affects only the kinds that it no longer feeds. Rejects with a `ConfigurationError` if the item to retire is still in the config.
  */
 export async function retire(retirement: Retirement): Promise<number> {
   const { source, tables, sources, destinationUrl, isDryRun, logger } = retirement;
@@ -62,7 +62,7 @@ export async function retire(retirement: Retirement): Promise<number> {
       const messages = await retireMessages(destination, { source, includes }, isDryRun);
       if (isDryRun) return messages;
       for (const { attachment, kind, startsOver } of retired) {
-        // If the table is starting over, keep its old descriptions. Consumers need them to detect that the copy must be rebuilt.
+        // If the table has a new key, keep its old descriptions. Consumers need them to detect that the copy must be rebuilt.
         if (!startsOver) await forgetTables(destination, { source, table: attachment.name, kind });
         if (kind === undefined && (attachment.source ?? source) === source) await releaseTable(database, attachment);
       }

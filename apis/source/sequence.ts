@@ -18,7 +18,7 @@ const keysOfSessions = new WeakMap<PublisherSession, IntakeKeyOf>();
 /** Messages for an intake queue. */
 interface List {
   routingKey: string;
-  /** The intake queue's lane. Undefined if the broker routes the kind as ordered but this config does not. */
+  /** The intake queue's lane. Undefined if we cannot tell, because the broker's bindings treat the kind as ordered but our config does not. */
   lane: string | undefined;
   messages: Outgoing[];
   /** The total size of the message envelopes, including separators. */
@@ -26,9 +26,9 @@ interface List {
 }
 
 /**
- * Splits a batch's publications into rounds. Each round must be confirmed before the next is published, because the broker may reject one
- * list and accept a later one. Duplicates from another process are harmless, since a message's first copy always arrives after its
- * predecessors. Rejects with a `BrokerUnavailableError` on failure.
+ * Splits a batch into rounds of AMQP messages. To preserve order, each round must be confirmed before the next is published, because the
+ * broker may reject one message and accept a later one. If another process publishes the same batch, the first copy of each message still
+ * arrives in order. Rejects with a `BrokerUnavailableError` on failure.
  */
 export async function roundsOf(
   batch: SourceBatch,
@@ -88,7 +88,7 @@ function fits(list: List, next: List): boolean {
   return !isMixed(all) || Buffer.byteLength(typesOf(all)) <= LONGEST_TYPES;
 }
 
-/** Always returns one publication, since the list is known to fit. Consumers accept commands that target an ID only from a trusted `user`. */
+/** Converts a list to exactly one AMQP message. Commands carry our RabbitMQ user, because only trusted users may address a message by ID. */
 function publicationsOfList({ routingKey, messages }: List, user: string): Publication[] {
   const [first] = messages;
   if (first?.command)

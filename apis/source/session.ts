@@ -19,7 +19,7 @@ export interface Reports {
   logger: Logger;
 }
 
-/** Connects to the broker, or rejects with a `BrokerUnavailableError`. Sessions outlive runs, so `current` returns the latest run's `Reports`. */
+/** Connects to the broker, or rejects with a `BrokerUnavailableError`. Later runs reuse the session, so it gets their `Reports` from a callback. */
 export function openSession(
   { system, usedLanes, lanes, rabbitmq }: SessionOptions,
   current: () => Reports,
@@ -68,7 +68,7 @@ export function createKeptSession() {
       void session?.connection.close();
       return undefined;
     },
-    /** Never rejects. */
+    /** Closes the cached session, if any. Never rejects. */
     async close(): Promise<void> {
       isClosed = true;
       await take()?.connection.close();

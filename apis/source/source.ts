@@ -32,7 +32,7 @@ export interface Source extends Polling {
   /** Without a lease, several processes may publish at the same time. That only causes duplicates, which consumers ignore. */
   lease?: Lease | undefined;
   api: OwnApi;
-  /** Stops any work that pending requests may be waiting on. Called before the HTTP server closes. */
+  /** Stops long-running work that open requests may be waiting for, so that the HTTP server can close. */
   stop?: () => Promise<void>;
 }
 

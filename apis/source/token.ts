@@ -7,7 +7,7 @@ const OPEN = new Set(['/health/live', '/health/ready', '/metrics']);
 
 const hashOf = (text: string): Buffer => createHash('sha256').update(text).digest();
 
-/** Requires the token on all routes except `OPEN`. Accepts a bearer token or, for browsers, a Basic auth password with any username. */
+/** Requires the token on all routes but health and metrics. Accepts a bearer token or, for browsers, a Basic auth password with any username. */
 export function requireToken(app: FastifyInstance, token: string): void {
   const expected = hashOf(token);
   app.addHook('onRequest', ({ headers, routeOptions }, reply, done) => {

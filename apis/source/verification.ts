@@ -59,8 +59,9 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   }
 
   /**
-   * If a `map` changes the values or the database cannot convert a column, the result includes `digestsOf`, which hashes the published
-   * values instead. In that case `side` has no columns, so values hidden by the `map` cannot leak.
+   * Prepares the source's side of a comparison. Rows are normally hashed in SQL. That is impossible if the user's `map` function changes
+   * them or the database cannot convert a column, so we then return `digestsOf`, which hashes the published values. We also leave out the
+   * raw columns, so that values hidden by `map` cannot leak.
    */
   async function sideOf(
     { table: name, kind, forms }: { table: string; kind?: string; forms: readonly Form[] },
@@ -91,7 +92,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
     return { target, side: { ...side, columns: [] }, digestsOf };
   }
 
-  /** Looks up the database's spelling of each key. Plugin messages format keys differently, which must not count as a spelling change. */
+  /** Looks up how the database spells each key. Plugin sources format keys their own way, so for them we just adopt the database's spelling. */
   async function spell({ shape, given }: Target & OfTarget, keys: readonly Key[]) {
     const all = await spellKeys(pool, shape, keys);
     return given ? all : all.map(({ key, spelled }) => ({ key: spelled ?? key, spelled }));
@@ -200,7 +201,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   };
 }
 
-/** Returns the digests the row had before each trailing null column was added, so that a new, empty column does not count as a difference. */
+/** Returns the row's digests with its trailing null columns removed one by one, so that a newly added, empty column is not a difference. */
 function earlierDigestsOf(body: Record<string, unknown>): string[] {
   const fields = Object.entries(fieldsOf(body.data));
   const digests: string[] = [];
@@ -208,7 +209,7 @@ function earlierDigestsOf(body: Record<string, unknown>): string[] {
   return digests;
 }
 
-/** Allows for a full batch of keys at the maximum index entry size. */
+/** Large enough for a full batch of keys, even if each has the maximum size of a PostgreSQL index entry. */
 const BODY_LIMIT = KEYS_AT_ONCE * 8 * 1024;
 
 /** Registers `POST /v0/verify/*`. The web process and the `verify` command use these routes to compare tables with the destination. */
@@ -216,7 +217,7 @@ export function registerVerification(app: HttpServer, services: SourceServices):
   const local = localSource(services);
   const source: SourceSide = {
     ...local,
-    // The API needs no login, and short values can be guessed from their digests.
+    // Hide the per-column digests, because this API may be unauthenticated and short values can be guessed from their digests.
     async inspect(question) {
       const { version, rows } = await local.inspect(question);
       if (services.api.revealsColumns) return { version, rows };

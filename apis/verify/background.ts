@@ -32,10 +32,10 @@ const CHECK_INTERVAL = 15_000;
 /** Throttles verification: after each step, it sleeps for `REST` times the step's duration, capped at `LONGEST_REST` milliseconds. */
 const REST = 3;
 const LONGEST_REST = 2_000;
-/** How long a comparison waits for a lane, in milliseconds. */
+/** How long a comparison waits for a lane to process its queued messages, in milliseconds. */
 const TIMEOUT = 120_000;
 
-/** Returns the delay until the next comparison, in milliseconds. Early rechecks use at most a tenth of the databases' time. */
+/** Returns the milliseconds until the next comparison. A bad result is rechecked early, but after at least ten times the last run's duration. */
 export function pauseAfter(
   { result, seconds }: Pick<Verification<TableResult>, 'result' | 'seconds'>,
   interval: number,

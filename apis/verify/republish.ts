@@ -34,9 +34,9 @@ export interface RepublishReport {
   kinds: string[];
   /** The number of rows to republish. For a whole table, this is an estimate. */
   rows: number;
-  /** With `wait`: why processing is unfinished, or null if it finished. An unfinished request stays in effect. */
+  /** Only set with `wait`. Why the rows have not all been processed yet, or null if they have. The request stays in effect either way. */
   waited_for?: string | null;
-  /** With `wait`: the total number of dead letters for this source and these kinds, including existing ones. */
+  /** Only set with `wait`. The total number of dead letters for this source and these kinds, including those from before the request. */
   dead?: number;
 }
 
@@ -52,7 +52,7 @@ export function runRepublish(
 ): Promise<RepublishReport> {
   const { kind, from = [], to = [], rerun = false, wait = false } = options;
   return withSources(env, project, async (opened) => {
-    // With `wait`, connect to the destination first, so that a connection failure leaves no request behind.
+    // Waiting needs the destination. Connect before storing the request, so that a connection error does not leave the request behind.
     const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), timeout });
     const targets = await chooseTargets(opened.sources, project, options);
     const [target] = targets;

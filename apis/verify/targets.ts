@@ -26,7 +26,7 @@ const isNamed = (name: string, system: string, table: string): boolean =>
     [one, one.replaceAll('"', '')].includes(name.replace(`${system}:`, '')),
   );
 
-/** An empty `names` matches all tables. `failures` lists unreachable sources that might have a requested table. */
+/** Finds the named tables, or all tables if no names are given. Also returns the unreachable sources that might have one of them. */
 export async function findTargets(sources: Sources, project: Project, names: readonly string[]) {
   const all: Target[] = [];
   const failures: { source: string; problem: string }[] = [];

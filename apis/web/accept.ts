@@ -45,7 +45,7 @@ export interface Received {
   when?: When | undefined;
   /** The sender's username. */
   owner?: string | undefined;
-  /** Runs after validation, and resolves with the data to store in place of `data`. */
+  /** Enriches the data after validation. Its result is stored instead of what the client sent. */
   complete?: (() => Promise<unknown>) | undefined;
 }
 
@@ -75,7 +75,7 @@ function createAccept(services: Services): Accept {
       .flatMap((type) => [...periods.map((one) => idUnder(type, one)), idUnder(type)])
       .filter((id) => id !== requestId);
     const requested = bodyWith(given);
-    // Validate the body before calling `complete`.
+    // Building the body validates it. Do that now, so that the user's `complete` hook never sees invalid data.
     requested(requestId);
     const data = (await complete?.()) ?? given;
     const content = () => readContent(kind.name, parseBody(bodyWith(data)(requestId)), kinds);
@@ -112,8 +112,8 @@ function createAccept(services: Services): Accept {
 }
 
 /**
- * Returns the indexes of the current and adjacent time periods, each `length` ms long. If retention is enabled, IDs for keyless requests
- * include the period. Otherwise a repeated body would reuse a purged message's ID and collide with that message's result row.
+ * Returns the indexes of the current, previous and next retention periods, given their length in ms. A request without an idempotency key gets its ID
+ * from its body and the period. Without the period, a repeated body would reuse a purged message's ID and collide with its result row.
  */
 function periodsOf(length: number): number[] {
   const current = Math.floor(Date.now() / length);
@@ -179,7 +179,7 @@ const Later = Type.Object({
   ),
 });
 
-/** Validates a request without modifying its body. The schema is checked against the result of `round`. */
+/** Validates a copy of the body with rounded fractions, and leaves the original body unchanged. */
 const validatorOf =
   ({ isValidatedByKind }: HttpRoute, round: (data: unknown) => unknown): typeof compileValidator =>
   (route) => {

@@ -89,7 +89,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
   host.addHook('onRoute', (route) => {
     route.handler = handOver;
   });
-  // `hide` is for @fastify/swagger, and `rawBody` for fastify-raw-body.
+  // Keep these routes out of the host's @fastify/swagger docs, and stop its fastify-raw-body plugin from consuming their bodies.
   const routeConfig: object = { rawBody: false };
   for (const url of ['/', '/*']) host.all(url, { schema: { hide: true }, config: routeConfig }, handOver);
   routeUpgrades(host, [...segments, 'ws']);

@@ -15,7 +15,7 @@ import type { Services } from './services.ts';
 /** @internal */
 declare module '../../messages/plugin.ts' {
   interface Plugin {
-    /** Loads the plugin's routes, pages and feed lists. Plugin scripts register with each page's `extension.js` in `apis/pages/browser/`. */
+    /** Loads the plugin's server-side additions to the web process. Its browser scripts hook into a page through that page's `extension.js`. */
     web?: () => Promise<WebPart>;
   }
 }
@@ -36,8 +36,8 @@ export interface WebPart {
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
   /**
-   * If the plugin can predict redrive failures for this kind, returns a checker for a single dry run. The checker takes a parsed body and
-   * resolves with the reason the message would stay dead, if any. It rejects if a server is unavailable.
+   * Creates a checker for one dry run of a redrive, or returns undefined if the plugin has none for this kind. The checker takes a parsed
+   * body and resolves with the reason the message would stay dead, if any. It rejects if a server is unavailable.
    */
   checkRedrive?(kind: AnyKind, env: NodeJS.ProcessEnv): ((body: unknown) => Promise<string | undefined>) | undefined;
 }

@@ -205,7 +205,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
       erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
       { name: 'erasures in the feed', interval: 2_000, runOnce: () => cleanFeed(pool, feed) },
-      // New tables can match a pattern at runtime, so keep their kinds up to date.
+      // A table created at runtime may match a table name pattern in the config, so keep looking for such tables and add their kinds.
       {
         name: 'matched tables',
         interval: 1_000,

@@ -83,7 +83,7 @@ export const OutcomeCounts = named('OutcomeCounts', {
 });
 export type OutcomeCounts = Static<typeof OutcomeCounts>;
 
-/** Case-insensitive. */
+/** Accepts a UUID in upper or lower case. */
 export const Uuid = (description: string) => Type.String({ format: 'uuid', description });
 export const MessageParams = Type.Object({ message_id: Uuid('ID of the message.') });
 export const TimeAsked = (description: string) =>

@@ -31,7 +31,7 @@ export interface Services {
   /** Undefined if tracing is off. */
   tracing?: Tracing | undefined;
   queues: Omit<QueueDepths, 'onConnection'>;
-  /** Counts the messages in the scheduler. With a large backlog, the result is cached and may be a few seconds stale. */
+  /** Counts the messages in the scheduler. With a large backlog, the result is cached for up to 30 seconds. */
   readSchedulerCounts: () => Promise<SchedulerCounts>;
   /** Persists attempt records. */
   record: RecordContext['record'];

@@ -48,7 +48,7 @@ export function verdictOf(balance: Balance): { code: number; text: string } {
   return { code: { ok: EXIT.ok, wrong: EXIT.wrong, in_progress: EXIT.inProgress, unknown: EXIT.failed }[state], text };
 }
 
-/** HTTP messages are stored under a source named after the demo's web process. That name is confusing outside the demo, so show "(HTTP)" instead. */
+/** Messages sent over HTTP are stored under the source name "storefront". That only makes sense in the demo, so show "(HTTP)" elsewhere. */
 export const titleOfSource = (source: string): string =>
   source === RELEASED_SERVICES.web && !isDemonstration() ? '(HTTP)' : source;
 

@@ -8,7 +8,7 @@ import { launcherSettings } from '../../runtime/launcher-settings.ts';
 /** Exit codes for commands that call the web API. `failed` means that the server was unreachable or rejected the command. */
 export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;
 
-/** In milliseconds. POST gets longer, because starting an operation may have to count millions of dead letters. */
+/** Request timeouts in milliseconds. A POST is allowed more time, because it may have to count millions of dead letters. */
 const TIMEOUTS = { GET: 60_000, POST: 240_000 };
 
 /** A failed request. `code` is the API's error code, if available. The message tells the user what to do. */

@@ -31,7 +31,7 @@ interface Report extends Erasure {
 
 const MAX_LISTED = 50;
 
-/** Resolves with the exit code. `logs` is the folder where `start` writes its log files. */
+/** Runs the `erase` command and resolves with its exit code. `logs` is the folder where the `start` command writes its log files. */
 export async function runErase(
   terminal: Terminal,
   ids: readonly string[],

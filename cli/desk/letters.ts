@@ -191,6 +191,6 @@ export function jsonIn(bytes: Buffer): string | undefined {
   } catch {
     return undefined;
   }
-  // This is safe, because valid JSON can only have line breaks between tokens.
+  // Replacing line breaks can't change the data, because valid JSON only has them between tokens.
   return text.replace(/[\n\r]/g, ' ');
 }

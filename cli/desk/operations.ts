@@ -76,7 +76,7 @@ export async function changeOperation(
   return reportChange(terminal, await terminal.web.post(`/v0/operations/${readId(id)}/${change}`), options);
 }
 
-/** Prints an operation that was just started or changed. The exit code only reflects the outcome with `--wait`, and is 0 otherwise. */
+/** Prints an operation that was just started or changed. With `--wait`, the exit code reflects its outcome. Otherwise, it is always 0. */
 export async function reportChange(terminal: Terminal, operation: Operation, options: WaitOptions): Promise<number> {
   const last = await report(terminal, operation, options);
   return options.wait ? exitCodeOf(last) : EXIT.ok;

@@ -70,7 +70,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   );
 }
 
-/** Matches by ID prefix, falling back to the cause text. Examples aren't searched, because one dead letter's values don't represent the whole cause. */
+/** Finds causes by ID prefix, or else by their text. A cause's example error isn't searched, because it describes only one dead letter. */
 function matchingCauses(causes: readonly Cause[], asked: string): Cause[] {
   const piece = asked.toLowerCase();
   const byId = piece.length < 8 ? [] : causes.filter(({ cause_key: key }) => key.startsWith(piece));

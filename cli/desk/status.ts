@@ -10,7 +10,7 @@ import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, section, table, wrap } from './text.ts';
 
-/** Limits on the causes, blocked groups and new columns to display, and on the recent operations to scan for open operations. */
+/** How many causes, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
 const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
 
 const kindColumns = (now: number): Column<KindOverview>[] => [
@@ -44,7 +44,7 @@ const additionColumns = (now: number): Column<ReturnType<typeof additionsIn>[num
   { title: 'state', of: ({ waits }) => (waits === null ? '' : 'waits for a decision'), isText: true, isOptional: true },
 ];
 
-/** Lists additions without duplicates (the overview repeats each table per kind). Columns awaiting a decision sort first, then newest to oldest. */
+/** Lists new tables and columns: those awaiting a decision first, then the newest. Deduplicates, because a table appears once per kind. */
 const additionsIn = (tables: readonly TableOverview[]) =>
   [...new Map(tables.map((one) => [`${one.source} ${one.table}`, one])).values()]
     .flatMap(({ source, added = [] }) => added.map((one) => ({ ...one, source })))
@@ -66,7 +66,7 @@ const BALANCE_COLUMNS: Column<Balance['sources'][number]>[] = [
 
 export async function showStatus(terminal: Terminal, { kind }: { kind?: string }): Promise<number> {
   const { web, width, command } = terminal;
-  // Send this request before the parallel requests, so that we log in or get rejected only once.
+  // Send one request on its own first, so that the parallel requests below don't each try to log in.
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
   const [all, causes, blocked, latest, balance] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
@@ -144,7 +144,7 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
     ...kinds.flatMap(({ kind, problems: own }) =>
       own.filter(isOfOnePart).map((problem) => ({ ...problem, kind: problem.name === undefined ? kind : null })),
     ),
-    // Check the tables too, because a table has no kind if the source cannot open it.
+    // A table that its source cannot open may have no kind, so its problems are only listed under the table.
     ...tables.flatMap(({ problems: own }) =>
       own.flatMap((problem) => (isOfOnePart(problem) && problem.name !== undefined ? { ...problem, kind: null } : [])),
     ),

@@ -77,7 +77,7 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
   return {
     web,
     json,
-    /** In characters. Piped output is not wrapped unless COLUMNS is set. */
+    /** The line width in characters. Piped output is not wrapped unless COLUMNS is set. */
     width: (stdout.isTTY ? stdout.columns : Number(process.env.COLUMNS)) || Infinity,
     progress,
     /** Writes to stderr, which stays human-readable even with --json. */
@@ -85,7 +85,7 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
     persist,
     /** Formats a suggested command that targets the same web process. */
     command: (words: string): string => `npx order-ingestion ${words}${url === undefined ? '' : ` --url ${web.url}`}`,
-    /** Prints `answer` as JSON if --json is set. Otherwise, prints `lines` with control characters stripped. */
+    /** Prints the API response as JSON if --json is set. Otherwise, prints the text lines with control characters stripped. */
     print: (answer: unknown, lines: () => readonly string[]): void => {
       progress.clear();
       stdout.write(json ? `${escapedJson(answer, 2)}\n` : linesOf(lines()));

@@ -60,7 +60,7 @@ export function wrap(text: string, width: number, indent = ''): string[] {
   return lines;
 }
 
-/** Appends `text` to `start`, and wraps it with a hanging indent. */
+/** Wraps text after a prefix, and indents the following lines by the width of that prefix. */
 function hanging(start: string, text: string, width: number): string[] {
   const indent = ' '.repeat(widthOf(start));
   return text

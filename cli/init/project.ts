@@ -11,7 +11,7 @@ const EXAMPLE = fileURLToPath(new URL('../../examples/own-kind/', import.meta.ur
 const CONFIG = 'ingestion.config.ts';
 const KIND = ['kinds/reading.ts', 'kinds/reading.sql'];
 
-/** Works regardless of the `type` field in package.json. */
+/** The tsconfig.json for a new project. It works regardless of the `type` field in package.json. */
 const TSCONFIG = {
   compilerOptions: {
     ...{ target: 'es2023', module: 'preserve', noEmit: true, strict: true, skipLibCheck: true },
@@ -20,7 +20,7 @@ const TSCONFIG = {
   },
 };
 
-/** The launcher stores data in `.local/` and generated passwords in `.env`. */
+/** Entries for .gitignore. The `start` command stores data in `.local/` and generated passwords in `.env`. */
 const IGNORED = ['node_modules/', '.local/', '.env'];
 
 const NEXT = `
@@ -46,7 +46,7 @@ export async function initProject(folder: string): Promise<string> {
     for (const file of KIND) await create(file, (path) => cp(join(EXAMPLE, file), path));
     await createTsconfig();
     await createToken();
-    // Written last, because it marks the project as complete.
+    // Write the config last, because a rerun skips the steps above once the config exists.
     await create(CONFIG, (path) => cp(join(EXAMPLE, CONFIG), path));
   } else kept.push(config);
   await ignore();

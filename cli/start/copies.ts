@@ -20,12 +20,12 @@ import { createFirstCopy, type Reading } from './first-copy.ts';
 
 /** Polling intervals in milliseconds: `moving` while rows are arriving, and `idle` otherwise. */
 const INTERVALS = { moving: 500, idle: 2_000 };
-/** Counting slows down the copy, so pause for this multiple of the last count's duration, clamped to `INTERVALS`. */
+/** Counting rows slows down the copy, so pause between counts for this multiple of the last count's duration, within `INTERVALS`. */
 const REST_FACTOR = 5;
 
 const SourceState = Type.Object({ tables: Type.Array(TableState), stopped: Type.Array(StoppedTable) });
 
-/** Returns the sources that copy tables. A placeholder table name stands in for each pattern. */
+/** Returns the sources that copy tables. We don't know yet which tables a pattern matches, so we test it with a made-up table name. */
 const copyingSourcesOf = ({ sources }: Config) =>
   Object.entries(sources).flatMap(([name, { attached }]) => {
     if (!attached) return [];

@@ -8,7 +8,7 @@ export interface Copy {
   kind: string;
   /** An estimate until the source has published all rows. */
   rows: number;
-  /** Undefined until the source has published all rows and the destination table exists. */
+  /** The number of rows published. Undefined until the source has published all rows and the destination table exists. */
   published: number | undefined;
   stored: number;
   /** Dead letters, including discarded ones. */
@@ -44,7 +44,7 @@ const sum = (copies: readonly Copy[], valueOf: (copy: Copy) => number): number =
   copies.reduce((total, copy) => total + valueOf(copy), 0);
 
 export function createFirstCopy(): (reading: Reading) => Report {
-  /** Maps each copy to its target row count. Targets never increase, or a busy table that always has rows in flight would never finish. */
+  /** How many rows each copy must process to count as done. This never increases, or the copy of a busy table would never finish. */
   const goals = new Map<string, number>();
   let history: { at: number; settled: number }[] = [];
   let movedAt: number | undefined;

@@ -1,5 +1,5 @@
-// Reports this consumer's per-kind activity to the destination, for the overview. Reports are written in the background and skipped while
-// idle. The totals can't provide this data: a broker message has no row before its first attempt, and updates don't change the totals.
+// Reports this consumer's per-kind activity to the destination, for the overview. Reports are written in the background and skipped while idle. The
+// message totals can't provide this data, because they miss both messages awaiting their first attempt and updates to stored rows.
 import type { ConsumeMessage } from 'amqplib';
 import { type Activity, pruneActivity, reportActivity } from '../../db/destination/activity.ts';
 import type { Pool } from '../../db/pool.ts';

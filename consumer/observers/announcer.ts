@@ -6,7 +6,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { RecordListener } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** How long to stop announcing an outcome, in milliseconds: `SILENCE` if no queue is bound, or `LONG_SILENCE` if a listener's queue hangs. */
+/** How long to stop publishing attempts with a given outcome, in ms: `SILENCE` if no queue is bound, or `LONG_SILENCE` if a bound queue hangs. */
 const SILENCE = 500;
 const LONG_SILENCE = 10_000;
 /** Minimum interval between warnings about missed attempts, in milliseconds. */
@@ -21,7 +21,7 @@ const CONFIRM_TIMEOUT = 2_000;
  */
 export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
   const { logger, metrics } = options;
-  /** Outcomes that are currently muted. `isMissed` is true if a listener is missing attempts as a result. */
+  /** The outcomes whose attempts we have temporarily stopped publishing. `isMissed` is true if a subscriber misses attempts as a result. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();
   let warnedAt = -Infinity;
 
@@ -63,7 +63,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     const announceOutcome = async ([outcome, texts]: [AttemptOutcome, string[]]): Promise<void> => {
       const silence = silences.get(outcome);
       if (silence && Date.now() >= silence.until) {
-        // Probe for a listener with just one record, because the broker sends unroutable messages back in full.
+        // Test whether a queue is bound by sending just one record, because the broker returns unroutable messages to us in full.
         await Promise.all(announcements(outcome, texts.splice(0, 1)).map((one) => announce(outcome, one)));
         if (silences.get(outcome) === silence) silences.delete(outcome);
       }

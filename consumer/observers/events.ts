@@ -14,7 +14,7 @@ const ERROR_INTERVAL = 10_000;
  */
 export type RecordListener = (records: WrittenRecords, publish: Publish) => Promise<void>;
 
-/** Returns an emitter for each event, which calls all `listeners`. `record` calls the `awaited` listeners instead, and is the only one that can fail. */
+/** Returns one emit function per event, which calls the listeners and logs their errors. Only `record` waits for its listeners and can reject. */
 export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[]) {
   function emitterOf<Event extends keyof Listener>(event: Event) {
     type Subject = Parameters<Required<Listener>[Event]>[0];

@@ -19,7 +19,7 @@ export function createConsumerMetrics(registry = createMetricsRegistry(), kinds:
   const metrics = {
     registry,
     attempts: counter('consumer_attempts_total', 'Attempts settled, by outcome.', 'outcome'),
-    // These are separate metrics, because adding a `kind` label would change the results of existing queries.
+    // The per-kind counters are separate metrics, because adding a `kind` label to the existing ones would change the results of users' queries.
     kindAttempts: counter('consumer_kind_attempts_total', 'Attempts settled, by kind and outcome.', 'kind', 'outcome'),
     kindSeconds: counter('consumer_kind_handler_seconds_total', 'Time that handlers spent on these attempts.', 'kind'),
     labelOf: (kind: string): string => kinds.get(kind)?.name ?? UNKNOWN_KIND,

@@ -65,7 +65,7 @@ const stepOf = ({ content, progress }: Message): string | undefined =>
 function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'> {
   const { messageId, traceparent, cycle, attempt, error } = message;
   if (cycle > 0 || error) return { link: traceparent ?? traceparentOf(messageId) };
-  // Check the prefix first as a fast path, because most traceparents differ in the first few characters.
+  // Was the traceparent derived from the message ID, rather than set by a traced sender? Compare a prefix first, because that is cheaper.
   const isDerived =
     !traceparent || (traceparent.startsWith(messageId.slice(0, 8), 3) && traceparent === traceparentOf(messageId));
   if (!isDerived) return { parent: traceparent };
@@ -73,7 +73,7 @@ function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'>
   return { ids: { traceId, spanId: attempt === 0 ? spanId : undefined } };
 }
 
-/** Like `placeOf`, but derives IDs from the message's position instead of generating random ones. */
+/** Like `placeOf`, but with deterministic IDs, so that follow-ups can refer to the attempt's span before it is recorded. */
 function fixedPlaceOf(message: Message): ReturnType<typeof placeOf> {
   const place = placeOf(message);
   const derived = hash('sha256', `${message.messageId} ${message.cycle} ${message.attempt}`, 'hex');

@@ -43,7 +43,7 @@ export function consumeWhilePossible(
   const rules = createRuleKeeper(context);
   const claims = createClaims(context);
   const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps: createWakeUps() };
-  // These tasks keep running between sessions. Otherwise, a consumer with a different config could loosen the rules during a broker outage.
+  // These tasks also run during a broker outage. Otherwise, our scheduling rules would expire, and a consumer with another config could loosen them.
   const tasks = createTasks(logger);
   tasks.start(rules.task, claims.task);
   let hasStarted = false;
@@ -60,8 +60,8 @@ export function consumeWhilePossible(
   return keepRunning(
     async (works) => {
       prefix = 'destination: ';
-      // Repeat the setup after an outage, because the database may have been replaced. Skip blocked kinds, so that a dropped table doesn't
-      // stop the other kinds or get recreated empty without an operator's involvement.
+      // Repeat the setup after an outage, because the database may have been replaced. Skip kinds whose table is unusable, so that a
+      // dropped table neither stops the other kinds nor is silently recreated empty.
       const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
       await prepareDestination(configuration.destinationUrl, working, logger, migrates);
       await probeDestination(pool);

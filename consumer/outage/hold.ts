@@ -2,7 +2,7 @@ import { classifyDestinationError, TableError } from '../../db/errors.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 
-/** Thrown when an outage outlasts the hold limit. The batch is requeued without using up an attempt. */
+/** Thrown when the destination stays unavailable for longer than we can wait. The batch is requeued without using up an attempt. */
 export class DestinationOutageError extends Error {
   readonly code = 'ENDPUT_OUTAGE';
   override readonly name = 'DestinationOutageError';

@@ -1,5 +1,5 @@
-// When embedded in an application, suspect messages run in the same process as every consumer's lanes. A crash takes down the whole
-// process, so the state in this file is process-wide.
+// In an embedded consumer, messages suspected of causing crashes run in the application's process, next to the lanes of all its consumers.
+// A crash takes them all down, so the state in this file is process-wide.
 import { pause, unlessAborted } from '../../runtime/abort.ts';
 
 /** A lane's pipeline. */
@@ -10,13 +10,13 @@ interface Neighbor {
   isQuiet(): boolean;
 }
 
-/** In milliseconds. A suspect waits up to `LONGEST_WAIT` for other handlers to finish, polling every `INTERVAL`. */
+/** A quarantined message waits up to `LONGEST_WAIT` ms for other handlers to finish, checking every `INTERVAL` ms. */
 const LONGEST_WAIT = 30_000;
 const INTERVAL = 20;
 
 const neighbors = new Set<Neighbor>();
 let areSuspended = false;
-/** Resolves when all queued suspects are done. */
+/** Resolves when all work queued by `isolate` so far has finished. */
 let lastTurn: Promise<unknown> = Promise.resolve();
 
 /** Registers a running lane. Returns an unregister function. */
@@ -32,8 +32,8 @@ function suspendNeighbors(isSuspended: boolean): void {
 }
 
 /**
- * Runs `work` under a process-wide lock, so that only one suspect runs at a time. If `isAlone` is set, also suspends the lanes, so that any
- * crash can be attributed to this suspect. Resolves with undefined if `stop` is aborted before the work begins.
+ * Runs the work for one quarantined delivery at a time across the process. If `isAlone` is set, also suspends the lanes, so that any crash
+ * can be attributed to this delivery. Resolves with undefined if aborted before the work begins.
  */
 export async function isolate<T>(work: () => Promise<T>, isAlone: boolean, stop: AbortSignal): Promise<T | undefined> {
   const before = lastTurn;

@@ -25,13 +25,13 @@ import { aloneInQuarantine, originalOf } from './suspects.ts';
 
 /** A message is dead-lettered once it has crashed the process this many times while running alone. */
 const CRASHES_ALLOWED = 3;
-/** Time budget for a delivery's handlers, in milliseconds. Any messages left after that are settled one by one. */
+/** How long to spend running a quarantined delivery's messages as one batch, in ms. Any that remain are quarantined individually. */
 const TIME_FOR_DELIVERY = 2_000;
 
 export interface QuarantineHooks {
   /** Called before each handler starts. */
   onHandler?: () => void;
-  /** Wraps the processing of each delivery. Both `work` and the guard resolve with false to requeue the delivery and stop draining. */
+  /** Wraps the processing of each delivery. A result of false means: requeue the delivery and stop draining the quarantine. */
   guard?: (work: () => Promise<boolean>, mayHaveCrashed: boolean) => Promise<boolean>;
 }
 
@@ -43,7 +43,7 @@ interface QuarantineContext extends AttemptsContext, QuarantineHooks {
   stop?: AbortSignal;
 }
 
-/** A variant of `Attempts` that runs one message at a time. A message with too many `crashes` fails without running. */
+/** A variant of `Attempts` that runs one message at a time. A message that has crashed the process too often fails without running. */
 interface Sequence extends Omit<Attempts, 'run'> {
   run(message: Message, crashes?: number): Promise<End>;
 }
@@ -90,7 +90,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     }
     await receiveChunk(delivery, context);
     if (delivery.members.length > 1) {
-      // Skip the fast path for a redelivery, because it may have crashed the previous process.
+      // A redelivery may have crashed the previous quarantine process, so split it into single messages instead of trying them as a batch.
       const rest = raw.fields.redelivered ? delivery.members : await clearInnocent(delivery, sequence, context);
       await suspects.release(rest);
       await publish(rest.map((member) => aloneInQuarantine(member, context)));
@@ -112,7 +112,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       if (raw === undefined || !(await guard(() => processDelivery(raw), mayHaveCrashed(raw)))) return;
       started = [];
       subscription.acknowledge([raw]);
-      // Each suspect acts as a probe of the unavailable service, so use the same backoff as a held lane.
+      // If a service was unavailable, the next message will probably call it too, so back off just like a held lane.
       if (refusals > refusalsBefore) await pause(backoffDelay(refusals, PROBES), stop);
     }
   } finally {
@@ -128,8 +128,8 @@ const mayHaveCrashed = ({ fields, properties }: ConsumeMessage): boolean =>
 const endOf = (_message: Message, end: End): End => end;
 
 /**
- * Fast path: runs a delivery's messages sequentially without counting crashes, and settles them in one batch. Most suspects are innocent,
- * so this is much faster than `processAlone`. Resolves with the members that still need `processAlone`.
+ * Runs a quarantined delivery's messages in sequence without counting crashes, and settles them in one batch. Most are harmless, so this is
+ * much faster than isolating each one. Resolves with the members that still need `processAlone`.
  */
 async function clearInnocent(delivery: Delivery, sequence: Sequence, context: QuarantineContext): Promise<Member[]> {
   const { pool, hold, lanes, cutOff } = context;
@@ -201,7 +201,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
     isSettled = (await sequence.conclude([end])).settled.length > 0;
     return isSettled;
   } finally {
-    // The process survived, so decrement the crash counter, unless the attempt was settled. During an outage, retry until shutdown.
+    // We counted a crash in advance, but survived. Undo that, unless settling has already reset the counter. During an outage, retry until shutdown.
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }

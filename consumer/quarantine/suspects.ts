@@ -24,7 +24,7 @@ const SUSPICIOUS_DELIVERIES = 2;
 const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
-/** Caps the delivery count just below the suspect threshold, so that `spareFromSuspicion` also republishes this delivery. */
+/** Clears a delivery of suspicion by capping its count one below the threshold. At that count, `spareFromSuspicion` still republishes it. */
 function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
   headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
 }
@@ -59,8 +59,8 @@ export function withoutSuspects(
 }
 
 /**
- * Call this before deliberately closing a subscription. The broker counts every requeue as it would a crash, so two restarts, or an outage that hits
- * two consumers, would quarantine healthy messages. Deliveries that are one requeue short of the threshold are republished to reset their count.
+ * Republishes deliveries that are one requeue away from quarantine, to reset their delivery count. Call this before deliberately closing a
+ * subscription. The count doesn't distinguish requeues from crashes, so two restarts or outages would otherwise quarantine healthy messages.
  */
 export async function spareFromSuspicion(
   subscription: Pick<Subscription, 'cancel' | 'acknowledge'>,

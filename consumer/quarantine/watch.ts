@@ -11,7 +11,7 @@ import type { ConsumerMetrics } from '../observers/metrics.ts';
 export type StartWorker = (listeners: {
   /** Called each time the worker finishes a message. */
   onProgress: () => void;
-  /** Called once. All fields except `how` are logged. */
+  /** Called once, when the worker exits. Any extra fields are details for the log. */
   onEnd: (end: { how: 'finished' | 'failed' | 'crashed'; [field: string]: unknown }) => void;
 }) => (() => Promise<void>) | undefined;
 

@@ -39,7 +39,7 @@ export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): bo
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
 
-/** False for large messages, since their bodies are not loaded. They stay outside the scheduler and are redelivered by ticket when due. */
+/** Always false for a large message: its send time is in its body, which is not loaded. A ticket brings it back when it is due. */
 const isBeforeFirstAttempt = ({ attempt, largeBytes }: Message) => attempt === 0 && largeBytes === undefined;
 const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in content ? content.sendAt : undefined);
 

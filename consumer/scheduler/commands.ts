@@ -23,7 +23,7 @@ export async function acceptWithCommands(raws: readonly ConsumeMessage[], contex
   let next = 0;
   for (const [n, raw] of raws.entries()) {
     const command = raw.properties.type === COMMAND_TYPE ? readCommand(raw.content) : undefined;
-    // An ID can target any message, so only trusted users may pass one. A key can only target messages sent with that key.
+    // Only trusted users may name a message by ID, since that reaches any message. A key reaches only messages that were sent with it.
     if (!command || ('id' in command && !context.trust.sources.has(raw.properties.userId))) continue;
     await acceptMessages(raws.slice(next, n), context);
     await carryOut(command, raw, context);
@@ -89,7 +89,7 @@ async function carryOut(command: Command, raw: ConsumeMessage, context: Commands
   context.reply({ ...reply, ...(typeof correlationId === 'string' && { correlationId }) });
 }
 
-/** In milliseconds. */
+/** Timeout for publishing a reply, in milliseconds. */
 const REPLY_TIMEOUT = 30_000;
 
 /**

@@ -92,7 +92,7 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
 const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
-/** Sets `message.placement` and returns true if the message can be placed. Versioned rows cannot: the lane must compare versions first. */
+/** Sets `message.placement` and returns true if the message can enter the scheduler. Table rows cannot, as the lane must compare versions first. */
 function place(
   message: Message,
   sentAt: number | undefined,

@@ -10,7 +10,7 @@ import type { OutageHold } from '../outage/hold.ts';
 /** A queue counts as lagging once its messages are older than this many milliseconds. */
 const TOLERATED_LAG = 1_000;
 
-/** TTLs for lag reports, in milliseconds. Reports expire because the reporting consumer may crash or be on standby. */
+/** How long the scheduler trusts a lag report, in milliseconds. Reports expire because their consumer may crash or be on standby. */
 const REPORT_LASTS = { atStart: 10_000, duringBatch: 30_000, afterBatch: 2_000 };
 
 /** Returns each message's send time, in epoch milliseconds. Only our publisher and the outbox provide send times. */

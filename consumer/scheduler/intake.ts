@@ -104,9 +104,9 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
 }
 
 /**
- * Resolves when the subscription stops or stalls (nothing arrives and the backlog does not shrink). RabbitMQ 4.3 can leave a queue with no
- * active consumer until someone resubscribes. A standby consumer may mistake a busy queue for a stall, which is harmless. Also resolves on
- * an ordered kind that only another consumer of this queue handles, because only that consumer can preserve the order.
+ * Resolves when the subscription stops or stalls (nothing arrives and the backlog does not shrink), so that the caller can resubscribe.
+ * RabbitMQ 4.3 can leave a queue with no active consumer until then. Resubscribing needlessly is harmless. Also resolves if a message
+ * arrives whose ordered kind only another consumer handles, so that it can take over the queue and preserve the order.
  */
 async function consumeUntilStalled(
   subscription: OrderedSubscription,

@@ -13,7 +13,7 @@ export interface Ended {
 export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' | 'outageHold', number>) {
   const { leaseTime } = times;
   const ended = new Map<string, Ended>();
-  /** Infinity during an outage. */
+  /** When the last outage ended, according to `performance.now()`. Infinity while an outage lasts. */
   let outageEnd = -Infinity;
   let answeredAt = Infinity;
   const noteOutage = () => (outageEnd = Math.max(outageEnd, performance.now()));

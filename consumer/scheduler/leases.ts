@@ -6,8 +6,8 @@ import type { Extension } from '../extension.ts';
 import type { LeaseKeeper } from './keeper.ts';
 
 /**
- * Time is counted in ticks, so a stalled process tries to renew its leases before giving up on them. A lease is renewed a third of the way
- * through its lifetime. If it is about to expire, its handler is interrupted.
+ * Lease timing, in timer ticks. Ticks stop while the process is stalled, so afterward it tries to renew its leases before giving them up. A
+ * lease is renewed a third of the way through its lifetime. If it is about to expire, its handler is interrupted.
  */
 const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 
@@ -42,7 +42,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   let tick = 0;
   let ticks: NodeJS.Timeout | undefined;
   let isRenewalDue = false;
-  /** When all leases were last known to be fresh. After a stall, a poll may come before the next tick. */
+  /** When all leases were last granted or renewed. Lets a poll notice that a renewal is overdue if the process stalled and missed its ticks. */
   let freshAt = 0;
   let isClosed = false;
   /** The database clock minus `performance.now()`. */
@@ -76,7 +76,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
         isHandedOver: false,
         hold: undefined,
       };
-      // An earlier lease on the same message must have expired.
+      // If we still hold an older lease on this message, it has expired, so interrupt its handler.
       held.get(messageId)?.lost.abort();
       held.set(messageId, lease);
       return lease;

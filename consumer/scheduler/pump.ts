@@ -132,7 +132,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   return {
     leases,
     giveBack,
-    /** Call after postponing messages for other consumers. Delays our poll timer so that we do not lease the messages again before they can. */
+    /** Call after postponing messages that other consumers should run. Delays our next timed poll, so that those consumers get the leases first. */
     yieldToOthers: (): void => void (noAlarmUntil = performance.now() + 3 * POLL_INTERVAL),
     /** The number of leases in the pipeline. */
     size: (): number => open,
@@ -147,8 +147,8 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       wake();
     },
     /**
-     * Filters out messages already leased by this lane, unless they carry a row version. Otherwise the delivery would wait for their
-     * handlers and tie up a prefetch slot.
+     * Removes the messages that this lane has already leased, since the delivery would tie up a prefetch slot until their handlers finish.
+     * Versioned rows stay in the delivery, because they may carry newer content.
      */
     withoutLeased(delivery: Delivery): Delivery {
       if (open === 0) return delivery;
@@ -157,7 +157,6 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       if (members.length < delivery.members.length) wakeUp();
       return { ...delivery, members };
     },
-    /** Stops requesting new leases. */
     stop(): void {
       isStopping = true;
       clearTimeout(alarm);
@@ -172,7 +171,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   };
 }
 
-/** Cycle -1 never matches a real message, so this delivery cannot start a message that has left the scheduler. */
+/** Wraps a lease as a delivery. Cycle -1 matches no stored position, so the delivery cannot start a message that has left the scheduler. */
 const deliveryOf = (lease: Held): Delivery<Held> => ({
   raw: lease,
   redelivered: lease.redelivered,

@@ -21,9 +21,9 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { createWarningLimit } from './warnings.ts';
 
-/** Milliseconds between rounds. In each round, a consumer confirms the stored rules that match its config. */
+/** How often a consumer confirms the stored lane rules that match its config, to show that they are still in use, in milliseconds. */
 const INTERVAL = 3_000;
-/** Rules count as abandoned after this many unconfirmed rounds. We count rounds instead of time because rounds stop during an outage. */
+/** Stored rules may be replaced once no consumer has confirmed them for this many checks. Unlike a timeout, the count stops during an outage. */
 export const SILENT_ROUNDS = 4;
 
 interface Context {
@@ -51,7 +51,7 @@ export function createRuleKeeper(context: Context) {
     await registerRules(pool, changed);
     for (const lane of lanes.all.values())
       if (changed.includes(lane) || !hasRulesOf(lane, undefined)) watched.add(lane);
-    // Regroup only at startup. A reconnecting consumer's config may be older than the messages.
+    // Regroup waiting messages only at startup. By the time we reconnect, a process with a newer config may have grouped them.
     if (!hasStarted) await regroup(context, stored);
     hasStarted = true;
   }
@@ -102,7 +102,7 @@ const hasRulesOf = (lane: Lane, stored: StoredRules | undefined): boolean =>
   strictnessOf(lane) === (stored ? strictnessOf(stored) : 0) &&
   isDeepStrictEqual(limitsOf(lane), stored?.limits ?? limitsOf(laneOf(lane.name)));
 
-/** Returns a predicate that is true once every `SILENT_ROUNDS` calls while a lane's confirmation stays unchanged. */
+/** Returns a check for rules that no consumer confirms anymore. It is true after every `SILENT_ROUNDS` calls without a new confirmation. */
 function createSilence() {
   const seen = new Map<Lane, { confirmation: string | null; rounds: number }>();
   return (lane: Lane, confirmation: string | null): boolean => {

@@ -15,7 +15,7 @@ import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
 
 const SUSPICIOUS_EXPIRIES = 2;
-/** How long a lane renews a suspect's lease, in milliseconds. If the ticket was lost, the lease then expires and a new ticket is sent. */
+/** How long a lane renews a quarantined message's lease, in milliseconds. It then expires, so that a lost ticket gets replaced. */
 const LONGEST_WAIT = 10 * 60_000;
 
 export const isSuspect = ({ expiries }: Held): boolean => expiries >= SUSPICIOUS_EXPIRIES;
@@ -28,7 +28,7 @@ export interface SuspectsContext {
   onQuarantined: (deliveries: number) => void;
 }
 
-/** Sends a poll's suspects to the quarantine without loading the messages. */
+/** Sends leased messages that may be crashing consumers to the quarantine, without loading them. */
 export async function handOver(suspects: readonly Held[], context: SuspectsContext): Promise<void> {
   // Use a separate signal, so that releasing a suspect's lease does not interrupt other handlers from the same poll.
   const lost = new AbortController();
@@ -63,7 +63,7 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
 
   return {
     leases,
-    /** Adopts the delivery's leases and drops members whose lease was lost. Those members are leased again and arrive in another ticket. */
+    /** Adopts the delivery's leases and drops messages whose lease was lost. Those are leased again and arrive in another ticket. */
     async takeOver(delivery: Delivery): Promise<Delivery> {
       const number = leaseIn(delivery.raw, trust);
       if (number === 0) return delivery;
@@ -72,7 +72,7 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
       const held = delivery.members.filter(({ messageId }) => leases.get(messageId));
       return { ...delivery, members: held.map((member) => ({ ...member, lease: number, mayHaveRun: false })) };
     },
-    /** Ends the delivery's leases. `unfinished` members stay leased, because other tickets will deliver them again. */
+    /** Ends the delivery's leases. Unfinished messages stay leased, because other tickets will deliver them again. */
     async release(unfinished: readonly Member[]): Promise<void> {
       for (const lease of leases.all()) {
         // The lane may still be renewing a lease that we lost. Giving the lease back triggers a new ticket immediately.

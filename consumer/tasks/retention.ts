@@ -23,7 +23,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
-/** Minimum delay before rechecking a pass that is not due or is running on another consumer, in milliseconds. */
+/** Minimum wait, in milliseconds, when retention is not due yet or is running on another consumer. */
 const SHORTEST_PAUSE = 1_000;
 /** How long retention may be stuck before a warning, and how often the warning repeats, in milliseconds. */
 const WARNING_INTERVAL = 600_000;
@@ -41,7 +41,7 @@ interface RetentionContext {
   logger: Logger;
 }
 
-/** Deletes data older than `keep` allows. Consumers take turns doing the work. */
+/** Deletes data that has outlived its retention period (the `keep` setting). Consumers take turns doing the work. */
 export function retentionTask(context: RetentionContext): Task | undefined {
   const { pool, kinds, attached, metrics } = context;
   if (!hasRetention(kinds)) return undefined;
@@ -65,7 +65,10 @@ export function retentionTask(context: RetentionContext): Task | undefined {
   };
 }
 
-/** Returns a function that periodically advances the retention horizons. When a lagging horizon catches up, the pass resumes at once. */
+/**
+ * Returns a function that periodically advances the horizons: the times before which no message can be delivered again, so that deleting is
+ * safe. When a lagging horizon catches up, deletion resumes at once.
+ */
 function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promise<void> {
   const { pool, kinds, sources, logger } = context;
   const [interval, shortest] = [heartbeatIntervalOf(kinds), shortestRetentionOf(kinds)];
@@ -88,7 +91,7 @@ function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promis
   };
 }
 
-/** Checks every queue a message could be in: its current lane, its kind's former lanes, and the primary lane. */
+/** Checks for backlogs wherever a lane's messages could still be queued: in that lane, in its kinds' former lanes, and in the primary lane. */
 export async function readPassages({
   pool,
   kinds,
@@ -146,7 +149,7 @@ async function explain(cause: unknown, pool: Pool): Promise<never> {
   throw grant === undefined ? cause : new Error(`retention lacks a permission: ${grant}`, { cause });
 }
 
-/** A config change starts a new pass immediately, but a newly pattern-matched table does not. */
+/** Defines a retention pass. Its ID depends only on the config, so a config change starts a new pass, but a newly matched table does not. */
 export function passOf(kinds: Kinds, attached: readonly AttachedTable[]): Pass {
   const configured = [...kinds.values()].filter(({ matched }) => !matched);
   let matched: AttachedTable[] | undefined;
@@ -182,8 +185,8 @@ function rulesOf(kinds: Kinds, some: readonly AnyKind[], targets: readonly Attac
 }
 
 /**
- * If a kind's table keeps rows that were deleted at the source, `messages` must keep them too. Otherwise `verify` would report such a row
- * as extra, and a new row with the same key would collide with it.
+ * If a kind's table keeps rows that were deleted at the source, retention must keep their messages too. Otherwise `verify` would report
+ * such a row as extra, and a new row with the same key would collide with it.
  */
 function keepsDeletedRows(kind: AnyKind, targets: readonly AttachedTable[]): boolean {
   const own = targets.filter((target) => target.kind.name === kind.name);

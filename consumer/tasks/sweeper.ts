@@ -75,10 +75,10 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
 
 /**
  * Finds kinds that are legitimately late. Sweeping them would issue a second ticket and let two consumers run the same attempt. Resolves
- * with undefined if the primary lane has suspects, since those could be of any kind.
+ * with undefined if the primary lane has quarantined messages, since those could be of any kind.
  */
 async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
-  /** Kinds not to sweep: their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
+  /** Kinds not to sweep: their lane is paused or held, has a long queue or quarantined messages, or belongs to another config. */
   const skipped: string[] = [];
   const inBacklog: string[] = [];
   for (const lane of lanes.all.keys()) {

@@ -32,7 +32,7 @@ export function createCopyProgress() {
     },
     /** When a copy attempt was last settled, whether or not it succeeded. */
     settledAt: (): number => settledAt,
-    /** Milliseconds since the last progress. A busy source may never go idle, so from `MAX_ATTEMPTS` on, only snapshot rows count as progress. */
+    /** Milliseconds since copying made progress. After many attempts, only snapshot rows count, or a busy source would keep a row retrying forever. */
     idleFor: (attempt: number): number => Date.now() - (attempt < MAX_ATTEMPTS ? movedAt : snapshotAt),
   };
 }
@@ -50,7 +50,7 @@ interface WaitingCopiesContext extends Pick<PublishContext, 'kinds' | 'lanes' | 
 /** Milliseconds between searches: `INTERVAL` while copies are active, `LONGEST_INTERVAL` while they are idle. */
 const INTERVAL = 1_000;
 const LONGEST_INTERVAL = 60_000;
-/** Minimum pause after a search that wrote nothing, as a multiple of its duration. Higher for dead letters, which can linger for weeks. */
+/** Minimum pause after a search that wrote nothing, as a multiple of the search's duration. Higher for dead letters, which can linger for weeks. */
 const REST = { waiting: 4, dead: 20 };
 /** Soft limit on rows per transaction. Interdependent rows are never split across transactions. */
 const ROWS_AT_ONCE = 2_000;

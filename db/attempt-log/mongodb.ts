@@ -53,7 +53,7 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
 
   async function whenConnected<T>(work: () => Promise<T>): Promise<T> {
     try {
-      // A closed client would silently reconnect.
+      // Fail after closing, because the driver would otherwise silently reconnect.
       if (closed) throw new Error('it has been closed');
       // Connect explicitly. The driver's auto-connect never recovers if the first attempt fails.
       await client.connect();
@@ -187,7 +187,7 @@ export const listIndexes = (collection: Collection) =>
     throw error;
   });
 
-/** Creates missing indexes and updates the TTL to `seconds` if needed. */
+/** Creates missing indexes and updates the TTL if it has changed. */
 async function ensureIndexes(db: Db, name: string, seconds: number, logger: Logger): Promise<void> {
   const collection = db.collection(name);
   const indexes = await listIndexes(collection);

@@ -25,7 +25,7 @@ export const LOG_STORE: Store = { schemaFile: fileURLToPath(new URL('schema.sql'
 
 async function findSteps(client: pg.Client): Promise<Steps> {
   const listed = await listRun(client, 'public');
-  // If the log shared its database with another store, migration `0002_format` and table `store_format` belong to that store.
+  // Unfamiliar migrations mean that the database is shared. Then `0002_format` and table `store_format` are not the attempt log's.
   const isShared = [...listed].some((name) => name !== '0001_attempts' && name !== '0002_format');
   const steps = await findOwnSteps(client, {
     schema: 'ingestion_log',
@@ -69,7 +69,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
       orUnavailable(async () => {
         const { entries, refused } = toEntries(
           records,
-          // `texts` can be used as is: it holds the consumer's new records, whose dates are already valid ISO strings.
+          // JSON supplied by the caller needs no date conversion: it comes from the consumer's new records, whose dates are valid ISO strings.
           (record, index) =>
             texts?.[index] ?? JSON.stringify(withDates(record, (date) => instantOf(date).toISOString())),
         );
@@ -129,11 +129,11 @@ const ATTEMPTS = bulkOf<Row>({
   document: ['json', ({ document }) => document],
 });
 
-/** A `RangeError` means that a value does not fit its column. */
+/** Returns the reason if the records themselves caused the error. Our encoder throws a `RangeError` if a value does not fit its column. */
 const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
-  // A record with no duration has usually been written already, so COPY would fail with a duplicate key.
+  // A record without a duration is usually a repeat of one that another process wrote. Avoid COPY, which fails on duplicates.
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
   const copies = inParts(rows, COPIED_AT_ONCE).map((some) => ATTEMPTS.copy('ingestion_log.attempts', some));
   const isDone = await withClient(pool, async (client) => {
@@ -149,12 +149,12 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   if (!isDone) await insertMissing(pool, rows);
 }
 
-/** On PostgreSQL 18, a 600-row COPY costs about 5% more per row than a 200-row COPY. */
+/** Rows per COPY statement. Larger batches are slower: on PostgreSQL 18, 600 rows cost about 5% more per row than 200. */
 const COPIED_AT_ONCE = 200;
 
 async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
   await pool.query({
-    // A named statement is planned once. Otherwise PostgreSQL would parse all values for each plan.
+    // Name the statement so that PostgreSQL can reuse its plan. Replanning it would parse all the values each time.
     name: 'insert_attempts',
     text: `insert into ingestion_log.attempts (${ATTEMPTS.names}) select * from ${ATTEMPTS.unnest()} on conflict do nothing`,
     values: ATTEMPTS.values(rows),

@@ -5,7 +5,7 @@ export interface Activity {
   kind: string;
   /** Successes per second. */
   rate: number;
-  /** `succeeded`, `retrying` and `dead` count attempts in the last minute. */
+  /** This field and the next two count the last minute's attempts, by outcome. */
   succeeded: number;
   retrying: number;
   dead: number;
@@ -15,7 +15,7 @@ export interface Activity {
   oldestAt: Date | null;
 }
 
-/** Older reports are stale and are ignored, because their consumer is idle or gone. */
+/** Reports older than 15 seconds are ignored, because their consumer is idle or gone. */
 const IS_CURRENT = `seen_at > now() - interval '15 s'`;
 
 export async function reportActivity(pool: Pool, consumer: string, activities: readonly Activity[]): Promise<void> {

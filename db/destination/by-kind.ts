@@ -25,7 +25,7 @@ export interface WaitingCount {
   retries: number;
   scheduled: number;
   blocked: number;
-  /** The earliest due time among the `due` messages. */
+  /** The earliest due time among the messages that are due and not blocked. */
   dueSince: Date | null;
 }
 

@@ -1,6 +1,6 @@
 import { type Pool, rowsOf } from '../pool.ts';
 
-/** How often a consumer confirms its kinds, in milliseconds. */
+/** How often a consumer tells the destination that it still handles its kinds, in milliseconds. */
 export const CONFIRM_INTERVAL = 20_000;
 
 export interface RegisteredKind {
@@ -11,7 +11,7 @@ export interface RegisteredKind {
   isServed: boolean;
 }
 
-/** Kinds are never removed, because a consumer with an older config may be the last one to start. */
+/** Adds or updates kinds. Never removes any, because this consumer may have an older config that lacks kinds that are in use. */
 export async function registerKinds(pool: Pool, kinds: readonly RegisteredKind[]): Promise<void> {
   await pool.query(
     `insert into ingestion.kinds

@@ -22,7 +22,7 @@ export interface LaneState {
   kinds: string[];
   /** Milliseconds since a consumer last reported a backlog. */
   sinceBacklog: number | null;
-  /** The latest checkpoint number. `reached` counts the consumers that have reached it. */
+  /** The number of the latest request for consumers to settle their current deliveries. The next field counts those that have done so. */
   checkpoint: number;
   reached: number;
   hasIntake: boolean;
@@ -50,7 +50,7 @@ export async function checkPrimaryKind(
 ): Promise<ReturnType<typeof comparePrimary>> {
   const text = 'select primary_kind as recorded, kinds[1] as first from ingestion.lanes where name = $1';
   const [lane] = (await client.query<Record<'recorded' | 'first', string | null>>(text, [PRIMARY_LANE])).rows;
-  // Earlier releases recorded only each lane's kinds. As a fallback, detect a change by checking whether the first kind has left this lane.
+  // Earlier releases did not record the primary kind. Assume that it has changed if the lane's first kind now belongs to another lane.
   const left = lane?.first && lanesOf(kinds).of(lane.first) !== PRIMARY_LANE ? lane.first : undefined;
   return comparePrimary(lane?.recorded ?? left, kinds);
 }
@@ -60,7 +60,7 @@ export async function registerPrimaryKind(pool: Pool, kinds: Kinds): Promise<str
   const { name, warning } = await checkPrimaryKind(pool, kinds);
   await pool.query(
     `insert into ingestion.lanes (name, primary_kind) values ($1, $2) on conflict (name) do update set primary_kind = $2`,
-    // A patterns-only config has no primary kind.
+    // A config that only matches tables by pattern has no primary kind.
     [PRIMARY_LANE, name || null],
   );
   return warning;

@@ -7,7 +7,7 @@ const LASTING_TEXT =
 const SET_FOR_SESSION = /^set (?!(local|transaction|constraints) (?!\.))/;
 const SET_CONFIG = /\bset_config\b/i;
 
-/** `commands` holds the results' command tags. Returns true when in doubt, since a false positive only reduces concurrency. */
+/** Whether a statement may leave state on its connection, judging by its text and command tags. False positives only reduce concurrency. */
 export const leavesState = (text: string, values: readonly unknown[], commands: readonly string[]): boolean =>
   LASTING_TEXT.test(text) ||
   commands.some((command) => LASTING_COMMANDS.has(command)) ||
@@ -26,7 +26,7 @@ function configuresSession(text: string, values: readonly unknown[]): boolean {
   });
 }
 
-/** `start` is the index just past the call's opening parenthesis. */
+/** Returns the tokens of a call's last argument, given the index just past its opening parenthesis. */
 function lastArgument(tokens: readonly string[], start: number): string[] {
   let from = start;
   for (let n = start, depth = 0; n < tokens.length; n++) {

@@ -7,7 +7,7 @@ const DEAD_CLIENT_TIMEOUTS =
   'set tcp_keepalives_idle to 10; set tcp_keepalives_interval to 5; set tcp_keepalives_count to 3; set tcp_user_timeout to 25000; ' +
   "set idle_in_transaction_session_timeout to '15s'; set lock_timeout to '20s'";
 
-/** JIT is off because, before PostgreSQL 18, a plan that needs a disabled scan gets such a high cost that it is compiled on every execution. */
+/** Forces index scans. JIT is off because, before PostgreSQL 18, an unavoidable sequential scan gets a huge cost that triggers compilation on every run. */
 const BY_INDEX = 'set enable_seqscan to off; set jit to off';
 
 /**
@@ -40,8 +40,8 @@ export const createWebPool = (url: string, options: PoolOptions): pg.Pool =>
   });
 
 /**
- * A pool for operator commands, which may spend up to a minute counting rows. Do not use it for the worker, which would then take just as
- * long to notice a hung server.
+ * A pool for operator commands, which may spend up to a minute counting rows. Do not use it to run operations in the background, because
+ * its long timeouts would delay noticing a hung server.
  */
 export const createCountingPool = (url: string, options: PoolOptions): pg.Pool =>
   createWebPool(url, { statementTimeout: 60_000, queryTimeout: 120_000, ...options });
@@ -60,8 +60,8 @@ export function createVerifyPool(url: string, options: PoolOptions): pg.Pool {
 }
 
 /**
- * Takes an advisory lock and runs `use` on the same connection, so writes fail if the lock is lost. If another process holds the lock,
- * resolves with undefined without calling `use`.
+ * Takes an advisory lock and runs the callback on the same connection, so writes fail if the lock is lost. If another process holds the
+ * lock, skips the callback and resolves with undefined.
  */
 export const withSessionLock = <T>(
   pool: Pool,

@@ -15,7 +15,7 @@ declare module '../../messages/plugin.ts' {
 export interface Total {
   source: string;
   state: MessageState;
-  /** The attempt that succeeded. Null unless the messages are stored. */
+  /** The attempt number on which these messages succeeded. Null unless their state is `stored`. */
   attempt: number | null;
   /** The reason for dead or discarded messages. In other states, this is `filtered`, `scheduled` or null. */
   reason: string | null;
@@ -27,7 +27,7 @@ export interface Total {
 /** The totals plus their pending changes. The sum is exact at every commit. */
 export const TOTALS_NOW = '(select * from ingestion.totals union all select * from ingestion.totals_changes)';
 
-/** Counts messages, optionally filtered by `kinds`. Kinds in `withSteps` are not grouped by attempt, because each step counts as an attempt. */
+/** Counts messages by source, state, attempt and reason. Kinds in `withSteps` are not split by attempt, since each step counts as one. */
 export const readTotals = (
   pool: Pool,
   withSteps: readonly string[] = [],
@@ -58,7 +58,7 @@ export async function countSettled(pool: Pool): Promise<Map<string, Settled>> {
   return new Map(rows.map(({ kind, ...counts }) => [kind, counts]));
 }
 
-/** Receipt counters and per-state message counts for a source that receives messages. `received` counts only new messages. */
+/** The balance of a webhook source or another program's queue. The `received` count includes only new messages. */
 export type ReceivedBook = { source: string; ignoredTypes?: Record<string, number> | null } & Record<
   'received' | 'duplicates' | 'ignored' | 'waiting' | 'stored' | 'dead' | 'discarded',
   number
@@ -132,7 +132,7 @@ export interface PluginTotals {
 export const pluginTotalsOf = (kinds: Kinds): Promise<PluginTotals[]> =>
   Promise.all(pluginsOf(kinds).flatMap(({ totals }) => totals?.() ?? []));
 
-/** Folds pending changes into the totals. Resolves with true if plugin totals may have changed, including when another process holds the lock. */
+/** Merges pending changes into the totals, unless another process is doing so. Resolves with true if plugin totals may have changed. */
 export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []): Promise<boolean> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, LOCK))) return ofPlugins.length > 0;
@@ -143,8 +143,8 @@ export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []):
   });
 
 /**
- * The consumer's version of `foldTotals`. Resolves with true if more changes may be pending. Skips recent plugin changes, because web
- * processes rely on folding those changes to know when to update their feed.
+ * Merges pending changes into the totals from a consumer, and resolves with true if more may be pending. Recent plugin changes are left to
+ * the web processes, because merging them is how a web process learns that its live feed needs an update.
  */
 export const foldUnattended = (pool: Pool, ofPlugins: readonly PluginTotals[]): Promise<boolean> =>
   inTransaction(pool, async (client) => {

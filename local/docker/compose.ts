@@ -139,7 +139,7 @@ export function publishedBy(containers: readonly Container[], config: Project, p
   });
 }
 
-/** Removes the project's containers and returns whether there were any. Pass the data folder as `clean` to delete the volumes too. */
+/** Removes the project's containers and returns whether there were any. To delete the volumes too, set `clean` to the data folder's path. */
 export async function stopContainers(given: NodeJS.ProcessEnv, config: Config, clean?: string): Promise<boolean> {
   if (config.compose === undefined) return false;
   const env = composeEnvironment(given, config);
@@ -157,7 +157,7 @@ export async function stopContainers(given: NodeJS.ProcessEnv, config: Config, c
   return containers.length > 0;
 }
 
-/** All checkouts share one project name, and volumes do not record their creator, so a marker file in the data folder tracks ownership. */
+/** Lists the project's volumes and whether this checkout created them. A marker file records that, since all checkouts share one project name. */
 async function findVolumes(folder: string, project: string, run: DockerRun) {
   const mark = join(folder, `docker-volumes-of-${project}`);
   return { mark, isOurs: existsSync(mark), volumes: await listVolumes(project, run) };
@@ -207,7 +207,7 @@ export async function askDatabases(
 
 const oldLogOf = (project: string) => `${project}_mongo-data`;
 
-/** Finds the old MongoDB 8.2 attempt log volume (MongoDB 8.0 uses a different volume). Returns undefined once `setCopied` has been called. */
+/** Finds the volume in which earlier releases kept the attempt log on MongoDB 8.2. Returns undefined if it is missing or already copied. */
 export async function findOldLog(folder: string, project: string, run: DockerRun) {
   const volume = oldLogOf(project);
   const mark = join(folder, `copied-${volume}`);

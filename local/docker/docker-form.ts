@@ -63,7 +63,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     stop.throwIfAborted();
 
     hasContainers = true;
-    // Start tailing before the containers start, so that the servers' startup logs arrive while server output is still hidden.
+    // Follow the logs before starting the containers. Otherwise, the servers' startup output could arrive late and clutter the ready banner.
     logs = followLogs();
     await watched('every container', (run) => startContainers(containers, run));
     // List the containers again to see which ports Docker picked from any published ranges.
@@ -89,7 +89,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     await copyOldLog(project);
   };
 
-  /** One-time copy of the attempt log from the MongoDB 8.2 volume. Failure is not fatal, because only old timelines would be missing. */
+  /** Copies the attempt log once from the old MongoDB 8.2 volume. Failure is not fatal, because only records of past attempts would be missing. */
   const copyOldLog = async (project: string) => {
     const old = await compose.findOldLog(folder, project, { env, signal: stop });
     if (old === undefined) return;
@@ -177,7 +177,7 @@ async function buildImages(images: readonly string[], run: DockerRun, say: (text
   }
 }
 
-/** Starts the containers and waits until all are healthy. Throws if a new container (one not listed in `before`) exits. */
+/** Starts the containers and waits until all are healthy. Throws if that fails, or if a newly created container keeps restarting. */
 async function startContainers(before: readonly compose.Container[], run: DockerRun): Promise<void> {
   const list = () => compose.listContainers({ env: run.env }).catch(() => []);
   // Detect restart loops, because Compose would wait on them forever.

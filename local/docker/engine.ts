@@ -43,7 +43,7 @@ const OLDEST_BUILDX = '0.17';
 /** Before this version, other machines on the local network could reach ports published on 127.0.0.1. */
 const SAFE_ENGINE = '28';
 
-/** In GiB. Under load, the containers use 1.1 GiB, plus up to 0.7 GiB for MongoDB. The rest is headroom for health checks and the engine. */
+/** The memory Docker needs, in GiB: 1.1 for the containers under load, up to 0.7 more for MongoDB, and headroom for health checks and the engine. */
 const MEMORY_NEEDED = 2.5;
 
 /** Checks whether Docker can run the system. Waits up to 15 s: on a busy machine, starting `docker` alone takes seconds. */
@@ -94,7 +94,7 @@ export function faultOf(
   const version = compose.stdout.trim();
   if (isOlder(version, OLDEST_COMPOSE))
     return [`Docker Compose ${version} is older than ${OLDEST_COMPOSE}`, 'Update Docker Compose'];
-  // For example: github.com/docker/buildx v0.17.1 257815a
+  // The version is the second word of the output, as in "github.com/docker/buildx v0.17.1 257815a".
   const builder = (buildx.ok && buildx.stdout.split(' ')[1]) || 'none';
   if (isOlder(version, '5') || !isOlder(builder, OLDEST_BUILDX)) return undefined;
   const why = `Docker Compose ${version} needs Buildx ${OLDEST_BUILDX} or newer, and the installed version is ${builder}`;

@@ -7,7 +7,7 @@ import { nameIn } from '../../runtime/released-names.ts';
 import { freePort } from './ports.ts';
 import { type Command, startProcess, untilReady } from './process.ts';
 
-/** Caps the young generation. Newer Node versions let it grow to 100 MB, which does not help with a steady stream of small messages. */
+/** Caps V8's young generation to save memory. Newer Node versions let it grow to 100 MB, which gains nothing for a stream of small messages. */
 export const NODE_OPTIONS: readonly string[] = ['--max-semi-space-size=16'];
 
 export interface Program extends Omit<Command, 'file' | 'args'> {
@@ -32,13 +32,13 @@ const PORT_NAMES: Record<string, string> = {
   'kafka-relay': 'KAFKA_RELAY_HTTP_PORT',
 };
 
-/** Starts one of our processes on the port from `env`, or on a free port. The returned `ready` function wraps `untilReady`. */
+/** Starts one of our processes on the port from `env`, or on a free port. Call `ready()` on the result to wait until its health check passes. */
 export async function startServer(program: Program) {
   const { env = {}, portName = PORT_NAMES[program.main] ?? 'CONSUMER_HTTP_PORT' } = program;
   const port = Number(env[nameIn(env, portName)] || (await freePort()));
   const child = await startProgram({ ...program, env: { ...env, [nameIn(env, portName)]: String(port) } });
   const url = `http://${addressOf(env.HTTP_HOST)}:${port}`;
-  // A table that cannot be published must not block startup. The problem still shows up in the source's log and in the balance.
+  // With `partly=true`, a table that cannot be published does not block startup. The source's log and the balance still report it.
   const health = `${url}/health/ready${program.main === 'source' ? '?partly=true' : ''}`;
   const ready = (deadline = 300_000, onReason?: (reason: string) => void) =>
     untilReady(child, () => isHealthy(health), deadline, onReason);
@@ -73,8 +73,8 @@ export async function nodeProgram(main: string): Promise<string[]> {
 }
 
 /**
- * A script that links a program's module graph and exits without evaluating it. Node does not validate CommonJS files during linking, so
- * the load hook rejects any that contain ESM syntax.
+ * A script that tests whether Node can load a program and its imports, without running them. Node does not check the syntax of CommonJS
+ * files at that stage, so the load hook rejects any that contain ESM syntax.
  */
 const LINK = String.raw`
   import { registerHooks } from 'node:module';

@@ -94,6 +94,6 @@ export async function findPortHolder(port: number): Promise<string> {
   const [, pid] = /(?:pid=|^p)(\d+)/m.exec(await outputOf(tool, args)) ?? [];
   const holder = pid === undefined ? undefined : await findProcess(Number(pid));
   if (!holder) return `another program (sudo ${[tool, ...args].join(' ')} shows which)`;
-  // Some servers replace their argv with a process title, so strip any trailing colon.
+  // Some servers replace their argv with a title such as "nginx: master process", so strip the colon after the program name.
   return `${programOf(holder).replace(/:$/, '') || 'a program'} (process ${holder.pid})`;
 }

@@ -115,7 +115,7 @@ async function withLibraries(postgres: string, folder: string, env = process.env
   const libraries = join(folder, 'lib');
   await rm(libraries, { recursive: true, force: true });
   await mkdir(libraries, { recursive: true });
-  // Symlink every library, because each library looks for its dependencies in the symlink's directory.
+  // Symlink the other libraries too, because a library that is loaded through a symlink looks for its dependencies next to that symlink.
   const files = await readdir(join(root, 'native', 'lib'));
   for (const file of files) await symlink(join(root, 'native', 'lib', file), join(libraries, file));
   for (const { source, target } of links)
@@ -147,7 +147,10 @@ export async function queryStopped(
   return lines.join('\n');
 }
 
-/** PostgreSQL refuses to run as root. If we are root, run it as the data directory's owner, with the capability to enter folders like /root. */
+/**
+ * PostgreSQL refuses to run as root, so if we are root, the returned wrapper runs commands as the data directory's owner. It adds
+ * CAP_DAC_OVERRIDE so that they can still enter folders like /root.
+ */
 async function whoRunsPostgres(folder: string, data: string): Promise<(command: Command) => Command> {
   if (process.getuid?.() !== 0) return (command) => command;
   const owner = await stat(data).catch(() => undefined);
@@ -156,7 +159,7 @@ async function whoRunsPostgres(folder: string, data: string): Promise<(command: 
   await chown(folder, uid, gid);
   const switches = [
     ...[`--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--inh-caps=+dac_override'],
-    // Without no_setuid_fixup, access(2) ignores the capability, and initdb does not find `postgres`.
+    // Without no_setuid_fixup, access(2) ignores the dac_override capability, so initdb would not find the `postgres` binary.
     ...['--ambient-caps=+dac_override', '--securebits=+no_setuid_fixup'],
   ];
   return (command) => ({ ...command, file: 'setpriv', args: [...switches, command.file, ...command.args] });

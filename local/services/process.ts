@@ -178,7 +178,7 @@ export const outputOf = (file: string, args: readonly string[], options: ExecFil
 interface RunningProcess {
   pid: number;
   parent: number;
-  /** The start time. PIDs are reused, so identifying a process takes both `pid` and `started`. */
+  /** The process's start time, which distinguishes it from a later process that reuses its PID. */
   started: string;
   args: string[];
   environment: string[];
@@ -208,7 +208,7 @@ export function treeOf(pid: number | undefined, all: readonly RunningProcess[]):
   return tree;
 }
 
-/** Sends SIGKILL or SIGTERM to each process. Resolves once all have exited, or after `deadline` ms. */
+/** Signals each process, then waits up to `deadline` ms for all of them to exit. PostgreSQL gets SIGINT in place of SIGTERM. */
 export async function endProcesses(
   processes: readonly RunningProcess[],
   signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL',
@@ -248,7 +248,7 @@ const clusterOf = (running: RunningProcess): string | undefined =>
 /** Returns the program name, stripping the address that Redis appends to argv[0]: `redis-server 127.0.0.1:6379`. */
 export const programOf = ({ args }: RunningProcess): string => basename(args[0]?.split(' ', 1)[0] ?? '');
 
-/** Stops our leftover processes, then leftover servers, escalating to SIGKILL after 8 s. Returns whether there were any. */
+/** Stops leftover Node processes, then leftover databases and brokers. Each group gets 8 s before SIGKILL. Returns whether there were any. */
 export async function stopLeftovers(dataFolder: string, say?: (text: string) => void): Promise<boolean> {
   const leftovers = await findLeftovers(dataFolder);
   if (leftovers.length > 0) say?.(`Stopping ${leftovers.length} processes left behind by an earlier start ...`);

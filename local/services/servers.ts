@@ -25,7 +25,7 @@ interface RabbitmqOptions extends ServerOptions {
 
 const DELAYED_MESSAGE_PLUGIN = 'rabbitmq_delayed_message_exchange';
 
-/** All RabbitMQ versions log this when startup completes. Probing the port is not enough, because some accept connections earlier. */
+/** All RabbitMQ versions log this when startup completes. Probing the port is not enough, because some versions accept connections earlier. */
 const STARTED = /completed with \d+ plugins/;
 
 /** Starts a RabbitMQ node on 127.0.0.1 with the management plugin, plus the delayed-message plugin if installed. */
@@ -89,7 +89,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       ...(cluster?.configuration ?? []),
     ].join('\n'),
     'users.json': rabbitmqUsers(options.password),
-    // With the `ttl` transport, retries go through the dead-letter worker. Raising its prefetch lifts throughput from 6,500/s to 14,000/s.
+    // TTL-based retries pass through RabbitMQ's dead-letter worker. Raising its prefetch lifts their throughput from 6,500/s to 14,000/s.
     'advanced.config': '[{rabbit, [{dead_letter_worker_consumer_prefetch, 1000}]}].',
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), `${text}\n`, { mode: 0o600 });
@@ -120,7 +120,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
   };
 }
 
-/** Bypass Debian's wrapper in /usr/sbin, which requires root and switches user and directory. The script in this folder does neither. */
+/** Where Debian keeps the real `rabbitmq-server` script. We avoid the wrapper in /usr/sbin, which requires root and switches user and directory. */
 const DEBIAN = '/usr/lib/rabbitmq/bin';
 
 /** Homebrew's locations for `rabbitmq-server` on Apple silicon and Intel. These are often not on the PATH. */

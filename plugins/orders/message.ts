@@ -49,10 +49,10 @@ export function readOrderMessage(body: unknown): OrderMessage {
   return checkBody(validator, body);
 }
 
-/** Quotes a string's first 50 characters. Truncating first preserves the closing quote, which `causeOf` needs to strip the text. */
+/** Quotes a string's first 50 characters for an error. The closing quote must survive, so that `causeOf` can strip the value to group errors. */
 export const quoted = (text: string): string => JSON.stringify(text.slice(0, 50));
 
-/** Deterministic: the same row always gets the same ID. `createdAt` includes microseconds, as SQL prints them. */
+/** Derives a message ID that is always the same for the same order row. `createdAt` must include microseconds, as the database prints them. */
 export const orderMessageId = (
   namespace: string,
   { system, table, id, createdAt }: { system: string; table: string; id: string | number; createdAt: string },

@@ -10,7 +10,7 @@ import { importFile } from '../../config/import-file.ts';
 import { warningsOfKind } from '../../config/warnings.ts';
 import { adaptKinds } from './kind.ts';
 
-/** If the project is a clone and `file` no longer forwards to `target`, returns the file's path. */
+/** In a clone of this repository, returns a file's path if the user has edited it so that it no longer imports `target`. */
 function findEdited(file: string, target: string): string | undefined {
   const path = join(ROOT, file);
   // Other projects may have files with the same names.
@@ -30,7 +30,7 @@ export async function withEditsOfClone(given: Config): Promise<Config> {
   try {
     if (list !== undefined) {
       const { KINDS: listed } = (await importFile(list)) as { KINDS: Kinds };
-      // The config is newer, so its kinds take precedence. The exception is the stock `order` kind, which `kinds.ts` may have customized.
+      // Kinds in the config override those in the legacy `kinds.ts`, unless they use the default order handler, which `kinds.ts` may have replaced.
       const newer = [...kinds].filter(([name, kind]) => !listed.has(name) || kind.handle !== order.handle);
       warnings.push(...[...listed.values()].filter(({ name }) => !kinds.has(name)).flatMap(warningsOfKind));
       ignored.push(...[...kinds.keys()].filter((name) => !listed.has(name)).map((name) => `kind "${name}"`));

@@ -1,4 +1,4 @@
-// Backward compatibility: translates the kind flags from release 1.2.0 and earlier into sinks and plugins.
+// Backward compatibility: release 1.2.0 and earlier used flags on a kind, such as `hasProducts`. This translates them into sinks and plugins.
 import { ANY_DATA } from '../../messages/data.ts';
 import type { defineKind as defineCoreKind } from '../../messages/define-kind.ts';
 import {

@@ -1,4 +1,4 @@
-// Up to release 1.2.0, every kind had a `table` and every route an `answer`. Programs that still fit that shape keep the narrower types.
+// Up to release 1.2.0, the types guaranteed a `table` on every kind and an `answer` on every route. Configs that have both keep those types.
 import type { Config } from '../../config/define.ts';
 import type { AnsweringKind, Kinds, TableKind } from '../../messages/message-kind.ts';
 

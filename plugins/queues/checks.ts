@@ -79,7 +79,7 @@ async function checkQueue(
     else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
-      // At most one of our consumers reads an ordered kind's queue, and none does while other programs' consumers are attached.
+      // Subtract our consumers to count those of other programs. At most one of ours reads an ordered kind's queue, and it stops if others attach.
       const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
       if (others > 0)
         report[kind.ordered ? 'problem' : 'warning'](
@@ -121,7 +121,7 @@ async function checkExchange(
   else report.problem('exchange', `exchange ${name} ${isMissing(target)}`);
 }
 
-/** Counts a lane's consumers. The same processes read the external queues for that lane's kinds. */
+/** Estimates how many of an external queue's consumers are ours by counting the lane's consumers, since the same processes read both. */
 async function countOwnConsumers(rabbitmq: BrokerAccess, lane: string): Promise<number> {
   const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'doctor' });
   const reading = readQueue(connection, laneQueue(lane)).finally(() => connection.close());

@@ -4,7 +4,7 @@ import type { QueueDelivery } from '../../messages/from.ts';
 
 export type Attributes = Record<string, unknown>;
 
-/** `cloudEvents:` and `cloudEvents_` come from the AMQP binding. RabbitMQ SDKs borrow `ce-` from HTTP and `ce_` from Kafka. */
+/** The prefixes of CloudEvents headers. The AMQP binding has `cloudEvents:` and `cloudEvents_`, but SDKs also use HTTP's `ce-` and Kafka's `ce_`. */
 const PREFIX = /^(cloudEvents[:_]|ce[-_])/i;
 
 /** Returns a binary-mode event's attributes, or undefined for any other message. */
@@ -14,7 +14,7 @@ export function attributesInHeaders({ headers }: QueueDelivery): Attributes | un
   return 'specversion' in attributes ? attributes : undefined;
 }
 
-/** Also checks the headers, because senders that use an SDK's HTTP helpers put the content type there. */
+/** Whether the content type says that the body is a whole CloudEvent. Senders that use an SDK's HTTP helpers put that type in the headers. */
 export const isStructured = ({ properties, headers }: QueueDelivery): boolean =>
   [properties.contentType, headers['content-type'], headers['Content-Type']].some(
     (type) => typeof type === 'string' && /^application\/cloudevents\+json\b/i.test(type),

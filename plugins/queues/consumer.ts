@@ -24,7 +24,7 @@ import { storeDeliveries } from './store.ts';
 const WATCH_INTERVAL = 500;
 /** How often to redeclare our bindings, in milliseconds. Bindings are lost if the exchange is deleted and recreated. */
 const BIND_INTERVAL = 5_000;
-/** How long to hold unacknowledged deliveries while the lane is full, in milliseconds. The broker requeues them after `consumer_timeout`. */
+/** How long to keep deliveries unacknowledged while the lane is full, in milliseconds. Must stay below the broker's `consumer_timeout`. */
 const LONGEST_HOLD = 10_000;
 
 export const consumeQueues: ConsumerPart = async (context) => {
@@ -94,7 +94,7 @@ async function consumeQueue(
     onProblem([...problems.values()].at(-1));
   };
   const fails = (step: Step, err: unknown): void => {
-    // A queue that turns out to be a stream is fatal only at startup. After that, it must not take down the other kinds.
+    // RabbitMQ streams are not supported. Finding one is fatal only at startup, because later it must not take down the other kinds.
     if (isStarting && err instanceof StreamError) throw err;
     const problem = `${step} failed: ${reasonOf(err)}`;
     if (problems.get(step) !== problem) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
@@ -157,7 +157,7 @@ async function consumeQueue(
       attemptLogTtl,
       logIgnored,
       retry: (work) => keepTrying('storing', work, batch.failure),
-      // Check for requeued deliveries only just before the commit. Checking earlier would keep refetching them during an outage.
+      // Abort if the broker has requeued these deliveries. Check just before the commit, or we would keep refetching them during a database outage.
       beforeCommit: () => {
         const failure = batch.failure?.();
         if (failure) throw failure;
@@ -186,7 +186,7 @@ async function consumeQueue(
         else if (!problems.has('reading') && !problems.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
       }
-      // Releasing early is safe, because the next reader waits until this one has unsubscribed.
+      // It is safe to give up our role as the queue's only reader already, because the next reader waits until we have unsubscribed.
       await soleReader?.release();
     };
     const untilRoom = async () => {
@@ -238,7 +238,7 @@ async function consumeQueue(
       binding = keepBound(connection, closing.signal);
       while (!stop.aborted) {
         step = 'opening';
-        // This probe detects a lost connection or a deleted queue even while the lane is closed.
+        // Probe the queue, so that we notice a lost connection or a deleted queue even while we are not consuming from it.
         await readQueue(connection, queue.name).catch(unlessRefused);
         succeeds('opening');
         report();

@@ -24,8 +24,8 @@ export interface Decoded {
 }
 
 /**
- * Never throws. On failure, returns the error as the payload, with whatever key and type were found so far. The key is derived from `exact`
- * (see `describeDelivery`). Uses `Object.assign` because adding a field to a spread object costs several microseconds per message.
+ * Never throws: on failure, the payload holds the error, and any key and type found so far are kept. `exact` is the lossless view of the
+ * delivery, used to derive the key. We use `Object.assign` because a spread with an added field costs several microseconds per message.
  */
 export function decodeDelivery(
   bytes: Buffer,
@@ -69,7 +69,7 @@ export function decodeDelivery(
   return { payload, key, metadata: Object.assign({ type }, delivery) };
 }
 
-/** `declared` is the type from the AMQP properties or the CloudEvent. Throws if `from.type` fails. */
+/** Determines the message type. `declared` is the type given in the AMQP properties or the CloudEvent. Throws if `from.type` fails. */
 export function typeOf(
   message: QueueDelivery & { data: unknown },
   declared: string | undefined,
@@ -102,7 +102,7 @@ function openBody(
   const { data, data_base64: base64, ...attributes } = fieldsOf(body.data);
   if (typeof base64 === 'string') return { attributes, read: readerOf(Buffer.from(base64, 'base64')) };
   if (!decode) return { attributes, read: data === undefined || data === null ? noData : () => ({ data }) };
-  // Give `decode` the same bytes that it would get in binary mode.
+  // Give the user's decoder the bytes it would get in CloudEvents binary mode, where the body contains only the data.
   return { attributes, read: readerOf(Buffer.from(typeof data === 'string' ? data : writeJson(data ?? {}))) };
 }
 
@@ -124,7 +124,7 @@ function decodeWith(decode: NonNullable<Decoding['decode']>, bytes: Buffer, deli
   // Pass a copy, so that an in-place decoder cannot corrupt the bytes saved with a dead letter.
   const data = call('decode', (copy: Buffer) => decode(copy, delivery), Buffer.from(bytes));
   if (data === undefined) throw new Error('from.decode returned nothing');
-  // A round trip through JSON gives `key` and the handler the same data, before and after a redrive.
+  // Round-trip through JSON, as storage does, so that `from.key` and the handler see the same data before and after a redrive.
   return parse(writeJson(data, exactNumber));
 }
 

@@ -6,8 +6,8 @@ import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
 import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '../../rabbitmq/raw-properties.ts';
 
 /**
- * Returns two views of a delivery: `shown` for handlers and `exact` for deriving the key. amqplib rounds 64-bit integers and replaces
- * invalid UTF-8, so affected values are reparsed. Only `exact` preserves invalid bytes, because the database could not store those strings.
+ * Returns two views of a delivery: `shown` for handlers and `exact` for deriving the key. We reparse values in which amqplib may have rounded a
+ * 64-bit integer or replaced invalid UTF-8. The handlers' view still replaces invalid bytes, because the database cannot store them.
  */
 export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
   const { exchange, routingKey } = delivery.fields;
@@ -49,7 +49,7 @@ const rereadTable = (table: unknown, entries: [string, Buffer][], decode: Decode
     }),
   );
 
-/** `raw` starts with a type byte. For strings, tables and arrays, a four-byte length follows. */
+/** Reparses a value that amqplib may have altered. The raw form starts with a type byte, plus a 4-byte length for strings, tables and arrays. */
 function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
   if (!mayHaveChanged(value)) return value;
   const [type, content] = [raw.toString('latin1', 0, 1), raw.subarray(5)];

@@ -36,8 +36,8 @@ function faultOfFunctions(from: Decoding): string | undefined {
 }
 
 /**
- * Retries decoding if the message has no data, so that a redrive succeeds once `from` is fixed. If an operator's edit has supplied the
- * data, only derives the missing type.
+ * Decodes the saved bytes again if the message has no data, so that a redrive succeeds once the kind's `from` option is fixed. If an
+ * operator's edit has supplied the data, only derives the missing type.
  */
 function decodedAgain(body: unknown, kind: AnyKind): unknown {
   const { bytes, queue, type, ...received } = receivedOf(body) ?? {};

@@ -7,7 +7,7 @@ import { reconnecting } from '../../rabbitmq/reconnect.ts';
 import { laneQueue } from '../../rabbitmq/topology.ts';
 import { shareReading } from '../../runtime/abort.ts';
 
-/** A lane is full once its queue has this many ready deliveries. Each ticket covers up to 200 messages. */
+/** A lane counts as full once this many deliveries wait in its queue. Each can be a ticket for up to 200 messages. */
 const MAX_WAITING = 30;
 /** How long to cache the lane check, in milliseconds. */
 export const CHECK_INTERVAL = 50;

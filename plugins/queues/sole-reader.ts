@@ -10,7 +10,7 @@ import { inTime } from '../../runtime/abort.ts';
 import type { ForeignQueue } from './queue.ts';
 import { NO_COUNTS, unlessRefused } from './reader.ts';
 
-/** A claim lasts `CLAIM_TIME` and is renewed after `RENEWED_AFTER`. Releasing it delays shutdown by at most `RELEASE_TIMEOUT`. All in ms. */
+/** How long a reader's claim on the queue lasts, in ms. Renewed after `RENEWED_AFTER`. Shutdown waits up to `RELEASE_TIMEOUT` to release it. */
 const CLAIM_TIME = 10_000;
 const RENEWED_AFTER = 2_000;
 const RELEASE_TIMEOUT = 1_000;

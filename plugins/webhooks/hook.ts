@@ -31,9 +31,9 @@ export interface WebhookRequest {
 export interface WebhookEvent {
   /** The sender's event ID. Requests with the same key are deduplicated. Without a key, each request creates a new message. */
   key?: string | number | undefined;
-  /** Selects the handler in `on`. */
+  /** The event type. It selects a handler from the kind's `on` option. */
   type?: string | undefined;
-  /** A subtype. `on` tries `type.action` before `type`. */
+  /** The event's subtype. A handler registered for `type.action` takes precedence over one for the type alone. */
   action?: string | undefined;
   /** The payload. Defaults to the body, parsed as JSON or form data. A body that cannot be parsed becomes a dead letter. */
   data?: unknown;

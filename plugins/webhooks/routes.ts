@@ -27,7 +27,7 @@ export const webhooksPart: WebPart = {
     [...new Set(routesOf(kinds).map(({ source }) => source))].map((source) => ({ source, by: 'webhook' })),
   routes(app, context) {
     const shared = { ...context, receive: createReceiver(context.pool), refusals: createRefusals(context) };
-    // Use a scope to get separate body parsers. The scope also loads last, so the collision check sees all other routes.
+    // A separate Fastify scope gives webhooks their own body parser. It also loads last, so the check for path collisions sees all other routes.
     void app.register((scope) => {
       scope.removeAllContentTypeParsers();
       scope.addContentTypeParser('*', scope.readBody);
@@ -138,7 +138,7 @@ async function callWebhook(
 ): Promise<Accepted | Response> {
   const { body, method, url } = request;
   const raw = Buffer.isBuffer(body) ? body : Buffer.alloc(0);
-  // A user-defined hook may decompress the body itself.
+  // Only built-in webhooks reject compressed bodies, since a user-defined hook may decompress the body itself.
   if (isOfSender(webhook)) refuseCompressed(request.headers, raw);
   try {
     return await runWebhook(webhook, { raw, headers: headersOf(request), method, url });

@@ -26,8 +26,8 @@ export interface TimedSenderOptions extends SenderOptions {
 /** Options for senders that sign only the body. */
 export interface UntimedSenderOptions extends SenderOptions {
   /**
-   * Selects the event's deduplication key. Defaults to the delivery ID header, which is not signed. `body` also catches requests replayed
-   * with a different delivery ID, but merges distinct events that have identical bodies.
+   * Selects the event's deduplication key. Defaults to the delivery ID header, which is not signed. Using the body also catches requests
+   * replayed with a different delivery ID, but merges distinct events that have identical bodies.
    */
   keyFrom?: 'id' | 'body';
 }
@@ -119,7 +119,7 @@ function senderOf(
   const forms = new Set(secretsOf(options).flatMap((secret) => [secret.trim(), secret]));
   const secrets = [...forms].map((secret) => createSecretKey(secret, 'utf8'));
   const webhook = (request: WebhookRequest): WebhookEvent => {
-    // Check again here, because the startup validation cannot see `faults` if another hook wraps this one.
+    // Report invalid options here too, because the startup check misses them if a user-defined hook wraps this one.
     if (faults.length > 0) throw new TypeError(faults.join('\n'));
     return read(request, secrets);
   };

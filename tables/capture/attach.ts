@@ -184,9 +184,9 @@ async function planPartitions(client: pg.ClientBase, table: TableShape): Promise
 }
 
 /**
- * Finds the missing grants that application roles need to run `pg_dump`. Covers the database owner, owners of attached tables, and any
- * other table owner who can read all tables. Skips a role whose search path starts with our schema, because the grant would stop that role
- * from creating tables. If the destination shares this database, its tables are excluded because they contain password hashes.
+ * SQL that lists the missing grants on our schema that application roles need to run `pg_dump`. It covers the database owner, owners of attached
+ * tables, and any other table owner who can read all tables. A role whose search path starts with our schema is skipped, because it would then try to
+ * create its tables there and fail. If the destination shares this database, its tables are excluded because they contain password hashes.
  */
 const MISSING_GRANTS = `
     with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),

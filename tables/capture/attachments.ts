@@ -17,9 +17,9 @@ export interface Attachment extends RecordedKey {
   source: string | undefined;
   /** False if the database was last attached by release 1.2.0, which had no `stem`, `key` or `source` columns. */
   hasColumns: boolean;
-  /** Null until a source has opened the table. Undefined if the `key_shape` column does not exist. */
+  /** A description of the table's key. Null until a source has opened the table. Undefined if the `key_shape` column does not exist. */
   keyShape?: KeyShape | null;
-  /** `keySince` is the version at which the table's key was last replaced. `formerNamespaces` lists the previous keys' namespaces. */
+  /** The version at which the table's key was last replaced. The next field lists the message ID namespaces used with earlier keys. */
   keySince?: number;
   formerNamespaces?: readonly string[];
 }
@@ -56,7 +56,7 @@ export async function readAttachments(client: Database): Promise<Attachment[]> {
       ...{ name, namespace, key, keyNumbers, source, hasColumns },
       ...(hasKeyShape && { keyShape: row.key_shape ?? null }),
       ...(row.key_since !== undefined && { keySince: row.key_since, formerNamespaces: row.former_namespaces ?? [] }),
-      // Release 1.2.0 recorded neither the stem nor the key.
+      // Release 1.2.0 stored neither the key nor the change list's base name (`stem`). For its rows, derive that name from the table name.
       stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
     }),
   );
@@ -107,8 +107,8 @@ export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey
   `${name} was attached with ${key ? `the key (${key.join(', ')})` : 'a key'}, which is now gone, not unique, or allows nulls`;
 
 /**
- * SQL that records a table's new name. If another attachment already has that name, it is renamed with a suffix. If the table's kinds are
- * not recorded, all rows are republished, because a copy's default kind name is derived from the table name.
+ * SQL that records a table's new name. Any other attachment with that name gets a suffix. A rename can change a copy's default kind name,
+ * so all rows are republished unless we have a record of the table's kinds.
  */
 export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {
   const literal = (text: string | undefined) => (text === undefined ? 'null' : pg.escapeLiteral(text));

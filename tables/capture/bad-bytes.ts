@@ -24,8 +24,8 @@ const isUnconvertible = (error: unknown): boolean =>
   isDatabaseError(error, 'character_not_in_repertoire', 'untranslatable_character');
 
 /**
- * Reads rows that may contain invalid bytes, which would normally fail the whole query. `read` must wrap each text expression in `select`.
- * On an encoding error, `read` is retried to fetch raw bytes, and each value is converted separately.
+ * Reads rows that may contain invalid bytes, which would normally fail the whole query. The callback must wrap each text expression with
+ * the function it is given. On an encoding error, the callback runs again to fetch raw bytes, and each value is converted separately.
  */
 export async function readTexts<Result extends { rows: unknown[][] }>(
   pool: Pool,

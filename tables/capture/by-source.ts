@@ -32,8 +32,8 @@ export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Ste
   );
 
 /**
- * Attaches a table, unless it already has our triggers. Pass `source` to keep the table assigned to the source whose balance includes the
- * earlier messages. If the table is busy, rejects with an error that matches `isLocked`.
+ * Attaches a table, unless it already has our triggers. If a source has published the table before, pass its name to keep the table in that
+ * source's balance. If the table is busy, rejects with an error that matches `isLocked`.
  */
 export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {

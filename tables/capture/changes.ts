@@ -73,7 +73,7 @@ export async function confirmChanges(
     const [, here] = await askTogether(pool, statements);
     return here === 1;
   };
-  // A writer that merges entries keeps them locked until its transaction ends. Use `skip locked` only as a fallback, because it costs an extra lock per entry.
+  // Application transactions can hold locks on entries. Wait briefly first, and only then use `skip locked`, which costs an extra lock per entry.
   return confirm('20ms', '').catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     return confirm('0', 'for update skip locked');
@@ -107,7 +107,7 @@ interface RowCounts {
   unpublished: number;
   /** Rows modified since they were published. After a migration changes values, this includes all rows until the next snapshot ends. */
   changed: number;
-  /** The version at which the last complete snapshot began. Rows with lower versions no longer exist. */
+  /** The version at which the last complete snapshot began. A row last published at a lower version no longer exists in the source. */
   lastWalk: number | undefined;
   /** The running snapshot's progress: rows published and seconds elapsed. During the first snapshot, `RowCounts.rows` is an estimate. */
   walk: { rows: number; seconds: number } | undefined;
@@ -118,7 +118,7 @@ const estimateOf = (name: string): string => `
   (with recursive tree as (select to_regclass(${pg.escapeLiteral(name)})::oid as id union select inhrelid from tree join pg_inherits on inhparent = id)
    select coalesce(sum(greatest(reltuples, 0)), 0)::float8 from tree join pg_class on oid = id where relkind = 'r')`;
 
-/** Counts a table's rows. If `slot` is given, considers only snapshots that include that slot's target. */
+/** Counts a table's rows. `slot` identifies one of the table's kinds. If it is given, snapshots that skipped that kind are ignored. */
 export async function countRows(pool: Pool, { shape }: Attached, slot?: string): Promise<RowCounts> {
   const [row] = await askBriefly<{
     published: number | null;

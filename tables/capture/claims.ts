@@ -39,14 +39,14 @@ export async function checkAttachment(client: Database, table: TableShape, sourc
   return attachment;
 }
 
-/** Like `checkAttachment`, but also reserves the table for the source, and calls `catchUp`. */
+/** Checks that the source may publish the table, and makes it the table's owner. Also records any rename or change of key type. */
 export async function claimTable(client: Database, table: TableShape, source: string): Promise<Attachment> {
   const attachment = await checkAttachment(client, table, source);
   await catchUp(client, table, attachment);
   if (!attachment.hasColumns || attachment.source === source) return attachment;
   const claim = 'update ingestion.attached_tables set source = $2 where namespace = $1 and coalesce(source, $2) = $2';
   const isClaimed = await sourceHas(client, claim, [attachment.namespace, source]);
-  // Another source may have won the race.
+  // If the claim failed, another source probably won the race. Check again to raise the matching error.
   return isClaimed ? attachment : checkAttachment(client, table, source);
 }
 
@@ -64,7 +64,7 @@ export async function catchUp(client: Database, table: TableShape, attachment: A
   await askSource(client, `select ${adapterOf(table)}`);
 }
 
-/** Releases a retired table. The next source to claim it republishes all rows. */
+/** Gives up ownership of a table that the source no longer publishes. The next source to claim it republishes all rows. */
 export async function releaseTable(client: Database, { namespace, hasColumns, keyShape }: Attachment): Promise<void> {
   const ofKey = keyShape ? `, key_shape = key_shape || '{"isReleased": true}'` : '';
   const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''}${ofKey} where namespace = $1`;

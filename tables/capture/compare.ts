@@ -15,8 +15,8 @@ export interface ColumnType {
 }
 
 /**
- * The formats used to hash a value. `text` is the type's text output. `given` is the published string, which differs from `text` only after
- * a `map`. The remaining forms normalize values so that they compare equal across types.
+ * The ways to format a value for hashing. The "text" form is the type's text output. The "given" form is the string as published, which
+ * differs only if the user's `map` function changed it. The other forms normalize values so that they compare equal across types.
  */
 export const FORMS = ['text', 'given', 'number', 'json', 'time', 'trimmed'] as const;
 export type Form = (typeof FORMS)[number];
@@ -76,7 +76,7 @@ const familyOf = (type: string): Form | undefined =>
   FAMILIES.find(([, types]) => types.includes(type.replace('[]', '')))?.[0];
 const isArray = ({ type }: ColumnType): boolean => type.endsWith('[]');
 
-/** Chooses the form for comparing a source column with a destination column. If `isMapped` is true, the published value may be any string. */
+/** Chooses how to format a source column and its destination column for comparison. A mapped column may publish any string. */
 export function formOf(source: ColumnType, destination: ColumnType, isMapped = false): Form {
   if (source.declared === destination.declared) return 'text';
   const plain = isMapped ? 'given' : 'text';
@@ -87,7 +87,7 @@ export function formOf(source: ColumnType, destination: ColumnType, isMapped = f
   return isMapped || (!isArray(source) && [form, 'trimmed'].includes(familyOf(source.type) ?? '')) ? form : plain;
 }
 
-/** Whether all values of a column can be converted to a form. For example, a text column may hold values that are not numbers. */
+/** Whether every value of a column can be converted to the given comparison format. For example, text may not be a valid number. */
 export const hasForm = ({ type }: ColumnType, form: Form): boolean =>
   form === 'text' || form === 'given' || familyOf(type) === form;
 
@@ -119,7 +119,7 @@ const digestOf = (text: string): string =>
 
 const namesOf = ({ key }: Pick<Compared, 'key'>): string[] => key.map(({ name }) => `t.${pg.escapeIdentifier(name)}`);
 
-/** Returns the type to cast the other side's keys to. Avoids plain `character` and `bit`, which would truncate the key. */
+/** Returns the type to cast the other database's keys to. Avoids plain `character` and `bit`, which would truncate the key. */
 export const castOf = ({ type, order }: Pick<ColumnType, 'type' | 'order'>): string =>
   order === 'integer' ? 'bigint' : type.replace(/^character(?! )/, 'bpchar').replace(/^bit(?! )/, '"bit"');
 
@@ -170,7 +170,7 @@ export function listRange(side: Compared, range: KeyRange, limit: number): Promi
   return side.transact((client) => rowsOf(client, text, [limit, ...values]));
 }
 
-/** SQL fragments for looking up rows by key. `given` is a relation `k` with key columns `k1`, `k2`, etc. and a 1-based ordinal `n`. */
+/** SQL fragments for looking up rows by key. The keys form a relation `k` with columns `k1`, `k2`, etc. and a 1-based position `n`. */
 export function lookupOf(side: Pick<Compared, 'key'>, keys: readonly Key[]) {
   const names = side.key.map((_, n) => `k${n + 1}`);
   const arrays = side.key.map((_, n) => `$${n + 1}::text[]`).join(', ');

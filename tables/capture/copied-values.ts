@@ -2,15 +2,15 @@
 import pg from 'pg';
 import { isDatabaseError } from '../../db/errors.ts';
 
-/** The minimum lengths for equality and substring matches. Shorter strings often match by chance. */
+/** Minimum lengths for a string to count as copied, by exact match or as a substring. Shorter strings often match by chance. */
 export const SHORTEST = { equal: 4, contained: 8 };
-/** Matches other values that are often equal by chance: zeros, JSON null and timestamps. */
+/** Matches zeros, JSON null and timestamps. These are often equal by chance, so they are no evidence that a column was copied. */
 const COMMON = '^([0.]*$|null$|[0-9-]{10}[ T][0-9:]{8})';
 /** Matches values that unrelated tables often share: single words (such as statuses), dates, UUIDs, and JSON containing only flags. */
 const ORDINARY = String.raw`^([A-Z]?[a-z_]{1,20}|[A-Z_]{1,20}|\d{4}-\d\d-\d\d|[0-9a-f]{8}-[0-9a-f-]{27}|([][{}, 0]|"\w+":|true|false|null)+)$`;
 /** Matches a JSON string. A trailing colon marks it as an object key. */
 const QUOTED = String.raw`("(?:[^"\\]|\\.)*")(\s*:)?`;
-/** Skip larger values, since the config may have excluded them specifically to avoid the cost of reading them. */
+/** Larger values are not compared, because the user may have excluded their column to avoid reading it. */
 const LARGEST_BYTES = 10_000;
 /** `sought` is the number of values to sample from a new column. `searched` is the number of rows to scan in another table. */
 export const SAMPLE = { sought: 200, searched: 20_000 };
@@ -29,7 +29,7 @@ function textOf({ name, category }: Column): string {
 }
 const isSmall = ({ name }: Column) => `pg_column_size(t.${pg.escapeIdentifier(name)}) <= ${LARGEST_BYTES}`;
 
-/** Wraps `value`, an SQL expression on row `t`, so that the query fails if `column` contains a hidden column's value. See `copyIn`. */
+/** Wraps an SQL expression on row `t` so that the query fails if the column contains a hidden column's value. `copyIn` parses that error. */
 export function unlessCopied(value: string, column: Column, hidden: readonly Column[]): string {
   const cases = hidden.map((one) => {
     const [own, other] = [textOf(column), textOf(one)];
@@ -52,7 +52,7 @@ export interface Part {
   name: string;
   columns: readonly Column[];
   where?: string | undefined;
-  /** If true, even `ORDINARY` values count as matches, except inside JSON. */
+  /** If true, even commonplace values such as single words, dates and UUIDs count as copied, except inside JSON. */
   isSecret?: boolean;
   /** Set if a previous search took too long. Limits the scan to `SAMPLE.sought` rows. */
   isSlow?: boolean;
@@ -74,11 +74,11 @@ const valuesOf = (texts: string) => `
     select btrim(m[1], '"'), m[1] from regexp_matches(case when left(whole, 1) in ('{', '[', '"') then whole end, ${pg.escapeLiteral(QUOTED)}, 'g') m
      where m[2] is null and length(m[1]) >= ${SHORTEST.contained + 2}) parts (v, quoted)`;
 
-/** SQL that hashes a column's first `SAMPLE.sought` values. */
+/** SQL that hashes a sample of a column's values, so that we can search other tables for them. */
 export const sampleOf = (name: string, column: Column, where?: string): string =>
   `select distinct hash::text from (${valuesOf(`${textsOf({ name, columns: [column], where })} limit ${SAMPLE.sought}`)}) sample`;
 
-/** SQL that returns the subset of `hashes` found in the first rows of `part`. */
+/** SQL that samples a table's rows and returns which of the given hashes occur there. Ignores values that are likely to match by chance. */
 export const findAmong = (part: Part, hashes: readonly string[]): string => `
   select hash::text from (select * from (${valuesOf(textsOf(part))}) sample where hash in (select unnest('{${hashes.join()}}'::int8[])) offset 0) found
    where v !~ '${COMMON}' and (${part.isSecret ? `is_whole and v !~ '^[[{]' or` : ''} v !~ ${pg.escapeLiteral(ORDINARY)}) group by hash`;

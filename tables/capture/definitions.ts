@@ -82,7 +82,7 @@ export function missingTriggers({ triggers }: Definition): string[] {
   return TRIGGERS.filter((name) => !unsuffixed.includes(name));
 }
 
-/** Returns the names that appear in both `before` and `now` with different values. */
+/** Returns the keys that exist in both objects but have different values. */
 const differing = <Value>(
   before: ByName<Value>,
   now: ByName<Value>,
@@ -93,8 +93,8 @@ const differing = <Value>(
   );
 
 /**
- * Detects whether published rows may have changed without a change list entry. Returns the reason, or undefined. Only the `published` columns are checked. A
- * rewrite counts only if both a file and a column changed: VACUUM FULL and CLUSTER only replace files, and `set not null` only alters the column.
+ * Detects whether published columns may have changed without a change list entry. Returns the reason, or undefined. A rewrite counts only if both a
+ * data file and a column definition changed: VACUUM FULL and CLUSTER only replace files, and `set not null` only alters the definition.
  */
 export function unlistedChange(before: Definition, now: Definition, published: readonly string[]): string | undefined {
   const firstOf = (names: readonly string[]) => published.find((name) => names.includes(name));

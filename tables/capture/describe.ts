@@ -21,7 +21,10 @@ interface CatalogType extends Named {
 const useOf = (id: string, modifier: string): string =>
   `'id', ${id}::text, 'modified', case when ${modifier} <> -1 then format_type(${id}, ${modifier}) end`;
 
-/** `other` covers custom base types outside extensions. It also covers table row types, whose names would clash with the copied tables. */
+/**
+ * SQL that describes types and the types they contain. Unsupported types are classified as "other": custom base types outside extensions,
+ * and table row types, whose names would clash with the copied tables.
+ */
 const TYPES = `
   with recursive parts as not materialized (
     select t.oid as whole, p.* from pg_type t, lateral (
@@ -72,7 +75,7 @@ function modifiersOf(name: string, modified: string | null): string[] {
   return /\(([^()]+)\)[^()]*$/.exec(modified)?.[1]?.split(',') ?? [];
 }
 
-/** The locale columns in `pg_collation` vary by PostgreSQL version. */
+/** SQL that describes a column's collation. It reads `pg_collation` as JSON, because the locale columns vary by PostgreSQL version. */
 const COLLATION = `(
   select json_strip_nulls(json_build_object('schema', nspname, 'name', collname, 'definition', case when nspname <> 'pg_catalog' then
            json_build_object('provider', case collprovider when 'i' then 'icu' when 'b' then 'builtin' else 'libc' end,

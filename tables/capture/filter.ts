@@ -44,12 +44,12 @@ export function scanFilter(where: string): { fault: string | undefined; calls: s
   return { fault: clock && `uses ${clock}. ${ONLY_ROW}`, calls };
 }
 
-/** Rejects with a `FilterError` unless `where` is a valid row condition for the table. Does not read any rows. */
+/** Rejects with a `FilterError` unless the filter is a valid row condition for the table. Does not read any rows. */
 export async function checkFilter(client: Database, table: string, kind: string, where: string): Promise<void> {
   const refusal = (fault: string) => new FilterError(`The option where of kind ${kind} on ${table} ${fault}`);
   const { fault, calls } = scanFilter(where);
   if (fault !== undefined) throw refusal(fault);
-  // Reject stable user-defined functions, as they may read other tables. Stable built-ins mostly depend on settings, which the source pins.
+  // Reject VOLATILE functions, and user-defined STABLE ones, which may read other tables. Most STABLE built-ins depend only on settings we pin.
   const text = `
     select proname::text as name from pg_proc where proname = any ($1::name[]) group by proname
     having bool_and(provolatile = 'v' or (provolatile = 's' and pronamespace <> 'pg_catalog'::regnamespace))

@@ -47,11 +47,11 @@ export async function publishAgain(pool: Pool, table: Publishable, keys: readonl
   });
 }
 
-/** SQL fragment that selects a table's unpublished former keys. */
+/** SQL, to follow `from`, for a table's queued former keys. These are spellings that a type migration has changed or made invalid. */
 export const formerKeysOf = ({ stem }: Pick<TableShape, 'stem'>): string =>
   `ingestion.former_keys where stem = ${pg.escapeLiteral(stem)}`;
 
-/** Reads a page of former keys, or resolves with undefined if none are left. `confirm` deletes the keys that were read. */
+/** Reads a page of keys whose spelling a migration has made obsolete, or resolves with undefined if none are queued. Calling `confirm` dequeues them. */
 export async function readFormerKeys(
   pool: Pool,
   table: Publishable,

@@ -36,7 +36,7 @@ export async function snapshotProgress(pool: Pool, { shape }: Publishable): Prom
 
 /**
  * Resolves with each row's state, or null for rows the database refuses to read. Keys must match by exact text. Call this after reading the
- * rows, so that `stamp` is never older than the values read.
+ * rows, so that the returned `xmin` is never older than the values read.
  */
 export async function inspectRows(
   shape: TableShape,
@@ -83,7 +83,7 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
     return (await rowsOf<{ n: number }>(client, text, [limit, ...values]))[0]?.n ?? limit;
   });
 
-/** Counts the change list entries up to `last`, plus any former keys. */
+/** Counts unpublished changes: change list entries numbered up to `last`, plus the table's entries in `ingestion.former_keys`. */
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
   const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
   const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;

@@ -7,7 +7,7 @@ import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** A column in the same table that this column's values may have come from. For `key` and `filter`, the origin is the column itself. */
+/** A column in the same table that another column's values may have come from. If `how` is 'key' or 'filter', the column is its own origin. */
 export interface ColumnOrigin {
   name: string;
   how: 'renamed' | 'computed' | 'similar' | 'replaced' | 'copied' | 'key' | 'filter';
@@ -43,7 +43,7 @@ export interface KnownColumn extends History<ColumnOrigin> {
   secretOf?: string | undefined;
   /** True if the column was added, or its type changed, after the table was created. */
   isAdded?: boolean | undefined;
-  /** Set while a check against other tables' hidden values is pending. `due`: check now. `awaited`: check once the column has values. */
+  /** Set until we have checked if the column holds values hidden in other tables. 'due' means check now, and 'awaited' means once it has values. */
   sample?: 'due' | 'awaited' | undefined;
   /** Other tables whose withheld values were found in this column. */
   copiedFrom?: string[] | undefined;
@@ -72,7 +72,7 @@ export interface Inventory {
   /** Changes when a dump is restored, since a restore reassigns OIDs and column numbers. Null if unknown. */
   epoch: string | null;
   tables: KnownTable[];
-  /** The exact table names in the config that have ever matched a table. */
+  /** The table names in the config, excluding patterns, that have ever matched a table. */
   named?: string[];
 }
 
@@ -112,10 +112,13 @@ const CATALOG = `
          lateral (select not relispartition or stem is not null or c.oid = any ($1::oid[]) as is_described) d
    where relkind in ('r', 'p', 'f') and nspname !~ '^(pg_|information_schema$|ingestion$)' order by c.oid`;
 
-/** This must match the epoch that `ingestion.note_tables` computes. */
+/** SQL for an ID that changes when the database is restored from a dump. It must match what `ingestion.note_tables` computes. */
 const EPOCH = `select system_identifier || ' ' || to_regclass('ingestion.attached_tables')::oid as epoch from pg_control_system()`;
 
-/** Reads all tables. There may be thousands of partitions, so a partition's columns are only read if it is attached or was standalone in `before`. */
+/**
+ * Reads all tables and their columns. Partitions can number thousands, so we skip their columns unless they have our triggers or were
+ * standalone tables in the previous inventory.
+ */
 export async function readCatalog(client: Database, before: Inventory | undefined): Promise<Catalog> {
   const [{ epoch } = { epoch: null }] = await askSource<Pick<Catalog, 'epoch'>>(client, EPOCH);
   const recordedOf = await readRecordedKeys(client);
@@ -140,7 +143,7 @@ export function isAsCataloged({ id, name, columns }: KnownTable, { tables }: Inv
 }
 
 interface KeptInventories {
-  /** False if the database has not been updated since release 1.3.0, or has never been attached. */
+  /** Whether the inventories table exists. It is missing if `attach` has never run, or last ran with release 1.3.0 or earlier. */
   canKeep: boolean;
   own: Inventory | undefined;
   /** The tables as they were at the first `attach`. */

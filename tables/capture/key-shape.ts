@@ -17,13 +17,13 @@ export const startOverSql = (table: string): string =>
   `update ingestion.attached_tables set key_shape = '{"isReleased": true}' where name = ${pg.escapeLiteral(table)}`;
 
 /**
- * `next_version` holds its lock until commit, so any page with a higher version sees the new namespace. Such a page is dropped if it was
- * read for the old namespace.
+ * SQL assignments that give a table a new message ID namespace and request a snapshot. `next_version` holds its lock until commit, so the
+ * reader of any later page sees the change, and drops the page if it was read for the old namespace.
  */
 const STARTS_OVER = `, key_since = ingestion.next_version(), namespace = gen_random_uuid(), former_namespaces = former_namespaces || namespace,
   published = null, walk_requested = true, walk = null, walked = null, walked_rows = 0, reruns = null`;
 
-/** Records the current key, unless another process has already replaced the namespace. */
+/** Records the table's current key. Does nothing if another process has already restarted the table under a new message ID namespace. */
 export async function saveKeyShape(
   client: Database,
   { namespace }: Attachment,

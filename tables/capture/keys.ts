@@ -44,7 +44,7 @@ export interface RecordedKey {
 export interface KeyShape {
   /** Each `id` combines the table OID and the column number. Omitted if the key is known to be gone. */
   columns?: readonly (Field & { id: string })[];
-  /** The table may start over without operator approval, for example because its messages have been retired. */
+  /** The table may be republished under new message IDs without operator approval, for example because its old messages have been retired. */
   isReleased?: true;
   /** A key column was renamed. If the table is later replaced, a copy that missed the rename can no longer apply it. */
   wasRenamed?: true;
@@ -52,7 +52,7 @@ export interface KeyShape {
   wasRetyped?: true;
 }
 
-/** Returns a function that looks up a table's recorded key by trigger stem, or by name if the table has no stem. */
+/** Returns a function that finds a table's recorded key by the common part of its trigger names, or by table name if it has no triggers. */
 export async function readRecordedKeys(client: Database) {
   const isReadable = await sourceHas(
     client,

@@ -9,7 +9,7 @@ type Stem = Pick<TableShape, 'stem'>;
 /** Entry numbers are microsecond timestamps, because a sequence would clobber the writer's `lastval()`. They are not unique. */
 const CLOCK = `(date_part('epoch', clock_timestamp()) * 1000000)::bigint`;
 
-/** Sets a replica identity, because a FOR ALL TABLES publication would otherwise make deletes from the list fail. */
+/** DDL to index and configure a change list. Without a replica identity, a FOR ALL TABLES publication would make deletes from it fail. */
 const indexSql = (list: string, keys: readonly string[]): string => `
 alter table ${list} alter n set default ${CLOCK}, replica identity full;
 create index on ${list} (${keys.join(', ')}, n);

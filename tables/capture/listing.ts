@@ -17,7 +17,7 @@ export interface ListedTable {
   key: string[];
   /** False if a unique index stands in for the primary key. */
   hasPrimaryKey: boolean;
-  /** The name stem of our triggers. Undefined if the table is not attached. */
+  /** The common part of the names of our triggers on this table. Undefined if the table is not attached. */
   stem: string | undefined;
   /** Why the current user cannot attach and publish the table. `reason` includes the table name and the fix, with no trailing period. */
   obstacle: { problem: 'unusable' | 'permission' | 'policy'; reason: string } | undefined;

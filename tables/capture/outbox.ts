@@ -72,9 +72,9 @@ export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<
   );
 }
 
-/** Counts a source's outbox messages. Messages sent before a handover still count toward the source that sent them. */
+/** Counts a source's outbox messages. If another source has taken over the outbox, only those published before the takeover count. */
 export async function countOutbox(pool: Pool, source: string): Promise<{ rows: number; unpublished: number }> {
-  // Use `to_jsonb`, because the source columns did not exist in release 1.2.0.
+  // `to_jsonb` tolerates missing columns. Release 1.2.0 had neither `source` nor `others`.
   const [row] = await askBriefly<{
     sent: { messages: number; source?: string | null; others?: object };
     unsent: number;

@@ -35,7 +35,7 @@ export interface Publishable {
 /** The table has changed since it was opened. Reopen it before reading another page. */
 export class TableChangedError extends ConfigurationError {}
 
-/** References to change list entries. Valid only while `serverOf` still returns `server`. */
+/** References to change list entries. A failover, restart or table rewrite invalidates them, which the `server` field lets us detect. */
 export interface Entries {
   /** `numbers` and `places` are SQL arrays of entry numbers and ctids. A ctid lookup is faster than an index lookup. */
   numbers: string;
@@ -43,7 +43,7 @@ export interface Entries {
   server: string;
 }
 
-/** An entry of `attached_tables.reruns`. See republish.ts. */
+/** A request to make a kind reprocess a range of rows, even if they are unchanged. Stored in `attached_tables.reruns`. */
 export interface Rerun {
   kind: string;
   version: number;
@@ -89,7 +89,7 @@ const keyTexts = (values: readonly string[]) =>
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
   key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
-/** Returns an extra selection for the key values, if any target needs them. It goes after the targets' own selections. */
+/** An extra selection of just the key columns, if any target needs them for deletions. Append it after the targets' own selections. */
 const keySelectionOf = (targets: readonly Selection[]): Selection[] =>
   targets.flatMap(({ keyValues: values }) => (values ? { values } : [])).slice(0, 1);
 
@@ -118,7 +118,7 @@ function lookUp({ shape, targets }: Publishable, c: string, values: readonly str
            ${joinTexts(shape, targets, `from ${shape.name} t where ${isSame}`, texts)} ${keyData.join('')}`;
 }
 
-/** Reads changed rows in key order, up to change list entry `last`. */
+/** Reads changed rows in key order. `last` is the highest change list entry number to include. */
 export function readChanges(
   pool: Pool,
   table: Publishable,
@@ -285,7 +285,7 @@ async function readPage(
   const { head, tail, rows } = await readTexts(pool, async (select) => {
     const statements = [
       `select ${PAGE_SETTINGS}`,
-      // Set the lock timeout after `next_version`, so that it does not apply to the version lock. Read-only mode stops filter functions from writing.
+      // Set the lock timeout after `next_version`, so that it does not apply to the version lock. Read-only mode stops user filters from writing.
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // This is a separate statement, so that it sees all rows that were committed before the version was assigned.
       queryOf(select),

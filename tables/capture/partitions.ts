@@ -9,7 +9,7 @@ import { askBriefly, type Entries, isLocked } from './pages.ts';
 import { isCanceled } from './server.ts';
 import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 
-/** Resolves with a reason if rows may have changed unnoticed since `before`, or with undefined if the change list is complete. */
+/** Compares a table's old and new partitions. Resolves with a reason if rows may have changed without firing triggers, otherwise with undefined. */
 export async function partitionChange(
   pool: Pool,
   shape: TableShape,
@@ -32,8 +32,8 @@ export async function partitionChange(
 }
 
 /**
- * Checks whether new partitions may contain rows missing from the change list. Pages are never read from unknown partitions, so any row
- * inserted since the partition was attached still has its entry.
+ * Checks whether new partitions may contain rows missing from the change list. We publish nothing while a table has unknown partitions, so
+ * a row without an entry must have been there before its partition was attached.
  */
 async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
   const list = changesOf(shape);
@@ -66,7 +66,7 @@ export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Defini
                        except select unnest('{${Object.keys(files).join()}}'::oid[]))`;
 }
 
-/** True if an entry's newly inserted row has vanished with no delete recorded, meaning that its partition was added and removed between checks. */
+/** Detects a partition that was added and removed between our checks: the change list records an insert and no delete, yet the row is gone. */
 export async function hasVanishedRow(pool: Pool, shape: TableShape, { places }: Entries): Promise<boolean> {
   const list = changesOf(shape);
   const isSameEntry = keyNames(shape).map((name) => `e.${name} = c.${name}`);

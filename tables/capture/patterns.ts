@@ -7,8 +7,8 @@ import { isAttached } from './detach.ts';
 import { listTables } from './listing.ts';
 
 /**
- * `skipped` lists the matching tables that cannot be attached, with reasons. Missing permissions do not cause a skip, because the
- * `--dry-run` script grants them.
+ * Expands patterns to table names, skipping unusable tables with a reason. Tables that only lack permissions are kept, because the
+ * `--dry-run` script grants those.
  */
 export async function tablesToAttach(
   client: pg.ClientBase,

@@ -14,7 +14,7 @@ import { nextVersion } from './targets.ts';
 
 type Bounds = Pick<Rerun, 'from' | 'to'>;
 
-/** Retention for range reruns, so that they do not pile up. In microseconds, the same unit as versions. */
+/** How long we keep a request to rerun a key range, so that requests do not pile up. In microseconds, the same unit as versions. */
 const RANGE_KEPT = 30 * 24 * 60 * 60 * 1_000_000;
 
 const typesOf = ({ key }: TableShape): string[] =>
@@ -77,7 +77,10 @@ async function listRange(client: PoolClient, shape: TableShape, bounds: Bounds):
   return rowCount ?? 0;
 }
 
-/** `next_version` holds its lock until commit, so any page with a higher version sees this rerun. `isIdle` means that all earlier ranges have been published. */
+/**
+ * Records a rerun request. `next_version` holds its lock until commit, so all later pages see it. `isIdle` means that the change list was
+ * empty, so old requests can safely expire.
+ */
 async function addRerun(
   client: PoolClient,
   shape: TableShape,

@@ -44,8 +44,8 @@ export type RowColumns = [string | null, string | null, ...(string | BadBytes | 
 const MARKS = { filtered: '', unread: '>', tooLarge: '!', successor: '=' };
 
 /**
- * A transaction-local setting that tracks the page's remaining byte budget. The row that exceeds the budget ends the page. Plain SQL cannot
- * stop at a running total, and a window function would serialize all rows first.
+ * A transaction-local setting that tracks the page's remaining byte budget. The row that exceeds the budget is the last one. We need a
+ * setting because plain SQL cannot stop at a running total, and a window function would serialize all rows first.
  */
 const ROOM = 'ingestion.room';
 export const EMPTY_PAGE = { [ROOM]: String(8 * 1024 * 1024) };
@@ -59,7 +59,7 @@ const hasLength = ({ baseType = '' }: Column): boolean => /^(text|bytea|characte
 export const sizeOf = (column: Column): string =>
   `coalesce(${hasLength(column) ? 'octet_length' : 'pg_column_size'}(t.${column.name}), 0)::int8`;
 
-/** `sizes` is a relation of (column name, size) pairs. */
+/** SQL for the marker that replaces an oversized row: its total size and largest column. `sizes` is a relation of (column name, size) pairs. */
 const tooLargeOf = (sizes: string): string => `
   (select '${MARKS.tooLarge}' || json_build_object('bytes', sum(size) over (), 'column', name)::text
      from ${sizes} s (name, size) order by size desc limit 1)`;

@@ -12,7 +12,7 @@ interface Snapshot {
   after: string[] | undefined;
   rows: number;
   beganAt: Date;
-  /** The slots of the targets that this snapshot skips. */
+  /** The targets that this snapshot skips, identified by `KeptTarget.slot`. */
   skips: string[];
 }
 
@@ -50,10 +50,13 @@ export async function advanceSnapshot(
   return sourceHas(pool, text, [shape.name, rows.at(-1)?.key, rows.length, version]);
 }
 
-/** If the attachment matches `condition`, recounts the table's published rows and applies `changes`. Changes still in the change list are excluded. */
+/**
+ * Sets the published row count to the table's size minus its net unpublished inserts. `condition` is an SQL guard on the `attached_tables`
+ * row, and `changes` adds assignments.
+ */
 const countPublished = (pool: Pool, { shape }: Publishable, condition: string, changes = ''): Promise<void> =>
   inSourceTransaction(pool, async (client) => {
-    // Lock the attachment. If another process confirmed new rows during the count, `published` would miss them.
+    // Lock the row that holds the count. Otherwise, we would miss rows that another process publishes while we are counting.
     const lock = `select from ingestion.attached_tables where name = $1 and ${condition} for update`;
     if (!(await hasRow(client, lock, [shape.name]))) return;
     await client.query(`select ${WAITS_BRIEFLY}`);

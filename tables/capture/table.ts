@@ -39,13 +39,13 @@ export interface TableShape {
 /** Types with a lower OID are built in and never change. */
 export const FIRST_CUSTOM_ID = 16_384;
 
-/** The triggers of an attached table. Each calls a function whose name ends with the stem. */
+/** The names of the triggers that we create on an attached table. */
 export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_update', 'ingestion_delete'] as const;
 
 /** SQL for a trigger's name, minus the suffix added on partitioned tables. */
 const TRIGGER_NAME = `regexp_replace(tgname, '(insert|update|delete)_[0-9a-f]{8}$', '\\1')`;
 
-/** Subquery `g`: our triggers and their `stem`, excluding the clones inherited by partitions. */
+/** SQL for subquery `g`, which lists our triggers, except those that partitions inherit. `stem` is the per-table suffix of their function names. */
 export const OWN_TRIGGERS = `
   (select tgrelid, ${TRIGGER_NAME} as tgname, substring(proname from '^note_[a-z]+_(.*)') as stem
      from pg_trigger join pg_proc p on p.oid = tgfoid join pg_namespace on nspname = 'ingestion' and pg_namespace.oid = pronamespace
@@ -104,10 +104,10 @@ export async function describeTable(client: Database, given: string): Promise<Ta
 
 export const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 8);
 
-/** Derives the stem for a newly attached table from its name. */
+/** Derives the name suffix for a newly attached table's change list and trigger functions, e.g. `public_invoices`. */
 export function stemOf(name: string): string {
   const plain = name.replaceAll(/[^a-z0-9_]+/gi, '_').toLowerCase();
-  // Stems must be unique, and PostgreSQL truncates names to 63 characters, so long or ambiguous names get a hash.
+  // The result must be unique, and PostgreSQL truncates names to 63 characters, so long or ambiguous names get a hash.
   const isUnique = /^[a-z0-9]+\.[a-z0-9_]+$/.test(name) && plain.length <= 45;
   return isUnique ? plain : `${plain.slice(0, 36)}_${digestOf(name)}`;
 }

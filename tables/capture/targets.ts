@@ -22,7 +22,7 @@ export interface KeptTarget {
   waiting?: readonly string[];
   /** The `RUNNING_DATABASE_ID` from when a source last opened the target. Lets a consumer detect that its destination is the source database. */
   database?: string;
-  /** The target skipped all snapshots after its own `lastWalk`, up to and including version `until`. */
+  /** Snapshots that left this target out, by version. `lastWalk` is the last one that included it, and `until` is the inclusive end of the gap. */
   skipped?: { until: number; lastWalk: number | null };
 }
 
@@ -57,8 +57,8 @@ export function snapshotsOf({ walk, lastWalk }: SnapshotVersions, target: KeptTa
 }
 
 /**
- * Assigns a slot to each configured kind, reusing any slot recorded under the kind's name or an alias. Returns the entries to store and the
- * slots that need republishing. Throws a `ConfigurationError` if the owner of the existing messages is ambiguous.
+ * Assigns each configured kind a `slot`, the string that keeps its message IDs distinct. A kind keeps any slot recorded under its name or an alias.
+ * Returns the entries to store and the slots to republish. Throws a `ConfigurationError` if it is unclear which kind owns existing messages.
  */
 export function planTargets(table: string, kept: KeptTargets, wanted: readonly WantedTarget[]) {
   const wasPublished = kept.walk !== null || kept.lastWalk !== null;
@@ -71,7 +71,7 @@ export function planTargets(table: string, kept: KeptTargets, wanted: readonly W
   const active = before.filter(({ digest }) => digest !== null);
   const targets: KeptTarget[] = before.map((one) => ({ ...one, digest: null }));
   const outdated: string[] = [];
-  // Sort by name, so that config order does not affect which kind gets the first slot.
+  // Sort by name, so that the order of kinds in the config does not affect their message IDs.
   for (const { aliases, isPlain, filled = [], ...target } of wanted.toSorted((a, b) => (a.kind < b.kind ? -1 : 1))) {
     const { kind } = target;
     const previous =
@@ -126,8 +126,8 @@ export async function readTargets(client: Database, namespace: string): Promise<
 }
 
 /**
- * Saves a plan and starts a snapshot for just the outdated targets, so that other kinds' handlers do not rerun. If a snapshot is in progress, the new
- * snapshot replaces it and covers its targets too. Resolves with false without saving if the database no longer matches `kept`.
+ * Saves a plan and starts a snapshot for just the outdated targets, so that other kinds' handlers do not rerun. The new snapshot replaces
+ * any running one and covers its targets too. Resolves with false without saving if the stored state has changed since it was read.
  */
 export async function saveTargets(
   client: Database,

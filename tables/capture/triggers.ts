@@ -51,7 +51,7 @@ export function functionsSql(table: TableShape): string {
         return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
       })
       .join(' and ');
-  // COALESCE reduces a domain to its base type. Keep the inserts outside the exception block, or each insert would consume a transaction ID.
+  // Reads the row's key into variables. COALESCE unwraps domains. Never insert inside this exception block: it would use up a transaction ID per row.
   const read = (row: string, statement: string) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
@@ -141,9 +141,9 @@ create or replace function ${adapterOf(table)} returns void language sql securit
 }
 
 /**
- * DDL for the function that compacts a change list while no source is reading it. Writers call the function occasionally to merge all
- * entries with the same key as the entry at `place`. Sources confirm entries by ctid and number, so the merged entry cannot be deleted
- * unread. The oldest entry is kept, because it shows how long the row has been waiting and whether the row is new.
+ * DDL for the function that keeps a change list short when no source drains it. Writers call it occasionally to merge the entries for one
+ * key. The merged entry gets a new ctid and number, so a source that read the originals cannot delete it by mistake. The oldest entry is
+ * left alone, because it shows how long the row has been waiting and whether the row is new.
  */
 function shortenerSql(table: TableShape): string {
   const list = changesOf(table);
@@ -179,8 +179,8 @@ const FIXED_SIZE: Readonly<Record<string, string>> = {
 /** Keys smaller than this many bytes always fit in the change list's index. */
 const SHORT_KEY = 2_000;
 /**
- * True for 1 in 64 changes. A counter would keep picking the same rows under round-robin updates, and `random()` would interfere with
- * writers that call `setseed`.
+ * SQL that picks about 1 in 64 writes to compact the change list, by hashing the clock. A counter would keep picking the same rows under
+ * round-robin updates, and `random()` would interfere with writers that call `setseed`.
  */
 const SHOULD_MERGE =
   "pg_catalog.int4eq(pg_catalog.int4and(pg_catalog.hashfloat8(pg_catalog.date_part('epoch', pg_catalog.clock_timestamp())), 63), 0)";
@@ -224,7 +224,7 @@ export const unsuffixedTriggers = (table: TableShape): string => `
     select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
        and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
 
-/** Recreates the `unsuffixedTriggers`. A rename would require table ownership, and would not propagate to partitions before PostgreSQL 15. */
+/** SQL that recreates old triggers under their new names. A rename would require table ownership, and would miss partitions before PostgreSQL 15. */
 export const replaceTriggersSql = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin

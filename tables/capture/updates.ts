@@ -28,7 +28,7 @@ const isNeeded = (steps: readonly Step[]): boolean => steps.some(({ isOptional }
 const attachmentsOf = async (client: Database, system: string): Promise<Attachment[]> =>
   (await readAttachments(client)).filter(({ stem, source = system }) => stem !== undefined && source === system);
 
-/** Read-only check for whether the `OUTDATED` warning applies to a source. */
+/** Checks whether the database still has triggers or functions from an earlier release that need updating. Read-only. */
 export async function isOutdated(client: pg.ClientBase, system: string): Promise<boolean> {
   if (!(await hasOutbox(client))) return false;
   if (isNeeded(await planShared(client))) return true;
@@ -45,16 +45,16 @@ interface Options {
 }
 
 /**
- * Returns a function that applies whatever updates it can and resolves with true if `OUTDATED` still applies. Pass it the names of the
- * tables unchanged since the last call. It only rejects if the database is unavailable.
+ * Returns a function that updates our triggers and functions where it can, and resolves with true if required updates remain. Pass it the
+ * names of the tables unchanged since the last call. It only rejects if the database is unavailable.
  */
 export function createUpdater({ pool, system, migrates, logger }: Options) {
-  /** Maps each subject with remaining steps to its next retry time. */
+  /** The next retry time for each table or schema whose update is unfinished. */
   const pending = new Map<string, number>();
   /** Shared objects are only updated once, so that sources on different releases do not keep overwriting each other's changes. */
   let hasShared = false;
 
-  /** Resolves with the remaining steps. */
+  /** Tries to update one table or schema. Resolves with the steps that are still left to do. */
   async function update(subject: string, plan: Plan): Promise<Step[]> {
     const steps = await onSource(() => withClient(pool, plan));
     const retryAt = pending.get(subject) ?? 0;

@@ -13,7 +13,7 @@ export interface Work {
   changes: ReadonlyMap<string, string>;
   /** Tables with a running or pending snapshot. */
   snapshots: ReadonlySet<string>;
-  /** The tables that have former keys to publish. */
+  /** Tables with entries in `ingestion.former_keys`, which queues the deletion of keys whose spelling a migration has made obsolete. */
   former: ReadonlySet<string>;
 }
 
@@ -54,7 +54,7 @@ export async function findWork(
   return { changes, snapshots, former };
 }
 
-/** Any change to a catalog row gives it a new `xmin`. Only table statistics are updated in place. */
+/** SQL that fingerprints catalog rows by their `xmin`, which changes with every update except in-place updates of table statistics. */
 const stampOf = (rows: string): string =>
   `(select count(*) || ' ' || coalesce(sum(hashtext(c.xmin::text)), 0) from ${rows})`;
 
@@ -82,8 +82,8 @@ const CONDITIONS = `
    where tgname = 'ingestion_insert'`;
 
 /**
- * Fingerprints each attached table's publishing prerequisites beyond its `Definition`: keys, permissions, change list, source and exclusive
- * locks. Tables with unlisted changes are omitted, because they must be reopened to move those changes to the change list.
+ * Fingerprints each attached table's keys, permissions, change list, source and exclusive locks, so that callers can tell when to reopen
+ * it. Omits tables with rows in `unlisted_changes`, which always need reopening to move those rows to the change list.
  */
 export async function readConditions(pool: Pool): Promise<Map<string, string>> {
   const all = await readAttachments(pool);

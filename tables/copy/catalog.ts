@@ -5,8 +5,8 @@ import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import type { Statement } from '../../db/together.ts';
 
 /**
- * Describes copied tables in the destination. A transaction must revalidate a cached description with `findUnchanged` before using it.
- * Otherwise, a newly added foreign key could delete rows.
+ * Describes copied tables in the destination. Revalidate a cached description with `findUnchanged` in each transaction, or we could miss a
+ * new foreign key and trigger cascading deletes.
  */
 
 export interface Column {
@@ -50,11 +50,11 @@ export interface Side {
   values: string[];
   /** SQL condition for the rows that the constraint covers. */
   where: string;
-  /** The columns that `values` and `where` use. */
+  /** The columns referenced by the SQL in the `values` and `where` fields. */
   columns: string[];
 }
 
-/** `changes` stands for `cascade`, `set null` and `set default`. */
+/** A foreign key's ON DELETE or ON UPDATE action. The value 'changes' covers CASCADE, SET NULL and SET DEFAULT. */
 export type Action = 'no action' | 'restrict' | 'changes';
 
 export interface ForeignKey {
@@ -65,7 +65,7 @@ export interface ForeignKey {
   onUpdate: Action;
   /** Whether `onDelete` deletes rows. */
   deletes: boolean;
-  /** Indexes of the entries in `copies` that refer to the child table. */
+  /** The copies that write to the child table, as indexes into the `copies` argument of `readForeignKeys`. */
   childCopies: number[];
 }
 
@@ -91,7 +91,10 @@ export const FIX_SETTINGS = {
 const isClosed = (id: string) => `(row_security_active(${id}) and not exists (
   select from pg_policy, unnest(polroles) role where polrelid = ${id} and polcmd <> 'r' and (role = 0 or pg_has_role(role, 'usage'))))`;
 
-/** Any change to a catalog row gives it a new `xmin`. Type and sequence names are included because renaming them leaves the table's catalog rows untouched. */
+/**
+ * SQL that hashes a table's definition, mostly via the `xmin` of its catalog rows. Renaming a type or sequence leaves those rows untouched,
+ * so we hash the names too.
+ */
 const fingerprintOf = (id: string) => `md5(concat(row_security_active(${id}), ${isClosed(id)},
   (select array[oid::text, xmin::text] from pg_class where oid = ${id}),
   array(select concat(xmin, format_type(atttypid, atttypmod), (select xmin from pg_type where oid = atttypid),

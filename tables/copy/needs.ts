@@ -22,13 +22,13 @@ import { copiesAmong, hasAll, isSameRow, type Part, POSITION, quoted, withChange
  * - A unique value can only arrive once it has left its previous row.
  */
 
-/** A dependency: `attempt` must be written with or after `other`. If `other` is undefined, the required change is not in this batch. */
+/** One attempt's change must be written with or after another's. The `other` field is undefined if the required change is not in this batch. */
 export interface Need {
   attempt: Attempt;
   other: Attempt | undefined;
   /** The error to report while the dependency is not met. */
   reason: string;
-  /** The column in `other` where a temporary value would resolve the conflict. Only set if PostgreSQL checks the constraint row by row. */
+  /** The column of the other row that can take a temporary value to clear a unique conflict. Only set if the constraint is not deferrable. */
   spare: Spare | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface Spare {
   mayBeNull: boolean;
 }
 
-/** A query that finds `Need`s. It selects two positions: `n` for the change and `other` for its dependency. */
+/** A query that finds dependencies between changes. Each row has two batch positions: `n` is the change, and `other` is the one it needs. */
 type Question = Pick<Need, 'reason'> & { text: string; spare?: Spare | undefined };
 
 export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Need[]> {
@@ -54,9 +54,8 @@ export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], k
 }
 
 /**
- * Rejects with a `StillReferencedError` if writing these changes in one statement would cascade to copied rows. Only the source may update
- * or delete copied rows: it never republishes unchanged rows, so nothing would repair the damage. Pass `before parking` if temporary values
- * will separate a value's old children from its new children.
+ * Rejects with a `StillReferencedError` if writing these changes in one statement would cascade to copied rows. The source never republishes unchanged rows, so
+ * nothing would repair the damage. Pass 'before parking' if rows are about to get temporary values: the check then ignores children that this batch adds.
  */
 export async function refuseCascades(
   client: pg.ClientBase,
@@ -92,7 +91,7 @@ export async function refuseCascades(
 /** A foreign key action is `guarded` if it would modify a copied table. Guarded actions are treated like `restrict`. */
 type Reference = Omit<ForeignKey, 'onDelete' | 'onUpdate'> &
   Record<'onDelete' | 'onUpdate', Action | 'guarded'> & {
-    /** Whether the foreign key references the parent's natural key. */
+    /** Whether the referenced columns are those we use to recognize a parent row whose primary key has changed. See `withNaturalKeys`. */
     isNatural: boolean;
   };
 
@@ -107,7 +106,7 @@ async function referencesOf(client: pg.ClientBase, parts: readonly Part[], kinds
           copying?.hasAllColumns === true || key.child.columns.some((name) => columns.includes(name)),
       );
       const guard = (action: Action, isHarmful: boolean) => (action === 'changes' && isHarmful ? 'guarded' : action);
-      // Guard all updates: the child's source key is copied even if not listed, and the consumer does not know which columns it uses.
+      // Treat every cascading update of a copy as harmful. It could hit key columns, which are always copied but which only the source knows.
       return {
         ...key,
         onDelete: guard(key.onDelete, key.deletes ? children.length > 0 : isCopied),
@@ -250,8 +249,8 @@ const areEqual = (a: string, b: string, names: readonly string[]): string =>
 const listOf = (row: string, names: readonly string[]): string => names.map((name) => `${row}.${name}`).join(', ');
 
 /**
- * Joins `b` to `a`, and begins the `where` clause. PostgreSQL has no statistics of the changes, so it may run a left join as a nested loop
- * over both. It never does so with a full join, and it cannot see that `num_nulls` makes this one a left join.
+ * SQL for a left join, ending in an open WHERE clause. It is disguised as a full join filtered by `num_nulls`, because PostgreSQL has no
+ * statistics on the changes and might run a real left join as a slow nested loop.
  */
 const outerJoin = (a: string, b: string | undefined, names: readonly string[]): string =>
   b === undefined
@@ -268,7 +267,7 @@ const selected = (side: Side, part?: Part): string =>
 const stored = (side: Side, part?: Part): string =>
   `(select tableoid as relation, ctid as place, ${selected(side, part)} from ${side.table} where ${side.where})`;
 
-/** For each of the table's parts, SQL for the changes relevant to a constraint. `n` is a change's position across all parts. */
+/** SQL for the upserts and deletions that affect one side of a constraint. Column `n` is a change's position in the whole batch. */
 function changesOf(parts: readonly Part[], side: Side): { part: Part; put?: string; gone?: string }[] {
   let before = -1;
   return parts.flatMap((part, n) => {
@@ -303,7 +302,7 @@ function arriving(parts: readonly Part[], side: Side): string | undefined {
   );
 }
 
-/** SQL for the changes that remove a value from a row. Selects the value and the row's `PLACE`. Returns undefined if no such change is possible. */
+/** SQL for the changes that remove a value from a row. Selects the value, table OID and ctid. Undefined if no such change is possible. */
 function leaving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(

@@ -36,7 +36,7 @@ export const changesCopy = ({ outcome }: Attempt): boolean =>
 /** Changes that belong to one copy and share the same columns. */
 interface Changes extends Pick<Part, 'kind' | 'put' | 'gone'> {
   key: readonly string[];
-  /** If the copy has no column list, this is taken from the first stored row and is undefined until then. */
+  /** The copied columns. If the config lists none, they come from the first row to be stored, and are undefined until then. */
   columns: readonly string[] | undefined;
   /** A representative version, used for sorting. */
   version: number;
@@ -67,7 +67,7 @@ export function changesOf(attempts: readonly Attempt[]): Changes[] {
   return found.sort((a, b) => a.version - b.version);
 }
 
-/** Only trust the body's key if the message is new. An operator may have edited an older body, so use the key stored with the version. */
+/** Returns the source row's key. Once a message has been saved, an operator may edit its body, so we use the key recorded with its version. */
 const keyOf = ({ state, content, version }: Message): object =>
   state === 'new' && content && 'message' in content
     ? fieldsOf(fieldsOf(content.message).key)
@@ -97,7 +97,7 @@ export async function describeTablesOf(client: pg.ClientBase, changes: readonly 
   );
 }
 
-/** `tables` and `changes` are parallel arrays. */
+/** Pairs each group of changes with the table description at the same index. */
 export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): Part[] =>
   changes.map(({ kind, key, columns, put, gone }, n) => {
     const table = tables[n] as Table;
@@ -114,7 +114,7 @@ export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): 
     return { ...emptyPart(kind, table, key, columns), put, gone };
   });
 
-/** Maps old key column names to new names. `create` mirrors the source's renames, but in-flight messages may still use the old names. */
+/** Maps old key column names to new ones. With the `create` option we mirror the source's renames, but in-flight messages may predate them. */
 function renamesOf({ columns, uniqueKeys }: Table, key: readonly string[]): Map<string, string> | undefined {
   if (uniqueKeys.some((names) => names.every((name) => key.includes(name)))) return undefined;
   const primary = columns.filter(({ isPrimary }) => isPrimary);
@@ -164,9 +164,9 @@ export function isDeletedRow(part: Part): string {
   return loose.length > 0 ? `${isSameRow(part)} and ${spellAlike(loose, 't', 's')}` : isSameRow(part);
 }
 
-/** The 1-based row number column in `put` and `gone`. */
+/** The name of the 1-based row number column in the CTEs that `withChanges` builds. */
 export const POSITION = '"ingestion.position"';
-/** An extra column in `put`. If a money value would be rounded, it holds the affected column's name. */
+/** The name of a helper column on incoming rows. If storing a money value would round it, the helper holds the affected column's name. */
 export const ROUNDED = '"ingestion.rounded"';
 
 /**
@@ -199,7 +199,10 @@ const keysOfGone = (part: Part): Row[] =>
     return successor ? { ...key, [SUCCESSOR.name]: [withNamesOf(part, successor.key)] } : key;
   });
 
-/** SQL for the deletions, skipping any that would hit a row with different key text. Note that `numeric(10, 2)` stores 1 and 1.00 identically. */
+/**
+ * SQL for the keys to delete. When a key is respelled (1 to 1.00), deleting the old key must not remove the new row. So we require matching
+ * key text, and skip the deletion if the destination's type stores both spellings identically.
+ */
 function goneFrom(part: Part, json: string): string {
   const { key, gone, kind } = part;
   if (gone.length === 0 || !(gone.some(successorOf) || key.some(({ hasSpellings }) => hasSpellings)))

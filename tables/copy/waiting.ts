@@ -53,9 +53,9 @@ export async function readWaiting(
 }
 
 /**
- * Writes the waiting messages' changes in one statement and starts a new cycle for each message, so its next attempt finds the row already
- * written. Skips messages that have finished or changed cycle. The rest are passed to `beforeCommit` and returned, in their pre-update
- * state. The messages are not settled here: with no delivery in hand, a lost attempt record could not be recovered.
+ * Writes the waiting messages' changes in one statement and starts a new cycle for each, so its next attempt finds the row already written.
+ * Skips messages that have finished or changed cycle. The rest are passed to `beforeCommit` and returned, in their pre-update state. We
+ * leave settling to that attempt, because only a redelivery could recover the attempt record after a crash.
  */
 export const writeAhead = (
   pool: Pool,
@@ -77,7 +77,10 @@ export const writeAhead = (
     return messages;
   });
 
-/** A row rejected just before a schema change may be marked dead just after it. To cover this race, extend the cutoff by 30 s once 30 s have passed. */
+/**
+ * Selects dead letters rejected before their table's last schema change. Some are marked dead just after the change, so after 30 s we also
+ * include those that died in those 30 s.
+ */
 const REFUSED_BEFORE_CHANGE = `
   select message_id
     from (select kind, max(applied_at) as at from ingestion.descriptions where kind = any ($1) and applied_at is not null group by kind) d,
@@ -86,7 +89,7 @@ const REFUSED_BEFORE_CHANGE = `
                      and died_at < case when now() > at + interval '30 s' then at + interval '30 s' else at end offset 0) m
    limit 200`;
 
-/** Starts a new cycle for a batch of dead letters that were rejected before the table's last schema change. See `writeAhead` for `beforeCommit` and the result. */
+/** Retries dead letters that were rejected before their table's last schema change. Passes them to `beforeCommit`, and resolves with them. */
 export async function retryRefused(
   pool: Pool,
   kinds: readonly string[],

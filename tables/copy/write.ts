@@ -143,7 +143,7 @@ async function refuseClosed(client: pg.ClientBase, kind: TableKind, { isClosed }
   if (isClosed) await client.query(`set local row_security to off; select from ${tableOf(kind)} limit 0`);
 }
 
-/** The write statement's result for one part. */
+/** What the write statement reports for one copied table. */
 interface Result {
   /** The number of rows written or already up to date. */
   stored?: number;
@@ -183,14 +183,14 @@ const updatedOf = (part: Part): string[] =>
     column.isGenerated || column.sequence !== null ? [] : quoted(column),
   );
 
-/** Uses binary comparison, because some types have no equality operator and others treat distinct values as equal. */
+/** SQL that checks if a change would alter the stored row. Compares bytes, because some types lack `=` and others treat distinct values as equal. */
 function differs(part: Part): string {
   const names = updatedOf(part);
   const rowOf = (alias: string) => `row(${names.map((name) => `${alias}.${name}`).join(', ')})`;
   return names.length === 0 ? 'false' : `record_image_ne(${rowOf('t')}, ${rowOf('s')})`;
 }
 
-/** Returns the CTEs that write a part. Unlike an upsert, they need no unique index. Unlike MERGE, they can share a statement with other tables. */
+/** Returns the CTEs that write one copy's changes. An upsert would need a unique index, and MERGE could not share a statement with other tables. */
 function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' | 'gone', string[]> {
   const table = tableOf(part.kind);
   const inserted = part.columns.flatMap((column) => (column.isGenerated ? [] : quoted(column))).join(', ');
@@ -226,8 +226,8 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
 }
 
 /**
- * SQL for a part's `Result`. Each CTE runs when it is first counted, so deletes free up unique values for updates, and updates free them
- * for inserts. The remaining subqueries see the table as it was before the statement.
+ * SQL that counts the rows written to one table. Order matters, because counting a CTE is what runs it: deletes free up unique values for
+ * updates, and updates free them for inserts. The remaining subqueries see the table as it was before the statement.
  */
 function resultOf(part: Part, n: number): string {
   const count = (relation: string) => `(select count(*) from ${relation})`;

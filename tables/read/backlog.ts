@@ -13,7 +13,7 @@ import { attachedOf, ignoreTableProblem, lasting } from './problems.ts';
 
 /** Backlog polling interval in milliseconds. This is also the resolution of the lag metric. */
 const INTERVAL = 5_000;
-/** Counting a large backlog is slow, so cache each result for this many times as long as the count took. */
+/** Counting a large backlog is slow, so we cache the result for the query's duration times this factor, up to a minute. */
 const RESTS = 20;
 /** How long a scrape waits for fresh values before falling back to the previous values, in milliseconds. */
 const SCRAPE_TIMEOUT = 1_000;
@@ -94,12 +94,12 @@ export function backlogTask({ pool, registry, lags, openTables, isContinuous, lo
   return { name: 'backlog', interval: INTERVAL, runOnce: (stop) => unlessAborted(read(), stop) };
 }
 
-/** Above this many sightings, the history is thinned by dropping every other entry. */
+/** Maximum number of backlog samples kept for estimating lag. Beyond this, every other sample is dropped. */
 const MAX_SIGHTINGS = 1_000;
 
 /**
- * Estimates entry ages from the ascending entry numbers alone, because storing a timestamp would slow down writers. An entry has been
- * waiting at least since we first saw an equal or higher number.
+ * Estimates how long change list or outbox entries have been waiting, using only their ascending numbers. An entry has been waiting at
+ * least since we first saw an equal or higher number.
  */
 export function createAges() {
   let sightings: { newest: number; at: number }[] = [];

@@ -11,8 +11,8 @@ import type { StoppedTable } from './problems.ts';
 /** A source's inlet. `publishInlet` publishes each batch, then confirms the batch once the broker has confirmed all its messages. */
 export interface SourceInlet extends Inlet<Outgoing> {
   /**
-   * Yields the currently pending messages, then ends even if more keep arriving. The next call yields unconfirmed batches again, with the
-   * same message IDs. If `messages` or `confirm` fails permanently, the error is thrown into the generator, so the inlet can handle it.
+   * Yields the currently pending messages, then ends even if more keep arriving. The next call yields unconfirmed batches again, with the same
+   * message IDs. If a batch's `messages()` or `confirm()` fails permanently, the error is thrown into the generator for the inlet to handle.
    */
   read(reading: Reading): Batches;
   /** Cheap check for whether `read` has any work. */
@@ -52,7 +52,7 @@ export interface Reading {
   logger: Logger;
 }
 
-/** The inlet's side of the balance. */
+/** The source's counts, which the balance checks against the destination's. */
 interface SourceCounts {
   rows: number;
   unpublished: number;
@@ -63,7 +63,7 @@ interface SourceCounts {
   outdated?: string | undefined;
 }
 
-/** A server required by a plugin's source is unavailable. Publishing waits until it is back, and the API responds with 503 and `code`. */
+/** A server that a plugin's source needs is unavailable. Publishing waits until it is back, and the API responds with 503 and this error's code. */
 export abstract class ServerUnavailableError extends Error {
   abstract readonly code: string;
   /** The server's display name, phrased to work as the subject of a sentence. */

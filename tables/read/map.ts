@@ -2,7 +2,7 @@
 import { fieldsOf } from '../../messages/body.ts';
 import type { TextRow } from '../../messages/message-kind.ts';
 
-/** Either the mapped row's JSON or a `fault`, an error text to append to the row's name. */
+/** Either the mapped row's JSON or an error text. The text continues a sentence about the row: "was not published, because ...". */
 type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };
 
 /** Runs `map` on a row. `json` contains the published columns, and `key` contains the values for `keyNames`. Never throws. */

@@ -111,7 +111,10 @@ export const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
 const holderOf = ({ listed }: State, attachment: Attachment | undefined): ListedTable | undefined =>
   listed.find(({ stem }) => stem !== undefined && stem === attachment?.stem);
 
-/** Whether to auto-attach a table that the config lists by name. True if a pattern also matches it, unless the name's previous table was renamed. */
+/**
+ * Whether to auto-attach a table that the config lists by name. We do if a pattern also matches it, unless an earlier table was attached
+ * under this name and then renamed.
+ */
 function isOverride(state: State, { name, stem }: ListedTable): boolean {
   if (stem !== undefined || !isNamed(state, name) || !isMatched({ ...state, tables: [] }, name)) return false;
   const previous = state.attachments.find((one) => one.name === name);
@@ -146,13 +149,13 @@ async function leavesNothing(state: State, attachment: Attachment): Promise<bool
 const matchedKindsOf = (state: State, table: string) =>
   tablesOf(state, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
 
-/** Whether a dropped table's copies are kept. A `~` suffix means that another table has taken over both the name and the kind. */
+/** Whether a dropped table's copies are kept. We append `~` and 8 hex digits to its recorded name if another table has taken over its name and kind. */
 const staysAsCopy = (state: State, table: string): boolean =>
   matchedKindsOf(state, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
 
 /**
- * Whether a table keeps its attachment after being renamed to a name listed in the config. If it replaces a copied table, it inherits that
- * table's messages instead.
+ * Whether a table keeps its own message IDs after being renamed to a name in the config. If it replaces a table copied with `create`, it
+ * takes over that table's IDs instead.
  */
 function keepsAttachment(state: State, name: string): boolean {
   const entries = state.tables.filter(({ table }) => identityOf(table) === identityOf(name));

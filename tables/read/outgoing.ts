@@ -81,7 +81,7 @@ function columnsWith({ encoding, lossy }: BadBytes): string[] {
   return Object.keys(fields).filter((name) => JSON.stringify(fields[name]).includes('\uFFFD'));
 }
 
-/** The list and the envelope add two levels of nesting around the data. */
+/** Leaves room for two more levels of JSON nesting: the envelope, and the array that may pack several messages into one delivery. */
 const DEEPEST_DATA = DEEPEST_NESTING - 2;
 const LARGEST_DATA = MAX_BODY_BYTES - 2_000;
 

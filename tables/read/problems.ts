@@ -9,7 +9,7 @@ import type { Database } from '../../db/pool.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 
-/** `unusable`: the table does not exist or cannot be used as a source. `failed`: any other database error. */
+/** Why a table can be stopped. 'unusable' means that it is missing or cannot be a source. 'failed' covers all other database errors. */
 export const PROBLEMS = [
   'unusable',
   'not_attached',
@@ -23,7 +23,7 @@ export const PROBLEMS = [
 ] as const;
 type Problem = (typeof PROBLEMS)[number];
 
-/** A table that has a change list, plus its message kinds. Slots may be unknown while the table is stopped. */
+/** A table that has a change list, plus its message kinds. A kind's `slot` field may be missing while the table is stopped. */
 export interface Attached {
   shape: TableShape;
   targets: readonly { type: string; slot?: string }[];

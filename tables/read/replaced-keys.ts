@@ -1,4 +1,4 @@
-// Detects when a table's key has been replaced. Copies with `create` start over automatically. Other kinds wait for an operator.
+// Detects when a table's key has been replaced. Copies with the `create` option are rebuilt automatically. Other kinds wait for an operator.
 import { isDeepStrictEqual } from 'node:util';
 import {
   asArgument,
@@ -39,7 +39,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   const columns = await readKeyColumns(client, shape);
   const isAutomatic = entries.every(({ kind }) => kind.copying?.create);
   const hasListedKey = isRecordedKey(shape.columns, shape.key, own ?? { key, keyNumbers: undefined });
-  // If an attached table takes another table's name, its message IDs do not match the rows in that table's copy.
+  // Find any table that was attached under this name before. The copy still holds its rows, which have different message IDs from this table's.
   const displaced = all.find((one) => one !== attachment && one.name === shape.name && one.stem !== undefined);
   const isReplaced =
     (!!displaced && isAutomatic) ||
@@ -48,7 +48,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
 }
 
-/** A column that takes over another column's name in the same table may hold different values. With `isStrict`, that counts as a new key. */
+/** Whether a table still has the same key. With `isStrict`, a different column under the old name counts as a new key, as its values may differ. */
 function isSameKey(
   { columns: before = [], wasRenamed, wasRetyped }: KeyShape,
   now: KeyColumns,
@@ -57,7 +57,7 @@ function isSameKey(
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
-    // Converting such a key in place would change its text in the copy, so later deletes would miss their rows.
+    // These type changes could give the key different text in the copy than in the source, so later deletes would miss their rows.
     const becomesString = !isString(old.type) && isString(column.type);
     if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
     if (old.id === column.id) return true;
@@ -118,7 +118,7 @@ export async function followKey(
     );
   const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
   if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
-  // The rebuild retires the messages of the displaced table, so that table has to start over, too.
+  // Rebuilding the copy retires the messages of the table that used to have this name, so that table must be republished, too.
   if (isReplaced && displaced) await saveKeyShape(client, displaced, {}, false);
   await saveKeyShape(client, attachment, now, isReplaced);
   if (isReplaced)

@@ -67,8 +67,8 @@ export function createTableReader(
   }
 
   /**
-   * Yields all rows if a snapshot is running or requested. Since this can take hours, it calls `current` before each page to refresh the
-   * table's shape, and ends if the table has stopped. After each page, it yields the batches from `between`.
+   * Yields all rows if a snapshot is running or requested. This can take hours, so `current()` refreshes the table's shape before each
+   * page, and we end if the table has stopped. After each page, `between()` lets other batches through.
    */
   async function* snapshot(
     table: PublishedTable,
@@ -84,8 +84,8 @@ export function createTableReader(
       if (!now) return;
       const targets = now.targets.filter(({ slot }) => !begun.skips.includes(slot));
       if (targets.length === 0) {
-        // None of the snapshot's kinds are in the config anymore. Before ending the snapshot, read an empty page, which fails if another
-        // process has a different config.
+        // None of this snapshot's kinds are in our config, so end it. Another process with a different config may still need it, in which
+        // case this empty read throws.
         await retry(() => readRows(pool, now, { after, limit: 0 }));
         break;
       }
@@ -150,7 +150,7 @@ const batchOf = (
   descriptions: descriptionsOf(targets),
 });
 
-/** Stamps messages with their rerun versions. Deletions and unsendable rows are never rerun. */
+/** Adds the version of any rerun request, which makes consumers reprocess an unchanged row. Deletions and unsendable rows are never rerun. */
 const withReruns = (messages: Outgoing[], versions: readonly number[] | undefined): Outgoing[] =>
   versions
     ? messages.map((message, n) => (versions[n] && !message.notice ? { ...message, rerun: versions[n] } : message))

@@ -21,8 +21,8 @@ type Context = Pick<SourceContext, 'pool' | 'pageSize'>;
 const LOCKED_INTERVAL = 250;
 
 /**
- * An inlet for the attached tables' changes and snapshots, interleaved with the same database's `outbox`. If one table fails, the error is
- * reported to `watch` and the other tables continue.
+ * An inlet for the attached tables' changes and snapshots, interleaved with the same database's outbox. If one table fails, the error is
+ * reported to the `TableWatch` and the other tables continue.
  */
 export function tablesInlet(context: Context, watch: TableWatch, outbox?: SourceInlet): Required<SourceInlet> {
   const { pool } = context;
@@ -150,7 +150,7 @@ async function* readTables(
     yield* changesOf(await ask());
   }
 
-  /** Continuous publishing does not wait on long-held locks, because a later run will retry the table. */
+  /** Whether to wait for locked tables and try again. Continuous publishing gives up on long-held locks, because a later run will retry anyway. */
   async function isWaitingForLocks(): Promise<boolean> {
     for (const { table, problem, isBrief } of (await open()).stopped)
       if (problem === 'locked' && (isBrief || isRequested)) locked.add(table);

@@ -25,9 +25,9 @@ export interface PublishedTable extends Publishable {
   targets: readonly [Target, ...Target[]];
   /** All columns that appear in the table's messages, including the key columns. */
   published: readonly string[];
-  /** The definition is read before the shape, so that the next check detects a migration between the two reads. */
+  /** The catalog state used to detect migrations. We read it before the `shape` field, so that a migration between the two reads is not missed. */
   definition: Definition;
-  /** The permit and database ID in effect when the table was opened. Undefined for plugin tables. */
+  /** The result of the hidden-data check and the database ID, as of when the table was opened. Undefined for plugin tables. */
   terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
 }
 
@@ -120,7 +120,7 @@ interface Opening {
   /** The table's kind names. */
   types: readonly string[];
   describe: (client: Database, table: string) => Promise<TableShape>;
-  /** Resolves with true if the table was reattached. */
+  /** Handles a replaced table or key. Resolves with true if the table was reattached. */
   follow?: (shape: TableShape) => Promise<boolean>;
   /** Rejects unless the table is attached and this source is allowed to publish it. */
   check: (shape: TableShape) => Promise<Attachment>;

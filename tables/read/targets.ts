@@ -178,7 +178,7 @@ function wantedOf(given: AttachedTable, { shape, definition, permit, database }:
     isPlain: where === undefined && !map && except.length === 0 && (!kind.verbatim || columns !== undefined),
     // Track columns for copies only. A handler that receives all columns should not rerun just because a column was added.
     ...(kind.verbatim && !columns && { columns: names }),
-    // A new column is only guaranteed to start out null if `create` adds it and there is no `map` to fill it in.
+    // A new column needs no snapshot if it starts out null in the copy. That is only certain with the `create` option and without a `map` function.
     ...(kind.copying?.create &&
       !columns &&
       !map && {

@@ -30,10 +30,10 @@ const TIMES = {
   longLock: 5_000,
   /** The retry delay after a step fails. */
   retry: 3_000,
-  /** Upper bound on the delay computed from `REST_FACTOR`. */
+  /** The longest pause between checks, no matter how slow the last one was. */
   longestRest: 15_000,
 };
-/** Throttles checks: wait this many times as long as the last check took, to keep overhead low with many tables or a slow server. */
+/** After each check, we pause for its duration times this factor. That keeps overhead low with many tables or a slow server. */
 const REST_FACTOR = 10;
 
 /** Returns the next run time for work that started at `began` and has just finished. */
@@ -44,12 +44,12 @@ function restedAt(began: number, shortestRest: number): number {
 
 interface Options {
   pool: Pool;
-  /** Opens the tables. Tables in `unchanged` can be reused without reopening. */
+  /** Opens the tables. The argument lists tables that have not changed and need no reopening. */
   open: (unchanged: readonly PublishedTable[]) => Promise<OpenedTables>;
   logger: Logger;
 }
 
-/** The last `open` result, plus the fingerprints read just before that call. */
+/** The tables as last opened, plus catalog fingerprints taken just before, which let us detect later changes. */
 interface Known {
   opened: OpenedTables;
   stamp: string | undefined;
@@ -66,7 +66,7 @@ export function watchTables(options: Options) {
   const { pool, logger } = options;
   const compare = createComparison(options);
   let known: Known | undefined;
-  /** `made` counts check requests. `met` is the value of `made` when the last completed check started. */
+  /** Counts requests to recheck the tables. A request is met once a check that started after it has completed. */
   const requests = { made: 0, met: 0 };
   let polling: Promise<OpenedTables> | undefined;
   /** The routine check in progress. Runs in the background, because opening many tables is slow. Never rejects. */
@@ -160,7 +160,7 @@ export function watchTables(options: Options) {
   async function open(): Promise<OpenedTables> {
     const { made } = requests;
     let latest = known && performance.now() < known.pollAt ? known.opened : undefined;
-    // An in-flight poll may predate the request, in which case we poll again.
+    // A poll that is already running may have started before the last `refresh()`, in which case we poll again.
     while (!latest || requests.met < made) latest = await (polling ??= poll().finally(() => (polling = undefined)));
     const opened = withFailures(latest);
     log(opened);
@@ -221,7 +221,7 @@ function createComparison({ pool, logger }: Options) {
   const unrecorded = new Set<string>();
 
   return async ({ tables, stopped }: OpenedTables): Promise<void> => {
-    // We request the snapshot now, because there may be no earlier definition to compare with once the triggers are back.
+    // Changes go unrecorded while triggers are missing or disabled. Request a snapshot now, since we may not detect the gap once they are back.
     for (const { table, problem, attached } of stopped)
       if (problem === 'triggers' && attached && !unrecorded.has(table)) {
         await requestSnapshot(pool, attached);

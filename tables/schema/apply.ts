@@ -10,7 +10,7 @@ import { readExisting } from './catalog.ts';
 import { type History, type Plan, planTable, scriptOf } from './plan.ts';
 import { literal } from './sql.ts';
 
-/** `busy`: another transaction is using the table. `refused`: an operator must act, and `reason` explains how. */
+/** The result of migrating a copied table. 'busy' means that another transaction is using it. 'refused' means that an operator must act. */
 export type Applied = { state: 'applied'; statements: string[] } | { state: 'busy' | 'refused'; reason: string };
 
 /**
@@ -58,7 +58,7 @@ export async function applyDescription(
   const done: string[] = [];
   let left: Plan | undefined;
   try {
-    // Each step replans under its lock, in case another process got there first.
+    // Each step plans again inside its transaction, in case another process has already made the change.
     for (let next = await plan(); ; next = await plan()) {
       if ('refusal' in next) return { state: 'refused', reason: next.refusal };
       const step = next.create.length > 0 ? 'create' : 'alter';

@@ -15,7 +15,7 @@ export interface Existing {
   keys: readonly { name: string; columns: readonly string[]; isPrimary: boolean; isConstraint: boolean }[];
   /** Whether we created the table for a copy. */
   isCreated: boolean;
-  /** True if row-level security is off but should be enabled once the source table enables it. */
+  /** True if the copy has no row-level security yet, but should get it when the source table does. */
   awaitsRowSecurity: boolean;
   /** Whether the rows with the previous key have already been moved to a backup table. */
   isRebuilt: boolean;

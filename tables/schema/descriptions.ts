@@ -84,7 +84,7 @@ export function creatorOf({ source, table, kind: name }: KeptDescription, kinds:
 const isMissing = (client: Database, table: string): Promise<boolean> =>
   hasRow(client, `select where not ${IS_TABLE}`, [table]);
 
-/** Returns the highest `keySince` among this kind's descriptions. */
+/** Returns the version at which the key of this kind's source table was last replaced, or 0 if it never was. */
 export const keySinceOf = (kept: readonly KeptDescription[], kind: TableKind): number =>
   kept.reduce((latest, one) => (one.keySince > latest && namesOf(kind).includes(one.kind) ? one.keySince : latest), 0);
 
@@ -145,15 +145,15 @@ export async function applyKept(
     if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
     const history = await readHistory(client, found, kind, recreates);
     if ('refusal' in history) return { state: 'refused', reason: history.refusal };
-    // Rows with the new key are held back until the final statement, so every step is safe to retry after a crash.
+    // Rows with a new key wait until we mark the description as applied, which happens last. So every step is safe to retry after a crash.
     const replacement = { ...found, kinds: namesOf(kind), version: found.keySince };
     if (history.startsOver && !isDryRun) await fenceOutdated(client, replacement);
     const applied = await applyDescription(client, table, found.description, { migrates, history });
     if (applied.state !== 'applied' || isDryRun) return applied;
     if (history.startsOver) await retireOutdated(client, replacement);
     const followsChange = history.earlier.length > 0 && found.appliedTo !== table;
-    // Mark this description as applied. Mark the newest description as unapplied, because an older one may just have undone its changes
-    // (such as a key rename). Do the same for descriptions of earlier keys.
+    // Mark this description as applied. If it changed the table, it may have undone part of the newest one (such as a key rename), so mark
+    // that one as unapplied. Descriptions with an obsolete key become unapplied, too.
     await client.query(
       `update ingestion.descriptions
           set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
@@ -190,7 +190,7 @@ export async function migrateCopies(
     const applied = await applyKept(pool, one, kind, { migrates: true, recreates: true });
     if (applied.state !== 'applied' && one.isNewest) faults.push(`${name} failed: ${applied.reason}`);
   }
-  // Check every copy for self-copying. The loop above only covered copies with `create` whose descriptions have arrived.
+  // Make sure that no table would be copied onto itself. So far, we have only checked the copies that we tried to migrate.
   for (const kind of faults.length > 0 ? [] : kinds.values()) {
     const refusal = kind.copying && hasTable(kind) ? await refusalOfOwnSource(pool, kind) : undefined;
     if (refusal !== undefined) faults.push(refusal);

@@ -21,7 +21,7 @@ export interface Drift {
 }
 type Found = Pick<Drift, 'isStopped' | 'reason'>;
 
-/** Copies with `create` are migrated by the consumers, so those tables are only compared if `withCreated` is true. */
+/** Finds what each copy lacks compared to its source. Tables that consumers migrate themselves are only compared if `withCreated` is true. */
 export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreated = false } = {}): Promise<Drift[]> {
   if (![...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor)) return [];
   const kept = await readDescriptions(client);
@@ -32,14 +32,14 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
     const kind = kinds.get(name);
     if (kind?.name !== name || !kind.copying || !hasTable(kind)) continue;
     const compare = kind.copying.create ? (withCreated ? compareCreated : undefined) : compareTable;
-    // Ignore errors such as missing permissions, which the table probe already reports.
+    // Ignore errors such as missing permissions. The dry run of the table's write statement already reports them.
     const ofTable = await compare?.(client, kind, one).catch(ignoreTableError);
     for (const found of [ofTable, compareList(kind, description)]) if (found) drift.push({ source, table, ...found });
   }
   return drift;
 }
 
-/** Reports source columns that are in neither `columns` nor `except`. Refilters `unlisted`, because the description may predate the config. */
+/** Reports source columns that the config neither copies nor excludes. We recheck the source's list, because it may be based on an older config. */
 function compareList({ columns, copying }: TableKind, { unlisted = [] }: Description): Found | undefined {
   const names = unlisted.filter((name) => !columns.includes(name) && !copying?.except?.includes(name));
   if (copying?.hasAllColumns || names.length === 0) return undefined;

@@ -10,8 +10,8 @@ import { tableOf } from '../../db/destination/sinks/table.ts';
 const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)`;
 
 /**
- * Another project may publish the table under the same kind, so also require the descriptions to refer to this exact table. The result is
- * persisted, because a server restart invalidates the ID recorded by the source, and rows may still be queued at that point.
+ * Returns a row if a copy's table is also its source. Another project may use the same kind name, so the table's OID must match our descriptions,
+ * too. A match is saved, because a server restart invalidates the database ID that the source recorded, while its rows may still be queued.
  */
 const IS_OWN_SOURCE = `
   with noted as (

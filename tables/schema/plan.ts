@@ -64,7 +64,7 @@ function planChange(
   existing: Existing,
   { earlier, hasNewKey, remedy }: History,
 ): Creating | { refusal: string } {
-  // Retiring a table deletes its descriptions, so a key that does not match also indicates old rows.
+  // Does the copy hold rows under a previous key? `retire` deletes the descriptions that would tell us, so a key mismatch counts, too.
   const hasOldRows = earlier.length > 0 || (existing.isCreated && faultOfKey(description, existing) !== undefined);
   if (hasNewKey && hasOldRows && !existing.isRebuilt) return planRebuild(description, existing, earlier);
   const { renames, nameOf } = renamesOf(description, existing, earlier);

@@ -47,8 +47,8 @@ export function additionSql(addition: Addition): string {
 }
 
 /**
- * Builds the `alter table` clause for a column type change. The result must equal parsing the old text as the new type, because a source
- * row that still has that text counts as unchanged. Uses a direct cast where that is equivalent, since it often avoids a table rewrite.
+ * Builds the `alter table` clause for a column type change. Values are converted via text, as if the source had resent them, because rows
+ * with unchanged text are not written again. Uses a direct cast where that is equivalent, since it often avoids a table rewrite.
  */
 export function retypeSql(column: string, from: DataType, to: DataType, collate = ''): string {
   const name = quote(column);

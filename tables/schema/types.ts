@@ -74,7 +74,7 @@ function longestTextOf(type: DataType): number {
   return builtInName(type) === 'uuid' ? 36 : Infinity;
 }
 
-/** Whether `wideType` can represent every `narrowType` value, once any `additions` are applied. */
+/** Whether `wideType` can represent every `narrowType` value, assuming that missing enum labels and composite fields get added. */
 export function holds(wideType: DataType, narrowType: DataType): boolean {
   const [wide, narrow] = [withoutDomains(wideType), withoutDomains(narrowType)];
   if (wide.is === 'base' && isString(wide) && wide.name !== 'bpchar') return limitOf(wide) >= longestTextOf(narrow);
@@ -86,7 +86,7 @@ export function holds(wideType: DataType, narrowType: DataType): boolean {
   return wide.fields.every(({ type }, n) => others[n] !== undefined && holds(type, others[n].type));
 }
 
-/** Returns a type wide enough for both the existing values and the source's values. Returns `have` itself if no change is needed. */
+/** Returns a type wide enough for both the existing values and the source's values. If no change is needed, this is the first argument itself. */
 export function widen(have: DataType, want: DataType): DataType {
   const [old, now] = [withoutDomains(have), withoutDomains(want)];
   if (old.is === 'array' && now.is === 'array') {

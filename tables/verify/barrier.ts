@@ -13,7 +13,7 @@ export interface BarrierOptions {
   stop: AbortSignal;
 }
 
-/** `INTERVAL` is our polling interval and `FIRST_WAIT` the initial checkpoint timeout, in ms. Consumers poll for checkpoints once a second. */
+/** How often we poll, and how long we initially wait for consumers to confirm that they have caught up, in ms. They look for our request once a second. */
 const INTERVAL = 100;
 const FIRST_WAIT = 2_500;
 

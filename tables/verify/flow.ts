@@ -19,7 +19,7 @@ export interface FlowOptions extends BarrierOptions {
 const INTERVAL = 250;
 /** Changes count as stalled after this many milliseconds without progress. */
 const STALL = 5_000;
-/** Timeout multiplier used while waiting for retries. */
+/** Multiplies the timeout while we wait for failed messages to be retried. */
 const RETRIES = 3;
 
 /** Most of the returned functions resolve with the reason rows are stuck, or with undefined if rows are flowing. */

@@ -20,7 +20,7 @@ export interface Fault {
   isCertain: boolean;
 }
 
-/** `kept`: the source row was deleted, but deletes are not propagated. `overruled`: an operator edited or discarded the row's message. */
+/** 'kept' means that the source row was deleted, but deletes are not copied. 'overruled' means that an operator edited or discarded the message. */
 type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
 
 /** Compares a source row with its state in the destination. `source` is null if the source cannot read a row with this key. */

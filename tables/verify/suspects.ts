@@ -7,14 +7,14 @@ import { inParts } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { KEYS_AT_ONCE, LARGEST_RANGE } from './protocol.ts';
 
-/** The result of one search step: the suspect `keys`, and the number of source rows scanned (`passed`). */
+/** The result of one search step: the keys of rows that may differ, and the number of source rows scanned. */
 export interface Suspects {
   keys: Key[];
   passed: number;
 }
 
 const EVERYTHING: KeyRange = { after: null, upTo: null };
-/** On a hash mismatch, ranges with more rows than this are split into `PARTS`. Smaller ranges are compared row by row. */
+/** On a hash mismatch, a range with more rows than this is split up and hashed again. Smaller ranges are compared row by row. */
 const SMALLEST_RANGE = 3 * KEYS_AT_ONCE;
 const PARTS = 16;
 /** Target time for hashing one range, in milliseconds. Wider rows result in smaller ranges. */

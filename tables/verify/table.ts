@@ -16,7 +16,7 @@ export interface FaultyRow {
   /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
-  /** `stamp` is the row's stamp and `version` is the source's latest version, both as of the first check. */
+  /** The source row's `xmin` and the source's latest version at the first check. Later checks use them to detect writes in between. */
   stamp: string | null;
   version: number;
   /** The average time per row in the first check, in milliseconds. */
@@ -33,7 +33,7 @@ export interface Examination {
   stop: AbortSignal;
 }
 
-/** Batch size for confirming faulty rows. Each batch is held in memory and waits for the lane only once. */
+/** How many differing rows we collect before rechecking them. Larger batches use more memory, but wait less often for the lane to drain. */
 const CONFIRMED_AT_ONCE = 20_000;
 /** Most changes arrive within this many milliseconds. */
 const USUAL_LAG = 300;
@@ -60,7 +60,7 @@ export async function* confirmSuspects(
       const { version, rows: ours } = await source.inspect({
         ...about,
         keys: some.map(({ key }) => key),
-        // Earlier digests are expensive, so we only request them for rows that differed at the first check.
+        // Digests of a row as it was before columns were added are expensive, so we only request them for rows that differed at the first check.
         with_earlier: some[0]?.fault !== undefined,
       });
       const wanted = some.map(({ key }, n) => {

@@ -9,7 +9,7 @@ import { TOTALS_NOW } from '../../db/destination/totals.ts';
 export interface RowMessage {
   state: MessageState;
   version: number | null;
-  /** The digest of that version, or null for a deletion. */
+  /** The digest of the row's content at the message's version, or null for a deletion. */
   content: string | null;
   /** Whether an operator has edited this version. */
   isEdited: boolean;
@@ -26,7 +26,7 @@ const MESSAGE = `
   select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED})
     from ingestion.messages m`;
 
-/** Reads messages together with their rows in `stored`, if the kind has such a table. */
+/** Reads each message's state and, if the kind has a table to compare, the digests of its row there. */
 export async function readDestinationRows(
   pool: Pool,
   stored: Compared | undefined,
@@ -69,8 +69,8 @@ export interface CountedMessage {
 const SCAN_SIZE = 5_000;
 
 /**
- * Reads a page of counted messages for these kinds. `last` is the cursor to pass as `after`, or undefined on the final page. With
- * `withBodies`, includes the body of each message that has no `rowKey` and is not in the `stored` state.
+ * Reads a page of the messages that the balance counts as source rows. The result's `last` field is the next page's cursor, or undefined at
+ * the end. `withBodies` adds the body of each message that has no `rowKey` and is not in state 'stored'.
  */
 export async function listCountedMessages(
   pool: Pool,

@@ -29,7 +29,7 @@ export type Actor = { name: string; role: Role; expiresAt?: Date } & (
 /** Identifies the caller. Returns undefined if the request has no credentials of this type. Throws `BadCredentials` if they are invalid. */
 export type Authenticator = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
 
-/** The guard turns this error into a 401 and an audit entry. `who` must be a known name, never raw request input. */
+/** The guard turns this error into a 401 and an audit entry. Only pass the name of a known user or token, never raw request input. */
 export class BadCredentials extends CodedError {
   override readonly name = 'BadCredentials';
   readonly who: string | undefined;

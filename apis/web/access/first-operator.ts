@@ -68,16 +68,16 @@ export async function ensureFirstOperator(
     return;
   }
 
-  // Another process won the race. The password generated here is invalid unless both processes share the folder.
+  // Another process created or changed the user first. Check again, and delete our generated password file if it does not match.
   if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
   const created = await read(pool);
   if (created && !(await passwords.matches(password, created.passwordHash))) await forgetOperatorPassword(folder);
 }
 
 /**
- * Prints the first operator's credentials as a JSON line, which keeps the password out of the log. The first call includes `password`, and
- * later calls include its `file` instead. `isSet` means the password comes from the settings. If all three are absent, the password has
- * been changed. With `token`, also includes an operator API token or `tokenFault`.
+ * Prints the first operator's credentials as a JSON line, which keeps the password out of the log. A generated password is printed only
+ * once, and after that only its file path. For a password from the settings, we print `isSet`, and for a changed one, only the username. If
+ * requested, also prints an operator API token, or why there is none.
  */
 export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<void> {
   const { secretsFolder, operator } = readWebConfiguration(env);
@@ -91,7 +91,7 @@ export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } 
   process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
 }
 
-/** A system may run for months, so `start` rotates any token with less than `minRemaining` left. Both values are in milliseconds. */
+/** The `start` command replaces its API token long before expiry, because the system may then run for months. Both values are in milliseconds. */
 const START_TOKEN = { lifetime: ms('2y'), minRemaining: ms('1y') };
 
 /** Returns the API token for local CLI commands. Reuses the saved token unless it has been revoked or is due for rotation. */

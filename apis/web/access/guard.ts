@@ -74,7 +74,7 @@ export function createGuard(
     requireRole,
     /** The hook for read-only routes. A no-op if `DESK_READING=anyone`, and `requireRole('viewer')` otherwise. */
     reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),
-    /** Whether the request would pass `reading`. Does not reject it, so the route can send a reduced response instead. */
+    /** Whether the caller has read access. Does not fail the request, so the route can send a reduced response instead. */
     mayRead: async (request: FastifyRequest) => reading === 'anyone' || isViewer(request),
     /** Whether the caller is a viewer or operator, regardless of `DESK_READING`. Never rejects. */
     isViewer,

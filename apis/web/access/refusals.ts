@@ -6,10 +6,10 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
 import type { ApiError } from '../../http/errors.ts';
 
-/** Identical refusals are aggregated over `WINDOW` milliseconds. Each window tracks at most `KINDS` distinct refusals. */
+/** Identical rejected requests are aggregated over `WINDOW` milliseconds. `KINDS` caps the number of distinct ones per window. */
 const WINDOW = 60_000;
 const KINDS = 20;
-/** Refusals are deleted after 30 days, in batches of `FORGET_AT_ONCE`. */
+/** Audit entries for rejected requests are deleted after 30 days, in batches of `FORGET_AT_ONCE`. */
 const KEPT = 30 * 24 * 3_600_000;
 const FORGET_AT_ONCE = 10_000;
 /** The timeout for flushing entries at shutdown, in milliseconds. */
@@ -54,7 +54,7 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
   tasks.start({ name: 'refusals', interval: WINDOW, waitsFirst: true, runOnce: endWindow });
 
   return {
-    /** Records the error and returns it. `who` must be an existing user, since an unknown name could be a password typed in the wrong field. */
+    /** Audits and returns the error. Only pass the name of an existing user, since an unknown name could be a password typed in the wrong field. */
     refuse(request: FastifyRequest, refusal: ApiError, who = '', action: RefusedAction = 'refused'): ApiError {
       const detail = {
         why: refusal.code,

@@ -9,7 +9,7 @@ import { CodedError, createLogger, inColumns } from '../../../runtime/logger.ts'
 import { destinationSettings } from '../../../runtime/settings.ts';
 import { createToken, revokeToken } from './tokens.ts';
 
-/** Runs `work` against the destination database. `actor` identifies the local OS user for the audit log. */
+/** Runs the callback with a destination pool and with the local OS user's name, which it needs for the audit log. */
 export async function withTokens<T>(
   env: NodeJS.ProcessEnv,
   work: (pool: Pool, actor: string) => Promise<T>,
@@ -28,7 +28,7 @@ export async function withTokens<T>(
   }
 }
 
-/** Falls back to the UID, because a container's user may have no name. */
+/** Returns the OS username, or the UID if the user has no name, as can happen in a container. */
 export function userOfMachine(): string {
   try {
     return userInfo().username;

@@ -29,7 +29,7 @@ export type BalanceServices = Pick<
   'pool' | 'kinds' | 'queues' | 'readSchedulerCounts' | 'sourceApis' | 'metrics' | 'env' | 'logger'
 >;
 
-/** Bypasses the overview's cached counts, because the balance depends on read order. See `BalanceReads`. */
+/** Returns a function that computes the balance. It cannot reuse the overview's cached counts, because the order of its reads matters. */
 export function createBalanceReader(
   services: BalanceServices,
   receiving: readonly ReceivingSource[],
@@ -37,7 +37,7 @@ export function createBalanceReader(
 ): () => Promise<Balance> {
   const { pool, kinds, queues, readSchedulerCounts, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
-  // If no receiving sources are configured, only imported queues can exist, and their metrics are allowed to lag by one scrape.
+  // If no webhooks or queues are configured, these metrics cover only imported queues, so a scrape does not wait for fresh values.
   exportReceived(metrics, readReceived, receiving.length > 0 ? undefined : 0);
   const hasSettled = createStillness();
   async function read() {
@@ -89,7 +89,7 @@ interface SourceState {
   unpublished: number;
   running: boolean;
   changed?: number;
-  /** The latest run, set while changes are pending. Updates do not affect the counts, so new runs are the only sign of progress. */
+  /** The latest publishing run, if changes are pending. Row updates leave the counts unchanged, so a new run is the only sign of progress. */
   run?: unknown;
   sent?: number;
   /** The progress of the current snapshot. */
@@ -146,16 +146,13 @@ export interface BalanceReads {
   drift?: readonly Drift[];
   lines?: SchedulerCounts;
   verifications?: readonly Verification<TableResult>[];
-  /** `ready` and `inHand` count the messages in all lanes and in the quarantine. */
+  /** Broker queue depths. The first two are the ready and the unacknowledged messages, summed over all lanes and the quarantine. */
   queues: { ready: number | undefined; inHand: number | undefined; deadLetters: number | undefined };
   /** The state of each source with an API; undefined if the API does not respond. */
   sources: ReadonlyMap<string, SourceState | undefined>;
 }
 
-/**
- * Computes each source's balance. `hasSettled` reports whether its argument has been stable for long enough. That only matters when rows
- * are missing but nothing appears to be in flight.
- */
+/** Computes each source's balance. Rows count as missing only after the counts have stopped changing for a while, which `hasSettled` reports. */
 export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boolean, now: Date): Balance {
   const { queues } = reads;
   const totals = shownTotals(reads.totals, undefined, now);
@@ -203,7 +200,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       in_flight: state === undefined || state.stopped ? null : state.rows - state.unpublished - accounted,
     };
   });
-  // A name that only occurs in dead letters is not a source.
+  // Invalid messages can claim any source name, so names that appear only in dead letters are grouped as unknown.
   const unrecognized = totals.sources.filter(({ source }) => !known.has(source));
   const unknown = { dead: sumOf(unrecognized, 'dead'), discarded: sumOf(unrecognized, 'discarded') };
   const isCurrent = [...states.values()].every((state) => !state?.changed);
@@ -216,13 +213,13 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     sources.every(({ running }) => running !== true) &&
     received.every((one) => one.waiting === 0 && one.queues.every(({ backlog }) => !backlog)) &&
     waiting === 0 &&
-    // If a lane is held, messages that look scheduled may actually have been postponed because their table is not accepting rows.
+    // Scheduled messages normally do not count as activity. With a held lane they do, since they may be waiting for an unavailable table.
     (held.length === 0 || resting.every(({ scheduled }) => scheduled === 0)) &&
     queues.ready === 0 &&
     (addsUp || (queues.inHand === 0 && isStill));
   const asked = sources.filter((source) => source.has_api);
   const isKnown = quiet && asked.length > 0 && asked.every(({ reachable }) => reachable);
-  // These verdicts hold even while messages are in flight.
+  // Some problems, such as a stopped table, make the system unbalanced even while messages are still in flight.
   const isOff = sources.some((one) =>
     ['stopped', 'different', 'unaccounted'].includes(judgeSource({ ...one, difference: null })),
   );

@@ -31,9 +31,9 @@ import { ask, readSource, type SourceAnswer } from './source-apis.ts';
 
 /** All values are in milliseconds. */
 const TIMES = {
-  /** Bounds on the delay between rounds, which is `REST` times the source's response time. */
+  /** Bounds on the delay between polls of the source. Within them, the delay is `REST` times the source's response time. */
   round: { shortest: 1_000, longest: 15_000 },
-  /** The backoff for rechecking a table that is not clean yet. */
+  /** The backoff for rechecking a table that may still have extra rows. */
   again: { shortest: 1_000, longest: 10 * 60_000 },
   /** The delay between pages of messages. */
   page: 50,
@@ -53,7 +53,7 @@ interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
 
 type Named = Pick<Target['table'], 'table' | 'kind'>;
 
-/** Cleanup state for one table and kind, following the snapshot that began at `version`. `dueAt` is Infinity when cleanup is done. */
+/** Tracks the removal of extra rows for one table and kind after a snapshot. `version` is the snapshot's, and `dueAt` is Infinity once done. */
 interface Cleanup extends Named {
   version: number;
   passes: number;
@@ -71,7 +71,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const [lanes, flow] = [lanesOf(kinds), createFlow(options)];
   const verifier = createVerifier({ ...options, onStep: () => pause(TIMES.page, stop) });
   const cleanups = new Map<string, Cleanup>();
-  /** The active pass for each lane. Lanes run independently, so that a backlog in one cannot delay the rest. */
+  /** The running cleanup for each lane. Lanes are cleaned independently, so that a backlog in one cannot delay the rest. */
   const passes = new Map<string, Promise<unknown>>();
   let healAt = 0;
 
@@ -122,7 +122,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     return results;
   }
 
-  /** A table is clean once all previously published messages have arrived and a pass finds no rows to republish. */
+  /** Runs one cleanup pass for a lane. A table is done once all its published messages have arrived and no rows are left to republish. */
   async function runPass(lane: string, due: readonly Cleanup[], targets: readonly Target[]): Promise<void> {
     const targetOf = (cleanup: Cleanup) => targets.find(({ table }) => nameOf(table) === nameOf(cleanup));
     for (const target of due.flatMap((one) => (one.passes > 0 ? (targetOf(one) ?? []) : [])))
@@ -135,7 +135,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       if (requested > 0)
         logger.info({ source, table, kind, rows: requested }, 'asked a source for rows that it may have lost');
       const isDone = hasArrived && requested === 0 && !hasFailed;
-      // `status` reports extra rows from the last verification, so verify if extra rows may remain, and again once they are gone.
+      // The `status` command takes its count of extra rows from the last verification. Refresh that count if extra rows may remain, or are now gone.
       const mayStay = hasArrived && older > 0 && (isDone ? kinds.get(kind)?.copying !== undefined : cleanup.passes > 0);
       const isReported = verified.some(
         (one) => one.source === source && nameOf(one) === nameOf(cleanup) && one.result.surplus > 0,
@@ -156,7 +156,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       return cleanup.dueAt <= Date.now() && !passes.has(lanes.of(kind)) ? cleanup : [];
     });
     if (due.length === 0) return;
-    // This also registers the kinds for pattern-matched tables, which determine their lanes.
+    // Listing the tables also registers the kinds of those that match a pattern. We need those kinds below, to look up their lanes.
     const targets = await listTargets(source, remoteSource(api, stop), kinds);
     for (const lane of new Set(due.map(({ kind }) => lanes.of(kind)))) {
       // Skip lanes that have no consumer. Otherwise every row in the snapshot would appear to be lost.
@@ -192,12 +192,12 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     healAt = Date.now() + TIMES.healing;
   }
 
-  /** Resolves with the delay until the next round, in milliseconds. */
+  /** Polls the source and starts any cleanup that is due. Resolves with the delay until the next poll, in milliseconds. */
   async function runRound(): Promise<number> {
     const began = performance.now();
     const { tables = [], stopped = [], rabbitmq_prefix: theirs = '' } = await readSource(api);
     const rest = REST * (performance.now() - began);
-    // A source has no connection to the destination, so it cannot detect a prefix mismatch itself.
+    // Check that the source uses our RABBITMQ_PREFIX. It cannot check that itself, because it has no connection to the destination.
     if (theirs !== prefix) {
       logger.error(
         { source },

@@ -36,7 +36,7 @@ export type SourceAnswer = Static<typeof SourceAnswer>;
 export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
   tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
 
-/** Fetches a source's state. Rejects if `ask` fails or the URL belongs to a different source. */
+/** Fetches a source's state. Rejects if the request fails or the URL belongs to a different source. */
 export async function readSource(api: SourceApi): Promise<SourceAnswer> {
   const answer = await ask(api, '/v0/process', SourceAnswer);
   if (answer.system !== api.system) throw new Error(`${api.url} is the API of ${answer.system}`);

@@ -57,7 +57,7 @@ export function registerUnaccounted(
         );
       const answer = await readSource(api);
       const { tables } = answer;
-      // Sources older than 1.2.0 report no tables. They could not attach any, so assume a plugin source.
+      // Sources older than 1.2.0 omit the table list. Attached tables did not exist then, so such a source must come from a plugin.
       const read = listings.find((one) => tables?.some(({ kind }) => kind === one.kind) ?? true)?.read ?? readRows;
       const found: SourcePage['rows'] = [];
       let after = query.after ?? null;
@@ -108,7 +108,7 @@ interface SourcePage {
   isEnd?: boolean;
 }
 
-/** A custom row listing for a plugin source that publishes `kind` from its own table. */
+/** Lets a plugin list the rows of its own source, which has no `/v0/rows` route. */
 export interface SourceListing {
   kind: string;
   read: (api: SourceApi, query: URLSearchParams) => Promise<SourcePage>;

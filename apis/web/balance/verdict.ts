@@ -1,4 +1,4 @@
-// Turns balance counts into verdicts for the desk, the CLI and the `unbalanced` problem.
+// Turns the balance's counts into a status and an explanation, which the desk, the CLI and the list of problems show.
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 

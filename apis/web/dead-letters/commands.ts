@@ -202,7 +202,7 @@ export function registerCommands(
 /** Parses a command's selection. Throws a 400 `ApiError` if the filter is invalid or can never match. */
 function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
   if ('message_ids' in asked) return { messageIds: [...new Set(asked.message_ids.map((id) => id.toLowerCase()))] };
-  // The command determines the state.
+  // Ignore the filter's state, because the command implies it. For example, a restore applies only to discarded messages.
   const filter = { ...asked.filter };
   delete filter.state;
   const read = readLetterFilter(filter, kinds);
@@ -315,8 +315,8 @@ function withHiddenValues(hide: Hide, edited: object, original: unknown): object
 }
 
 /**
- * Editing a received message replaces only its data. The metadata and source are kept, so it counts toward the same balance. The original
- * bytes are now stale, so they are kept only in the history.
+ * Builds the edited body of a webhook or external queue message. Only its data changes. Its metadata and source are kept, so it counts
+ * toward the same balance. The raw payload no longer matches, so it remains only in the history.
  */
 function receivedBodyOf(
   kind: AnyKind,

@@ -56,7 +56,7 @@ export function readLetterFilter({ title, kind, ...asked }: LetterFilter, kinds:
 }
 
 function readTime(name: string, text: string): string {
-  // An unescaped plus sign in a URL is decoded as a space.
+  // Accept a space between the date and the time. Also restore the plus sign in a UTC offset, which URL decoding turns into a space.
   const time = text.replace(/^([\d-]{10}) (?=\d\d:)/, '$1T').replace(' ', '+');
   if (ISO_8601.test(time) && !Number.isNaN(Date.parse(time))) return new Date(time).toISOString();
   throw invalidRequest(`"${name}" must be a time such as 2026-01-31T12:00:00Z, or a day such as 2026-01-31.`);

@@ -147,7 +147,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
         'DEAD_LETTER_UNKNOWN',
         `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
       );
-    // Always require a login for external messages. Their payloads may hold personal data and their headers may hold credentials. Follow-ups may copy either.
+    // Always require a login for external messages, which may contain personal data or credentials, and for follow-ups, which may copy them.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
     if (
       [HTTP_SOURCE, FOLLOW_UP_SOURCE].includes(letter.source) ||

@@ -57,7 +57,7 @@ interface WorkerContext extends Pick<
   cutOff: AbortSignal;
 }
 
-/** Executes running operations. Safe to run in multiple processes, because each operation is guarded by a session lock on the connection that writes it. */
+/** Executes running operations. Multiple processes may do so, because each locks an operation on the same connection that it writes with. */
 function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
@@ -137,8 +137,8 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
 }
 
 /**
- * Publishes anything that must be confirmed before the dead letters are updated. For a redrive, that is each message's last attempt record,
- * unless the record would already have expired.
+ * Publishes what the broker must confirm before the rows change. A redrive overwrites each message's last attempt, so we publish its record
+ * first, unless that would already have expired. A restore or rebuild publishes the dead letters.
  */
 async function publishBefore(
   { act }: Operation,

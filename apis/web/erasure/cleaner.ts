@@ -26,7 +26,7 @@ import type { Task } from '../../../runtime/tasks.ts';
 const SECOND_CLEANING = 60_000;
 /** The minimum delay before a failed cleanup is retried, in milliseconds. */
 const RETRY_DELAY = 10_000;
-/** Each cleanup cycles through all of `dlq_queue`, so wait this multiple of its duration before the next, unless an operator is waiting. */
+/** A cleanup reads all of `dlq_queue`, so we then pause for this many times as long as it took, unless an operator is waiting. */
 const REST_FOR_WORK = 10;
 const MESSAGES_AT_ONCE = 100_000;
 const RECORDS_AT_ONCE = 500;
@@ -114,7 +114,10 @@ function rewritten(body: Buffer, change: (record: AttemptRecord) => AttemptRecor
 
 const claimedId = new RegExp(CLAIMED_ID);
 
-/** Checks both the AMQP message ID and the ID in the body. An invalid message gets a content hash as its ID, but may have been redriven under the body's ID. */
+/**
+ * A queue filter that drops erased dead letters. It also checks the ID in the body, because an invalid message is published with a content
+ * hash as its ID, but may have been redriven, and then erased, under the ID in its body.
+ */
 const withoutLetters =
   (erased: ErasedCycles): QueueFilter =>
   ({ content, properties }) => {

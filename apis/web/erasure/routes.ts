@@ -114,7 +114,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
       })),
       { reason: DOUBTFUL, message_ids: [...new Set(doubtful)].filter((id) => !found.has(id)) },
     ].filter(({ message_ids: ids }) => ids.length > 0);
-    // The broker may still hold more messages for a group, or more versions of a row.
+    // The queues may still hold more messages of the group, or more versions of an erased row, so report any backlog for those kinds.
     const openKinds =
       'group' in selection ? [selection.kind] : erasure.messages.flatMap((one) => (one.isRow ? one.kind : []));
     const unsearched = new Set([...outboxes, ...openKinds.flatMap((kind) => backlogs.get(lanes.of(kind)) ?? [])]);

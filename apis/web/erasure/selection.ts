@@ -72,7 +72,7 @@ export async function select(selection: Selection, services: SelectionServices):
 /** The batch size for reading bodies. */
 const PAGE = 200;
 
-/** Messages that are invalid or predate the `group` option have no stored group, so their group is derived from the body. */
+/** Finds a group's messages. Those that are invalid or predate the `group` option have no stored group, so we derive it from their bodies. */
 function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
   plainText('kind', kind);
   plainText('group', group);
@@ -92,7 +92,7 @@ function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: Select
   });
 }
 
-/** Matches each word separately, because a key may be built from several fields. */
+/** Whether the body might contain this group key. Each word is matched separately, because a key may be built from several fields. */
 function mayName(body: Buffer | undefined, key: string): boolean {
   const text = body?.toString().toLowerCase();
   const words = key.toLowerCase().split(/[^a-z0-9]+/);
@@ -115,7 +115,7 @@ async function findSelected(selection: Exclude<Selection, OfGroup>, services: Se
     const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];
     const sent = await withInvalid(await findExisting(pool, possible), possible);
     const found = sent.length > 0 ? sent : await findByRowKey(pool, names, values);
-    // Fall back to the candidate IDs, because other stores may still hold a message that retention has deleted.
+    // If nothing was found, use the IDs derived from the key. Retention may have deleted the row while the attempt log or queues still have data.
     return found.length === 0 && hasRetention(kinds) ? possible : found;
   });
 }

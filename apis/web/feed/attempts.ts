@@ -26,7 +26,7 @@ interface ListenerOptions {
   kinds: Kinds;
   feed: Feed;
   queues: QueueDepths;
-  /** If false, failed attempts are only counted, because the feed does not require a login. */
+  /** If false, failed attempts are counted but not listed, so that their errors are not exposed on a feed that needs no login. */
   showsFailures: boolean;
   metrics: WebMetrics;
   stop: AbortSignal;

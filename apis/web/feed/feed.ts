@@ -49,7 +49,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
   } = {};
   let seq = 0;
   let flushedAt = options.now;
-  /** `flushedAt` on a monotonic clock. */
+  /** The time of the last frame on a monotonic clock, in milliseconds. Used to time keepalives. */
   let flushedAfter: number | undefined;
   let lastSnapshot: { seq: number; because: Snapshot['because']; bytes: Buffer } | undefined;
 
@@ -88,12 +88,12 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       noted.arrivals ??= [];
       if (noted.arrivals.length < DELTA_ATTEMPTS) noted.arrivals.push(arrival);
     },
-    /** Records an attempt. `make` is called only if the attempt is sampled for display. If `make` is undefined, the attempt is only counted. */
+    /** Counts an attempt. The callback builds its event, and runs only if the attempt is sampled for display. Without one, it is never shown. */
     attempt(source: string, outcome: Outcome, make: (() => AttemptEvent) | undefined, position = FIRST): void {
       attemptRates.count(source, outcome, position);
       sample.add(outcome, make);
     },
-    /** Counts a batch of first-try successes. `first` is how many were for new messages. Only `example` is available for display. */
+    /** Counts a batch of messages that succeeded without a retry. Only one example is shown. `first` counts those in their first cycle. */
     successes(source: string, { attempts, first }: { attempts: number; first: number }, example: AttemptEvent): void {
       attemptRates.count(source, 'succeeded', FIRST, first);
       attemptRates.count(source, 'succeeded', { cycle: 1, attempt: 1 }, attempts - first);
@@ -161,7 +161,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
 }
 export type Feed = ReturnType<typeof createFeed>;
 
-/** `attempt` is counted per `step`, and `step` is 1 for messages without steps. `isEarly` means the message ended before its last step. */
+/** Attempt numbers restart with each step. A message without steps is at step 1. `isEarly` means that it ended before its last step. */
 type Position = Pick<AttemptEvent, 'cycle' | 'attempt'> & { step?: number; isEarly?: boolean };
 const FIRST: Position = { cycle: 0, attempt: 1 };
 

@@ -63,7 +63,7 @@ function shownBytes(all: Buffer, most: number, size = all.length): ShownBody {
 export const isReceived = (messageId: string, body: Buffer): boolean =>
   limitOfKept(messageId, body) > MAX_BODY_BYTES || receivedOf(parsedOf(body)) !== undefined;
 
-/** Splits the `received` field off a body. */
+/** Separates the sender metadata (the `received` field) from the rest of a body. */
 export function splitBody(messageId: string, body: Buffer): { rest: Buffer; received?: Received } {
   const parsed = parsedOfKept(messageId, body);
   const received = receivedOf(parsed);
@@ -80,7 +80,7 @@ export function splitBody(messageId: string, body: Buffer): { rest: Buffer; rece
 export const originalOf = ({ bytes }: Received = {}): Buffer | undefined =>
   typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : undefined;
 
-/** Any publisher can set `received`, so its field types must be checked. */
+/** Formats the sender metadata for the API. Any publisher can set this metadata, so we check the type of each field. */
 function shownReceived(received: Received): ReceivedDetails {
   const { exchange, routingKey, queue, headers, properties } = received;
   const texts = Object.entries({ type: fullTypeOf(received), exchange, routing_key: routingKey, queue });

@@ -134,7 +134,7 @@ export function registerMessageDetails(
       readHistory(attemptLog, messageId, logger),
     ]);
     const message = messages.get(messageId);
-    // A waiting message may become a dead letter at any moment, so it needs the same protection.
+    // Only messages stored in their first cycle are public. Any other may be, have been or become a dead letter, so require read access.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
     const known = { kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
@@ -203,13 +203,13 @@ export interface KnownMessage {
 /** A pure function that merges a message's row with its log records. Returns undefined if neither exists. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
   const { messageId, message, records } = known;
-  // Log records can outlive a message that retention has deleted, so old records alone do not count.
+  // Log records can outlive a message that retention has deleted. If there is no row and only old records, treat the message as unknown.
   const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
   if (!message && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
   const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
-  // A stored message's body and records are eventually pruned. After that, a title survives only if the kind defines one.
+  // A stored message's body and records are eventually pruned, and its title may be lost with them. We then show the kind's name instead.
   const isPruned = message?.state === 'stored' && body === undefined;
   return {
     message_id: messageId,
@@ -309,7 +309,7 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
   };
 }
 
-/** Reconstructs an unlogged attempt. The row gives the last attempt's outcome. Earlier attempts must have failed, unless the message has steps. */
+/** Reconstructs an attempt that is not in the log. The row gives the last one's outcome. Earlier ones failed, unless the message has steps. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
   // The row of a canceled or erased message no longer describes its last attempt.
   const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
@@ -337,7 +337,7 @@ function historyOf(
 ): MessageDetails['history'] {
   if (records === undefined) return 'unavailable';
   if (message && recordsOnlyFailures(kinds.get(message.kind))) return 'failures_only';
-  // The attempt count of earlier cycles is unknown. Records expire oldest first, so it is enough to check each cycle's first attempt.
+  // Records expire oldest first, so an earlier cycle is complete if its first attempt is still there. We need not know how many it had.
   const cycle = message?.cycle ?? 0;
   const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
   return earlier.size < cycle || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';

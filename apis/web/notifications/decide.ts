@@ -3,11 +3,11 @@ import { RELEASED_TYPES } from '../../../db/destination/notifications/outbox.ts'
 import type { Absence } from '../status/rule.ts';
 import type { StoredProblem } from './select.ts';
 
-/** Reports that problems of one type are open or resolved. This shape is persisted in the outbox. */
+/** Reports that problems of one type are open or resolved. It is stored in the database in this shape until it is sent. */
 export interface Notification {
   type: StoredProblem['type'];
   status: 'open' | 'over';
-  /** The largest problems. `new` counts the dead letters that were not reported before. */
+  /** The problems to list, sorted by `new`, which is the number of dead letters that were not reported before. */
   troubles: (StoredProblem & { new?: number })[];
   /** The number of problems that are not listed. */
   more: number;
@@ -17,9 +17,9 @@ export interface Notification {
 
 /** All durations are in milliseconds. */
 export interface Timing {
-  /** The minimum interval between digests for the same cause. */
+  /** The minimum interval between notifications about dead letters with the same cause. */
   every: number;
-  /** A digest is sent after `quiet` with no new dead letters, or at the latest `gather` after its first dead letter. */
+  /** Debounces notifications about dead letters. `quiet` is the wait after the latest one, and `gather` is the maximum wait after the first. */
   quiet: number;
   gather: number;
   /** Problems other than dead letters must last this long to be reported. Any problem must be absent this long to count as resolved. */
@@ -39,7 +39,7 @@ export interface Tracked {
   /** Whether the problem was last reported as open. */
   isOpen: boolean;
   reportedAt: number | null;
-  /** `count` is the number of unreported dead letters, or 1 for other problem types. `isBacklog` means the problem predates the channel. */
+  /** What has not been reported yet. The count is of dead letters, or 1 for other problems. `isBacklog` means the problem predates the channel. */
   pending: { count: number; since: number; grewAt: number; isBacklog: boolean } | null;
   goneSince: number | null;
 }
@@ -55,7 +55,7 @@ interface Observation {
 
 /** The maximum number of problems listed per notification. If more of one type are due at once, they are batched into one notification. */
 const MAX_LISTED = 5;
-/** After this many problems of one type within `every`, notifications are throttled to one per `gather`. */
+/** Once this many problems of one type have been reported recently, further ones are combined and sent at most once per `Timing.gather`. */
 const CROWD = 10;
 /** Upper bound on how long a recurring problem stays muted, in milliseconds. Does not apply to dead letters. */
 const LONGEST_SILENCE = 15 * 60_000;
@@ -107,10 +107,10 @@ function trackFound(
   const { isOpen = false, reportedAt = null, pending = null } = known ?? {};
   let gained = isOpen || pending ? 0 : 1;
   if (problem.type === 'dead_letters') {
-    // A newly tracked cause may already have been reported as part of `OTHER_CAUSES`.
+    // A cause that we start to track may already have been reported under `OTHER_CAUSES`. If so, its existing dead letters are not new.
     const untracked = before.has(OTHER_CAUSES) ? problem.count : 0;
     const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.problem) : 0;
-    // The count catches dead letters that were committed late. `recent` catches failures that leave the count unchanged, such as a failed redrive.
+    // Use both signals. The total includes dead letters that committed late, but misses a failed redrive, which only the recent count shows.
     gained = Math.max(problem.count - previous, recent);
   }
   const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
@@ -119,7 +119,7 @@ function trackFound(
   return { problem, isOpen, reportedAt, pending: next, goneSince: null };
 }
 
-/** Returns undefined if the problem can be forgotten. */
+/** Updates a tracked problem that the latest check did not find. Returns undefined if it can be forgotten. */
 function trackAbsent(tracked: Tracked, absence: Absence, now: number, timing: Timing): Tracked | undefined {
   if (absence === 'unwatched') return undefined;
   if (absence === 'unknown') return { ...tracked, goneSince: null };
@@ -173,7 +173,7 @@ function notificationOf(
     .map(({ problem, pending }) => ({ problem, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
     .toSorted((a, b) => b.letters - a.letters || a.problem.key.localeCompare(b.problem.key));
   const listed = all.filter(({ problem }) => problem.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
-  // We don't know how many of the `OTHER_CAUSES` have new dead letters, so use the new dead letter count as an upper bound.
+  // The `OTHER_CAUSES` entry stands for many causes. We don't know how many have new dead letters, so assume at most one cause per letter.
   const counts = all.map(({ problem, letters }) =>
     problem.type === 'dead_letters' && problem.cause_key === null ? Math.min(problem.causes, letters) : 1,
   );

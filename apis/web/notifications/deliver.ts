@@ -1,4 +1,4 @@
-// Delivers the notifications in a channel's outbox.
+// Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
   type Leased,
@@ -44,10 +44,10 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   const { pool, logger, stop } = context;
   const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
   if (!leased) return;
-  // A notification without an example is better than none.
+  // If the details (such as an example dead letter) take too long to load, send the notification without them.
   const details = await inTime(readDetails(context, leased.content), DETAILS_TIMEOUT);
   const release = await send(context, channel, leased, details);
-  // If the release isn't recorded, the notification is posted again when its lease expires.
+  // Keep trying to record the outcome. Otherwise, the notification would be posted again when its lease expires.
   await retry(() => releaseNotification(pool, leased, release), {
     stop,
     onFailure: (err) =>
@@ -89,7 +89,7 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
   };
 }
 
-/** Message content is read at send time rather than stored, so erasures never have to scrub the outbox. */
+/** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
   { pool, kinds, checkHealth }: DeliveryContext,
   { type, status, troubles }: Notification,

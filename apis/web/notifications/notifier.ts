@@ -70,13 +70,13 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
   });
   for (const channel of channels) {
     const { name, every } = channel;
-    // Initialize the counters to zero, or increase() would miss the first event.
+    // Initialize the counters to zero, or Prometheus's `increase()` would miss the first event.
     for (const outcome of ['sent', 'failed', 'dropped']) metrics.notifications.inc({ channel: name, outcome }, 0);
     startOnceReady(`plan notifications for ${name}`, INTERVAL, async () => {
       const health = await checkHealth();
       const began = performance.now();
       await planNotifications(context, channel, health, { ...timingOf(every), interval: INTERVAL / 2 });
-      // Back off only when counting is slow. Using `restFactor` would also delay notifications whenever a server hangs.
+      // Wait longer after slow planning, to spare the database. Don't count the health check's time, or a hung server would delay notifications.
       return { nextIn: INTERVAL + Math.min(4 * (performance.now() - began), 30_000) };
     });
     startOnceReady(`deliver notifications for ${name}`, 1_000, () => deliverNext(context, channel));

@@ -1,5 +1,5 @@
-// Notifies a channel that the destination is down. The outbox lives in the destination, so each web process tracks the outage in memory and
-// posts its own notifications.
+// Notifies a channel that the destination is down. Notifications are normally queued in the destination, so for this one, each web process
+// tracks the outage in memory and posts directly.
 import { randomUUID } from 'node:crypto';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { decide, timingOf, type Tracked } from './decide.ts';

@@ -1,4 +1,4 @@
-// Diffs the current problems against a channel's tracked problems, and writes the resulting notifications to the channel's outbox.
+// Compares the current problems with those already tracked for a channel, and queues notifications about the changes.
 import { isDeepStrictEqual } from 'node:util';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
@@ -21,7 +21,7 @@ const MAX_WAITING = 10;
 /** Caps the number of kinds in a digest, because publishers can send arbitrary kind names. */
 const MAX_KINDS = 50;
 
-/** No-op if another process has checked this channel within the last `interval` milliseconds. */
+/** Queues the notifications that are due for a channel, unless it was already checked within the last `interval` milliseconds. */
 export const planNotifications = (
   { pool, kinds }: { pool: Pool; kinds: Kinds },
   channel: Pick<ConfiguredChannel, 'name' | 'kinds'>,

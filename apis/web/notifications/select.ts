@@ -26,7 +26,7 @@ export interface HealthCheck {
   absenceOf: (problem: StoredProblem) => Absence;
 }
 
-/** If `facts` is undefined, reports only `check_failed` and doesn't treat any other problem as resolved. */
+/** Selects the problems to notify about. If the facts could not be read, reports only `check_failed` and treats nothing as resolved. */
 export function selectProblems(facts: Facts | undefined): HealthCheck {
   const all: Finding[] = facts ? findProblems(facts) : [{ type: 'check_failed', kinds: [] }];
   /** Returns undefined if the problem is reported under another type, or is a symptom of another problem. */

@@ -6,7 +6,7 @@ const escape = (text: string): string => text.replaceAll('&', '&amp;').replaceAl
 /** Defangs URLs and mentions. Slack does not parse plain text, but some clients and bridges do. */
 const defuse = (text: string): string => escape(text).replaceAll('://', '[:]//').replaceAll('@', '\uff20');
 
-/** Collapses untrusted text to one line, and replaces the dots in host names with a lookalike character. */
+/** Collapses untrusted text to one line, and replaces the dots in host names with a lookalike so that they don't become links. */
 const quote = (text: string): string =>
   text
     .replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' ')

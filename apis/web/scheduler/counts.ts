@@ -20,13 +20,16 @@ const MANY = 10_000;
 const CACHE_FACTOR = 10;
 const MAX_CACHE_TIME = 30_000;
 
-/** The timeout on `countingPool` must be long enough to scan all blocked messages. The returned function rejects on database errors. */
+/**
+ * Returns a function that counts the scheduler's messages and rejects on database errors. `countingPool` runs the slow counts, so its
+ * timeout must allow a scan of all blocked messages.
+ */
 export function createSchedulerCounter(pool: Pool, countingPool = pool): () => Promise<SchedulerCounts> {
   let queued = 0;
   return shareReading(
     async () => {
       const suitable = queued < MANY ? pool : countingPool;
-      // If this query times out, the next call will use `countingPool`, which has a longer timeout.
+      // Assume a huge backlog until the query succeeds, so that after a timeout the next call uses `countingPool`, which allows more time.
       queued = Infinity;
       const backlogs = await readBacklogs(suitable);
       queued = backlogs.reduce((sum, backlog) => sum + backlog.queued, 0);
@@ -42,8 +45,8 @@ const sumOf = (counts: readonly { messages: number }[]): number =>
   counts.reduce((sum, { messages }) => sum + messages, 0);
 
 /**
- * Returns how many of a source's waiting messages are scheduled or blocked. `counts` and `waiting` come from different snapshots, so the
- * total is clamped to `waiting`. Otherwise, the balance could miss a discrepancy or report a false one.
+ * Returns how many of a source's waiting messages are scheduled or blocked. The two arguments were read at different times, so the sum is
+ * capped at the number of waiting messages. Otherwise, the balance could miss a discrepancy or report a false one.
  */
 export function restingOf(
   { source, waiting }: { source: string; waiting: number },

@@ -1,4 +1,4 @@
-// Builds the `line` field for message and dead-letter details.
+// Describes a message's position in the scheduler, which the API returns as the `line` field of messages and dead letters.
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/queue-position.ts';

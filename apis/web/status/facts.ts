@@ -35,7 +35,7 @@ export interface Facts extends Pick<TableReads, 'answers' | 'verifications'>, Pi
 const sharedFor = (factor: number, shortest: number, longest: number) => (took: number) =>
   Math.min(longest, Math.max(shortest, took * factor));
 
-/** Unknown kind names come from messages, so their number is unbounded. List only the kinds with the most dead letters. */
+/** The overview lists at most this many unconfigured kinds (those with the most dead letters), because publishers can send any kind name. */
 const MAX_UNKNOWN = 50;
 
 /** Creates the readers shared by routes, metrics and notifications. Each reader rejects if the destination cannot be read. */

@@ -45,7 +45,7 @@ export function overviewOf(facts: Facts): Overview {
     const note: Problem = { code: 'not_watched', severity: 'unknown', text, name: table.table };
     return { ...table, ...judge([...found, ...unsure], facts.answers.has(table.source) ? [] : [note]) };
   });
-  // Problems that don't belong to any kind or table row are listed at the top level, so that they still show up.
+  // List a problem at the top level if it belongs to none of the kinds or tables shown, so that it still appears.
   const hasRow = (one: Finding) =>
     one.table ? tables.some((table) => inTable(one, table)) : kinds.some(({ kind }) => inKind(one, kind));
   const { problems } = judge(all.filter((one) => !hasRow(one)));

@@ -24,7 +24,7 @@ const isLate = (since: string | null, { now }: Facts): since is string =>
   since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
 
-/** Filters out results for tables that are no longer in their source. These results stay in the database until the table is retired. */
+/** Returns the stored `verify` results, except for tables that their source no longer lists. Those linger until the table is retired. */
 const currentVerifications = ({ verifications, answers }: Facts) =>
   verifications.filter(({ source, table, kind }) => {
     const { tables, stopped = [] } = answers.get(source) ?? {};
@@ -96,7 +96,7 @@ export const RULES: Record<ProblemType, Rule> = {
     summary: ({ source }) => `Source ${source} is not balanced`,
     absence({ source }, { balance }) {
       const one = balance?.sources.find((other) => other.source === source);
-      // Row counts are only comparable while the system is idle, but received-message counts are always exact.
+      // Table rows can only be compared while idle, so wait for a difference of 0. Counts of received messages are always conclusive.
       return balance && !one?.has_api ? 'unwatched' : overIf(one?.received ?? one?.difference === 0);
     },
     over: ({ source }) => `source ${source} is balanced again`,
@@ -130,7 +130,7 @@ export const RULES: Record<ProblemType, Rule> = {
       columns.length === 0
         ? `Source ${source} has the new table ${table}`
         : `Table ${table} of source ${source} has ${counted(columns.length, 'new column')}: ${columns.join(', ')}`,
-    // A schema addition never resolves. Keep tracking it for as long as the source could report it again.
+    // An addition is never "resolved". Forget it only after the source has stopped reporting it, or it would be announced twice.
     absence: ({ source, since }, { answers, now }) =>
       answers.get(source) && now.getTime() - Date.parse(since) > REPORTED_FOR ? 'unwatched' : 'unknown',
     over: () => '',
@@ -278,7 +278,7 @@ export const RULES: Record<ProblemType, Rule> = {
     find: (facts) =>
       eachKind(facts, ({ last_minute: last }) => last?.succeeded === 0 && ifAny(last.retrying + last.dead, FAILURES)),
     summary: ({ count }) => `${counted(count, 'attempt')} failed in the last minute, and no message succeeded`,
-    // Failures also drop off as the backoff grows, so don't report recovery while retries are pending and nothing succeeds.
+    // A longer backoff also means fewer failures per minute, so don't report recovery while retries are pending and nothing succeeds.
     absence: ({ kind }, { kinds }) =>
       overIf(!kinds.some((one) => one.kind === kind && one.retries > 0 && !one.last_minute?.succeeded)),
     over: () => 'attempts no longer keep failing',

@@ -5,7 +5,7 @@ import type { Facts } from './facts.ts';
 import type { KindFacts, LaneFacts } from './kinds.ts';
 import type { Problem } from './schema.ts';
 
-/** The three extra types only appear in notifications. `not_watched` has no rule, because it reflects a deliberate operator choice. */
+/** The overview's problem codes, plus three types used only in notifications. `not_watched` is left out, because it is the operator's choice. */
 export type ProblemType =
   Exclude<Problem['code'], 'not_watched'> | 'destination_unavailable' | 'groups_blocked' | 'schema_added';
 
@@ -59,7 +59,7 @@ export const eachSource = <T extends Partial<Fields>>(facts: Facts, check: (answ
   );
 const about = <S, T>(subject: S, found: T | false) => (found ? [{ ...subject, ...found }] : []);
 
-/** Returns the kinds configured for a source, or for one of its tables. Kinds that come from a pattern aren't known in advance. */
+/** Returns the kinds configured for a source or one of its tables. If they depend on a table pattern, returns [], which means "any kind". */
 export function kindsOf({ sources }: Facts, source: string, table?: string): string[] {
   const { tables = [], patterns = [] } = sources?.[source]?.attached ?? {};
   const own = tables.filter((one) => (table ? identityOf(one.table) === identityOf(table) : patterns.length === 0));
@@ -71,7 +71,7 @@ export function overInLane({ lane }: Fields, { lanes }: Facts, isKnown: (state: 
   return state ? overIf(isKnown(state)) : 'unwatched';
 }
 
-/** A source reports nothing else about a stopped table, so that table's other problems stay `unknown`. */
+/** Treats a vanished problem as resolved only if the source responds and the table isn't stopped, because a stop hides its other problems. */
 export function overInSource({ source = '', table }: Fields, { answers }: Facts): Absence {
   const answer = answers.get(source);
   return answers.has(source) ? overIf(answer && !answer.stopped?.some((one) => one.table === table)) : 'unwatched';

@@ -40,7 +40,7 @@ function rowsOf(
   { tables = [], stopped = [], dropped = [] }: SourceAnswer,
   known: readonly NamedTable[],
 ): Row[] {
-  // If a source can't count a table, it doesn't report the table's kinds either, so look them up in `known`.
+  // A source reports kinds only for the tables that it can count. For the other stopped tables, take the kinds from the config.
   const uncounted = stopped.filter(({ table }) => !tables.some((one) => one.table === table));
   return [
     ...tables.map(({ table, kind }) => ({ source, table, kind })),

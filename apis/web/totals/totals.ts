@@ -76,7 +76,7 @@ const FEED_SOURCES = 20;
 const OTHERS = 'others';
 const STATES = ['stored', 'waiting', 'dead', 'discarded'] as const;
 
-/** Source names come from messages, so their number is unbounded. Keeps the largest sources for the feed, and sums the rest as `others`. */
+/** Keeps the largest sources for the feed and sums the rest as `others`, because messages can name any number of sources. */
 export function feedTotals(totals: Totals): Totals {
   const messages = (one: SourceTotals) => STATES.reduce((sum, state) => sum + one[state], 0);
   const largest = [...totals.sources].sort((a, b) => messages(b) - messages(a)).slice(0, FEED_SOURCES);
@@ -117,7 +117,7 @@ export async function feedTotalsTask(options: {
   feed: Feed;
   metrics: WebMetrics;
   logger: Logger;
-  /** Creates required rows. Called at startup and after each database outage. */
+  /** Registers the broker prefix and creates the first operator. Called at startup and after each database outage. */
   prepare: () => Promise<void>;
   /** Called after each read of the totals, with the failure reason, or undefined on success. */
   onState: (reason: string | undefined) => void;
@@ -147,7 +147,7 @@ export async function feedTotalsTask(options: {
     const isNew = hasPluginChanged || content !== published;
     if (content !== published) feed.totals(totals);
     published = content;
-    // Refresh the lists one extra time after the last change, in case another process folded that change into the totals.
+    // Refresh the lists once more after the last change we saw. We may have missed one that another process merged into the totals.
     if (isNew || wasNew) for (const read of lists) feed.lists(await watched(read()));
     wasNew = isNew;
   };
@@ -179,7 +179,7 @@ export async function feedTotalsTask(options: {
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      // If this run included migrations, bypass `restFactor` so that their duration doesn't inflate the pause.
+      // After a run with setup, use the plain interval. The pause normally grows with the run's duration, and migrations can be slow.
       return before === 'up' ? undefined : { nextIn: INTERVAL };
     },
   };

@@ -43,7 +43,7 @@ export async function addToken(client: PoolClient, hash: Buffer, token: NewToken
   return hasRow(client, text, [hash, name, role, expiresAt]);
 }
 
-/** Resolves with the token's stored name, or undefined if there is no such token. */
+/** Revokes a token. Resolves with its name as stored, or undefined if it does not exist or is already revoked. */
 export async function markRevoked(client: PoolClient, name: string): Promise<string | undefined> {
   const text = `update ingestion.api_tokens set revoked_at = now() where lower(name) = lower($1) and revoked_at is null returning name`;
   return (await rowsOf<{ name: string }>(client, text, [name]))[0]?.name;

@@ -24,7 +24,7 @@ export interface UserSession {
 export interface SessionOptions {
   /** Aborting cancels any statements that are still queued. */
   signal?: AbortSignal;
-  /** Called when a statement fails. `again` retries it on a new connection, and is undefined if the statement depends on earlier ones. */
+  /** Called when a statement fails. The second argument retries it on a new connection, and is undefined if it depends on earlier statements. */
   recover?: <Rows>(error: unknown, again: (() => Promise<Rows>) | undefined) => Promise<Rows>;
 }
 
@@ -71,7 +71,7 @@ const RESET =
 function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
   const pool = createUserPool(url, options);
   const resets = new WeakMap<pg.ClientBase, string>();
-  /** Relies on `withClient` closing the connection if the callback throws. */
+  /** Lends out a connection and resets it when it comes back. If it is unusable, we throw, which makes `withClient` close it. */
   const lendTo = (take: (loan: Loan) => void) =>
     withClient(pool, async (client) => {
       const reset = resets.get(client) ?? [RESET, ...(await readSessionSettings(client))].join('; ');

@@ -80,8 +80,8 @@ export interface SessionOfUser {
 }
 
 /**
- * Returns false if the user was disabled or the password was changed after the login check. Those changes revoke all sessions, and must not
- * miss a session being opened concurrently.
+ * Returns false if the user was disabled or the password was changed after the login check. The row lock ensures that such a change, which
+ * revokes all sessions, cannot miss this one.
  */
 export function openSession(
   client: Client,
@@ -146,7 +146,7 @@ export async function writeAudit(client: Client, { actor, action, detail }: Audi
   ]);
 }
 
-/** Newest first, starting after the entry with ID `before`. */
+/** Reads a page of audit entries, newest first. If an ID is given, reads only older entries. */
 export const readAudit = (client: Pool, limit: number, before: string | undefined) =>
   rowsOf<AuditEntry & { id: string; at: Date }>(
     client,

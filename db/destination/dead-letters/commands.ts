@@ -32,7 +32,7 @@ const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
     if (!command.again) return insertOperation(client, command);
-    // Store IDs instead of the filter, because a 1.3.0 worker would apply the filter to messages that are still dead.
+    // Store IDs instead of the filter. Release 1.3.0 would apply the filter to current dead letters, not to those that were already sent back.
     const { sql, values } = conditionFor(command.act, command.selection);
     const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
     const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
@@ -100,7 +100,7 @@ export interface Edit {
   comment: string | null;
   /** The kind's table, and the columns that identify the source row. */
   row: { table: string; identity: Readonly<Record<string, unknown>> };
-  /** The ID of another message, if the previous body contains one. */
+  /** Another message's ID, if the unedited body contains one. The edit is refused as a duplicate if that message exists. */
   otherId: string | undefined;
   /** The group that the new body belongs to. */
   group?: string;

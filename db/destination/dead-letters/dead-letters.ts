@@ -104,7 +104,7 @@ export interface DeadLetterRow extends Death {
   died: string;
 }
 
-/** A pagination cursor in `died_at` order. `died` is epoch microseconds, kept as a string because a `Date` would lose precision. */
+/** A pagination cursor. Its timestamp is a string of epoch microseconds, because a `Date` would lose precision. */
 interface LetterPlace {
   died: string;
   messageId: string;
@@ -228,7 +228,7 @@ async function describeGroup(
 export interface LetterEvent extends Death {
   at: Date;
   actor: string;
-  /** `update`: the row changed at its source. */
+  /** An `update` is not an operator's action. It means that the row changed at its source. */
   act: 'redrive' | 'edit' | 'discard' | 'restore' | 'update';
   operationId: string | null;
   comment: string | null;
@@ -288,7 +288,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
-  // An update's resulting body is the `bodyBefore` of the next event that changed the body, or the current body if there is no such event.
+  // Updates do not store their new body. Take it from the next event that replaced the body, or use the current body if there is none.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {
     if (event.act === 'update') event.bodyAfter = bodyAfter;

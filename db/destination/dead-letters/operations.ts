@@ -54,10 +54,10 @@ export interface Operation {
   again?: boolean;
   /** Messages per second. */
   rate: number | null;
-  /** Null unless the operation has a canary. */
+  /** A canary redrive sends in growing steps, and stops if more than this share of a step dies again. Null for other operations. */
   maxDeadShare: number | null;
   canaryStep: number | null;
-  /** `canaryTaken` and `canaryDead` are the values of `taken` and `deadAgain` at the start of the current canary step. */
+  /** This field and the next hold the counts of processed and of dead-again messages from when the current canary step began. */
   canaryTaken: number;
   canaryDead: number;
   orderedAt: Date;
@@ -65,13 +65,13 @@ export interface Operation {
   /** `total` counts the messages that matched at the start. `taken` counts the messages processed so far. */
   total: number;
   taken: number;
-  /** `stored`, `underWay` and `deadAgain` count the resent messages by outcome. */
+  /** This field and the next two count the resent messages by outcome. */
   stored: number;
   underWay: number;
   deadAgain: number;
 }
 
-/** An operation's stored and waiting counts come from the totals. Its remaining messages were dead-lettered again. */
+/** Selects operations with their progress. Resent messages that the totals show as neither stored nor waiting count as dead again. */
 const SELECT = `
   select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
@@ -188,13 +188,13 @@ export async function readWorstError(pool: Pool, id: string): Promise<string | u
   return rows[0]?.error;
 }
 
-/** Pass a null `reason` when the operation resumes. */
+/** Records why the operation cannot proceed. Pass null when it resumes. */
 export async function noteWaiting(client: PoolClient, id: string, reason: string | null): Promise<void> {
   const text = 'update ingestion.operations set waits_for = $2 where id = $1 and waits_for is distinct from $2';
   await client.query(text, [id, reason]);
 }
 
-/** Sets the rebuild's cutoff time. Later dead letters are published by the consumers. */
+/** Sets the cutoff time for refilling `dlq_queue`. Messages that die later are published there by the consumers. */
 export async function beginRebuild(client: PoolClient, id: string): Promise<void> {
   await client.query('update ingestion.operations set until = clock_timestamp() where id = $1', [id]);
 }
@@ -267,7 +267,7 @@ export function actOn(
       operation: id,
       newSource: source ?? undefined,
     }));
-    // Dead letters must reenter the scheduler in `died_at` order. If any might move, defer all scheduler notifications until after the moves.
+    // Dead letters must reenter the scheduler in the order they died. If any may get a new ID or group, notify the scheduler only after that.
     const mayMove = ownIds.size + placements.size > 0;
     const changed = await change(client, mayMove ? { ...transition, notifies: false } : transition, selected, {
       // Ignore conflicts: a message can be selected twice if the clock was set back.

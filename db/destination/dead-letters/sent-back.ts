@@ -36,7 +36,7 @@ export interface SentLetter {
   route: Route;
 }
 
-/** `queue` must be the first key, because erasure truncates the JSON after it. */
+/** Serializes a route. The queue must be the first key, because erasure cuts off the JSON after it. */
 const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
 
 /** Records a send and keeps the body for `keepFor` ms. Resolves with the cycle, or undefined if the message is not being redriven. */
@@ -61,7 +61,7 @@ export async function noteSending(
   return row?.cycle;
 }
 
-/** Finds sent dead letters of the given kinds, either by `messageIds` or by matching an AMQP message ID and body in `alike`. */
+/** Finds sent-back dead letters of the given kinds, either by our message ID or by the hashes of their AMQP message ID and body. */
 export async function readSentLetters(
   pool: Pool,
   kinds: readonly string[],

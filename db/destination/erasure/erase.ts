@@ -11,7 +11,7 @@ export interface EraseCommand {
   messageIds: readonly string[];
   /** Follow-ups whose ancestor matches the selection but was deleted by retention, so the ancestor's ID is unknown. */
   orphans: readonly string[];
-  /** Kinds with a queue backlog, which could still contain a late attempt's redelivery. */
+  /** Kinds whose queue has a backlog. It may still hold the redelivery of an attempt that a disconnected consumer was running. */
   backlogged: readonly string[];
   withFollowUps: boolean;
   /** Omit for a dry run. */
@@ -30,8 +30,8 @@ export interface FoundMessage {
   rowExists: boolean;
   isRow: boolean;
   /**
-   * If set, only the history is erased, because the message may still need to run. Other systems may rely on it to remove the data, whether
-   * it is a source row change, that change's follow-up, or a rerun after a late attempt.
+   * Why the message may still need to run: it is a source row's change, a follow-up of one, or may be rerun after an outdated attempt
+   * finishes late. Other systems may rely on that run to remove the data, so only the message's history is erased.
    */
   pending: 'change' | 'follow-up' | 'repeat' | null;
 }
@@ -44,7 +44,10 @@ export interface Erasure {
   followUps: string[];
 }
 
-/** How long a disconnected consumer may still run a late attempt after a change or its last report. This is RabbitMQ's default delivery timeout. */
+/**
+ * How long we assume that a disconnected consumer may still be running an outdated attempt, counted from the message's last change or the
+ * attempt's last report. Matches RabbitMQ's default delivery timeout.
+ */
 export const LATE_ATTEMPT_WINDOW = '30 minutes';
 
 /** Sentinel meaning "all cycles", used for messages that have no row. */
@@ -166,8 +169,9 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
 }
 
 /**
- * Truncates each route to just its queue, which is needed to recognize a resent dead letter if it dies again. Routes are UTF-8 JSON that the database may be
- * unable to decode, so the pattern works on hex. It matches `{"queue":"` and everything up to the first quote (22) not escaped by a backslash (5c).
+ * Deletes the bodies, and cuts each sent-back dead letter's route down to its queue, which is needed to recognize it if it dies again.
+ * Routes are UTF-8 JSON that the database may be unable to decode, so the pattern works on hex. It matches `{"queue":"` and everything up
+ * to the first quote (22) not escaped by a backslash (5c).
  */
 const WITHOUT_BODIES = `
   bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),

@@ -3,7 +3,7 @@ import { UUID_TEXT } from '../../../messages/body.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
 import { hashOfGroup } from './lineage.ts';
 
-/** Extracts the claimed message ID from a single-message body that starts with its envelope. Works in both JavaScript and PostgreSQL. */
+/** Regex for the message ID in the envelope at the start of a single-message body. Works in both JavaScript and PostgreSQL. */
 export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
 /** How many leading bytes of a body are searched for `CLAIMED_ID`. */
 export const ENVELOPE_BYTES = 512;
@@ -61,8 +61,8 @@ export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly
 
 /** Finds invalid messages whose body claims one of these IDs. Such messages are stored under a content hash instead of the claimed ID. */
 export function findInvalid(pool: Pool, claimedIds: readonly string[]): Promise<string[]> {
-  // The regex is 100 times slower than splitting the string, so it is only used to confirm a match. `case` stops the planner from running
-  // either check on other messages' bodies.
+  // The regex is 100 times slower than splitting the string, so it only confirms a match. The CASE expression stops the planner from
+  // running either check on the bodies of valid messages.
   const claims = (body: string) => {
     const envelope = `encode(substring(${body} for ${ENVELOPE_BYTES}), 'escape')`;
     return `reason = 'invalid_message' and case when reason = 'invalid_message' and exists (

@@ -6,7 +6,7 @@ import type { PoolClient } from '../../pool.ts';
 import { change } from '../messages/change.ts';
 import { eraseEarlierVersions } from '../messages/transitions.ts';
 
-/** Two CTEs. The enclosing statement must pass an array of message IDs as `$1`. */
+/** CTEs that erase messages' earlier bodies, errors and edits. The enclosing statement must pass an array of message IDs as `$1`. */
 export const WITHOUT_HISTORY = `
   acts as (
     update ingestion.acts set body_before = null, error_message = '${ERASED_TEXT}' where message_id = any ($1::uuid[]) returning message_id

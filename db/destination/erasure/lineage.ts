@@ -1,9 +1,9 @@
 // SQL for tracking follow-up ancestry. When retention deletes an ancestor, the ancestry is preserved in the descendant's `follow_ups` row.
 
-/** Follow-up chains are unbounded, so each link stores only this many ancestors and groups from each end of the chain. */
+/** Follow-up chains can be any length, so a follow-up remembers only this many of its oldest and newest deleted ancestors and groups. */
 const KEPT_PER_END = 50;
 
-/** A null `group` represents the kind's ungrouped messages. */
+/** SQL for a hash that identifies a kind's group. A null group stands for the kind's ungrouped messages. */
 export const hashOfGroup = (kind: string, group: string): string =>
   `md5(json_build_array(${kind}, ${group})::text)::uuid`;
 
@@ -21,7 +21,10 @@ const distinct = (list: string) =>
   `array(select id from unnest(${list}) with ordinality as u (id, n) group by id order by min(n))`;
 const isGone = (messageId: string) => `(${messageId} in (select message_id from gone))`;
 
-/** CTEs that relink follow-ups when the messages in `gone` are deleted. Each chain is walked top-down, visiting every link once. */
+/**
+ * CTEs that preserve the ancestry of follow-ups whose parents are being deleted. Expects those messages in a CTE named `gone`. Walks each
+ * chain top-down, visiting every link once.
+ */
 export const RELINK_FOLLOW_UPS = `
   lineage as (
     with recursive down as (

@@ -26,7 +26,9 @@ export function countFitting(messages: readonly Pick<Arrived, 'body'>[]): number
 
 const namesOf = (columns: object) => Object.keys(columns).join(', ');
 
-/** `rows` must provide `columns` plus the placement columns, and must be sorted by message ID to avoid deadlocks. */
+/**
+ * Builds the INSERT for new messages. The input rows need the given columns plus the placement columns, and must be sorted by message ID to avoid deadlocks.
+ */
 const insertOf = (columns: object, rows: string, isDead = 'false') => `
   insert into ingestion.messages (${namesOf(columns)}, lane, group_key, state, due_at, died_at)
   select ${namesOf(columns)}, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
@@ -67,7 +69,7 @@ export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Prom
 /** Each source's counters are sharded across this many rows to reduce lock contention. */
 const SLOTS = 8;
 
-/** Returns SQL that adds the `counts` query's rows to the per-source counters. Must be the transaction's last write, to avoid deadlocks. */
+/** Returns SQL that adds the given query's rows to the per-source counters. Must be the transaction's last write, to avoid deadlocks. */
 export const countReceived = (counts: string): string => `
   insert into ingestion.received_totals as t (source, received, duplicates, ignored, ignored_types, slot)
   select *, pg_backend_pid() % ${SLOTS} from (${counts}) counts order by 1
@@ -102,7 +104,7 @@ function statementOf(isPlaced: boolean) {
   });
   const placement = Object.entries(PLACEMENT).map(([name, [type]]) => (isPlaced ? name : `null::${type} as ${name}`));
   const isNew = '(message_id in (table inserted)) is true';
-  // Keep the bodies out of `given`, because PostgreSQL materializes that CTE.
+  // Keep the bodies out of the first CTE, because PostgreSQL materializes it and would copy them.
   const text = `
     with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, ${placement.join(', ')} from ${bulk.unnest()}),
     inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', '(reason is not null)')}),

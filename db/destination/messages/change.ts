@@ -17,11 +17,11 @@ export interface Transition<Item = Identified> {
   to?: keyof typeof ON_ENTRY;
   input?: Columns<Item>;
   where?: string;
-  /** Overrides the assignments that `to` implies. */
+  /** Column assignments. They override the defaults for the target state. */
   set?: Assignments;
   /** Replaces the body and clears step progress. The caller must be in a transaction. */
   body?: (item: Item) => Arrived;
-  /** By default, the same statement notifies the scheduler of each changed message that has a lane. */
+  /** Set to false to skip notifying the scheduler, which is otherwise told about each changed message that has a lane. */
   notifies?: false;
 }
 
@@ -58,7 +58,7 @@ const ON_ENTRY = {
 export function updateOf(transition: Transition<never>, condition: string, input?: string): string {
   const { from, to, where = 'true' } = transition;
   const set: Assignments = { ...(to && { state: `'${to}'`, ...ON_ENTRY[to] }), ...transition.set };
-  // With `m.state = ...`, the planner might read all messages in that state instead of using the primary key.
+  // Test the state with `array_position`. With plain equality, the planner might scan all messages in that state instead of using the primary key.
   return `update ingestion.messages m set ${setList({ ...('state' in set && REVISED), ...set })} ${input ? `from ${input}` : ''}
            where ${condition} and array_position('{${from.join()}}', m.state) is not null and (${where})`;
 }
@@ -84,11 +84,11 @@ interface ChangeOptions {
   name?: string;
   /** Extra CTEs that write to other tables. They see the messages as of before the update, and can read the updated IDs from `changed`. */
   also?: string;
-  /** Parameter values for `also`. */
+  /** Parameter values for the extra CTEs. */
   values?: readonly unknown[];
 }
 
-/** Applies a transition in one statement and resolves with the changed messages. The scheduler is notified in `items` order. */
+/** Applies a transition in one statement and resolves with the changed messages. The scheduler is notified of them in the order given. */
 export async function change<Item extends Identified>(
   client: Pool | pg.ClientBase,
   transition: Transition<Item>,
@@ -103,7 +103,8 @@ export async function change<Item extends Identified>(
   const update = input
     ? updateOf(transition, 'm.message_id = i.message_id', bulk.unnest(values.length + 1))
     : updateOf(transition, `m.message_id = any ($${values.length + 1}::uuid[])`);
-  // `look_again` is volatile, so it sees the updated rows. `is true` makes PostgreSQL hash the IDs even when hash joins are disabled.
+  // `look_again` notifies the scheduler. It is volatile, so it sees the updated rows. The IS TRUE test makes PostgreSQL hash the IDs even
+  // when hash joins are disabled.
   const notify = `ingestion.look_again(array(
     select id from unnest($${parameters.length}::uuid[]) id where (id in (select message_id from changed where lane is not null)) is true))`;
   const text = `

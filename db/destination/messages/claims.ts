@@ -2,14 +2,14 @@
 import type { Message } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
-/** Migration 0035 describes the fields. */
+/** A consumer's running attempts, and the lanes whose deliveries were requeued because it lost the broker without crashing. */
 type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
 
 /** Identifies a message's next attempt. Includes the digest because two versions of a row share a position until one is settled. */
 export const claimOf = ({ messageId, cycle, attempt, version }: Message): string =>
   `${messageId} ${cycle} ${attempt} ${version?.digest ?? ''}`;
 
-/** A crashed consumer's claims expire soon after its connection closes. A hung or unreachable consumer's claims expire at `until`. */
+/** Selects valid claims. Those of a crashed consumer expire soon after its connection closes. Those of a hung one last until their deadline. */
 const CURRENT = `
   select attempts, disconnected from ingestion.claims
    where until > now() and (seen_at > now() - interval '2 s' or exists (select from pg_catalog.pg_stat_get_activity(backend)))`;

@@ -8,7 +8,7 @@ import { lacksCharacter } from '../../errors.ts';
  * encoding, or one message could block its lane.
  */
 
-/** Escapes an item's strings. `withNames` also escapes the kind and source names, which the totals are keyed by. */
+/** Escapes an item's strings. Kind and source names are escaped only on request, because the totals are keyed by them. */
 type Escape<Item> = (item: Item, withNames: boolean) => Item;
 
 /** Writes items. If the database cannot encode a character, bisects the batch and escapes only the offending item. */
@@ -35,7 +35,7 @@ export async function writeOrEscape<Item, Result>(
   );
 }
 
-/** `version.key` is JSON, so escaping it is lossless. */
+/** Escapes the strings of a message that the database may be unable to encode. The row key is JSON, so escaping does not change its value. */
 export function escapeMessage<Some extends Omit<Arrived, 'messageId' | 'body'>>(
   message: Some,
   withNames: boolean,

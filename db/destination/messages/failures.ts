@@ -6,7 +6,7 @@ import type { Attempt, Message } from '../../../messages/message.ts';
 import { CONSUMER, recordedAttempt } from '../../../messages/record.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
-/** In characters. Enough for about 20 attempts, or more if the errors are short. */
+/** Maximum length of a message's failure history, in characters. Enough for about 20 attempts, or more if the errors are short. */
 const LONGEST_HISTORY = 8_000;
 const LONGEST_ERROR = 300;
 
@@ -63,7 +63,7 @@ function stepOf(message: Message): string {
   return escapeUnicode(JSON.stringify(stepRecordOf(recordedAttempt(content, progress, message) ?? {})));
 }
 
-/** SQL that appends `line`, unless null, to the failure history of `messages m`. A long history is truncated from the front. */
+/** SQL that appends a line, unless it is null, to the failure history of `messages m`. A long history is truncated from the front. */
 export const withFailure = (line: string): string =>
   `case when ${line} is null then m.failures else right(concat(m.failures, ${line}), ${LONGEST_HISTORY}) end`;
 

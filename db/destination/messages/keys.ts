@@ -5,7 +5,7 @@ import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '..
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
-/** Idempotency keys are scoped by user, so each user adds an ID to look up. */
+/** Caps the users covered by a search by key. Idempotency keys are scoped by user, so each user adds one message ID to look up. */
 const MAX_OWNERS = 5_000;
 
 /**
@@ -16,7 +16,7 @@ export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<
   return findExisting(pool, await possibleIdsOf(pool, kinds, key));
 }
 
-/** Computes the key's candidate message IDs for every kind and source in the totals. `only` filters by kind name. */
+/** Computes the message IDs that a key could have produced, for every kind and source seen so far. Can be restricted to some kinds. */
 export async function possibleIdsOf(
   pool: Pool,
   kinds: Kinds,

@@ -47,8 +47,8 @@ export const MESSAGE_COLUMNS = MESSAGE.list;
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
 
 /**
- * Returns a row-to-message converter for one result set. All conversion of database nulls happens here. Equal values are interned, because
- * the garbage collector has to copy every object that lives as long as an attempt.
+ * Returns a row-to-message converter for one result set. All conversion of database nulls happens here. Messages share equal values,
+ * because long-lived objects are expensive for the garbage collector.
  */
 export function messageReader() {
   /** Sampled after the database clock, so computed due times can be late but never early. */
@@ -112,7 +112,7 @@ export function messageReader() {
 /** RabbitMQ 4's default message size limit, in bytes. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
-/** Selects from `message_bodies`, adding each body's size. `body` is null if it exceeds the byte limits or is a large row (see `limitOfKept`). */
+/** Selects bodies with their sizes. Returns null in place of a body that exceeds the byte limits or holds a large table row (see `limitOfKept`). */
 const bodiesUpTo = (largest: number, largestReceived: number): string => `
   select message_id, traceparent, progress, octet_length(body) as size,
          case when octet_length(body) > case when is_received then ${largestReceived} else ${largest} end then null
@@ -136,7 +136,10 @@ const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 /** For fewer rows than this, planning the COPY takes longer than it saves. */
 const FEWEST_READ_BY_COPY = 100;
 
-/** `expected` is a performance hint: how many of the IDs are likely to exist. Received messages over `largestReceived` bytes are returned without a body. */
+/**
+ * Reads messages by ID. `expected` is a performance hint: how many are likely to exist. Bodies from webhooks and other programs' queues are
+ * omitted above `largestReceived` bytes.
+ */
 export async function readMessages(
   pool: Pool,
   messageIds: readonly string[],
@@ -171,8 +174,8 @@ const copyMessages = (
   onRow: (row: MessageColumns) => void,
 ): Statement[] => [
   setIds(messageIds),
-  // A full join scans each index once, while a left join looks up each body separately. `num_nulls` filters out orphaned bodies. Using `is
-  // not null` there would let the planner switch to a left join.
+  // A full join scans each index once, while a left join looks up each body separately. We filter out orphaned bodies with `num_nulls`,
+  // because IS NOT NULL would let the planner switch to a left join.
   MESSAGE.copy(
     (list) => `
       with wanted as materialized (select current_setting('ingestion.message_ids')::uuid[])
@@ -219,9 +222,9 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 }
 
 /**
- * Passes messages more than `overdue` ms late to `publishAgain`, then resets their due time to now so that the next sweep skips them.
- * Ignores the kinds in `except`, running attempts, and messages in the scheduler (which need no tickets). Resolves with the number swept,
- * or 0 if another process is already sweeping.
+ * Passes overdue messages to `publishAgain`, then resets their due time so that the next sweep skips them. `overdue` is the minimum
+ * lateness in ms. Ignores the excluded kinds, running attempts, and messages in the scheduler (which need no tickets). Resolves with the
+ * number swept, or 0 if another process is already sweeping.
  */
 export const sweepOverdue = (
   pool: Pool,

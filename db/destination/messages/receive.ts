@@ -73,7 +73,7 @@ async function insert(pool: Pool, messages: readonly ReceivedMessage[], beforeCo
     if (message.isIgnored) return { messageId, status: 'ignored', needsTicket: false };
     if (isFirst && inserted.has(messageId))
       return { messageId, status: 'new', needsTicket: !message.dead && !isScheduled(message.placement) };
-    // Only a redelivery still awaiting its first attempt gets a ticket. Otherwise a second ticket would let two consumers run the same attempt.
+    // A duplicate gets a ticket only if it is a redelivery that still awaits its first attempt. Extra tickets could make an attempt run twice.
     const needsTicket = isFirst && message.redelivered && known.get(messageId) === true;
     return { messageId, status: 'duplicate', needsTicket };
   });

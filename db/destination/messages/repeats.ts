@@ -27,7 +27,7 @@ export async function keepForRepeats(client: PoolClient, settled: readonly Attem
   });
 }
 
-/** Protects these bodies from erasure and retention, for the rerun that follows a late attempt. Locked rows are skipped until the next report. */
+/** Reports that outdated attempts are still running, so erasure and retention keep the bodies for a rerun. Locked rows wait for the next report. */
 export async function reportLateAttempts(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.message_bodies set late_attempt_at = now() where message_id = any (array(

@@ -14,7 +14,7 @@ interface Replacement {
   version: number;
 }
 
-/** Once this resolves, no transaction can write a row with a lower version. The table lock waits out transactions already past the fence check. */
+/** Blocks all further writes of rows from before the key change. The table lock waits for transactions that have already checked the version. */
 export async function fenceOutdated(
   client: pg.ClientBase,
   { source, table, kinds, version }: Replacement,
@@ -32,7 +32,7 @@ export async function fenceOutdated(
   });
 }
 
-/** Retires a copy's outdated messages. Waiting messages are retired on their next attempt instead. */
+/** Takes messages that use a copy's old key out of the balance. Waiting messages are handled on their next attempt instead. */
 export async function retireOutdated(client: pg.ClientBase, { source, kinds, version }: Replacement): Promise<void> {
   for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
     // `kind` is not indexed, so scan the whole table one page per statement.
@@ -50,14 +50,17 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
   }
 }
 
-/** Retires outdated dead letters. Rows that the source could not send bypass the fence, and may be dead-lettered after `retireOutdated` has run. */
+/**
+ * Takes dead letters that use a replaced key out of the balance. They can appear after the main cleanup, because rows that the source could
+ * not send are dead-lettered without checking for a key change.
+ */
 export async function retireOutdatedLetters(pool: Pool): Promise<void> {
   const isOutdated = `died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
     and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`;
   await pool.query(updateOf(retireReplaced, isOutdated));
 }
 
-/** Builds a query for the fences that could make these attempts outdated. Returns undefined if no attempt is subject to fencing. */
+/** Builds a query for table key changes that could make these attempts outdated. Returns undefined if no attempt could be affected. */
 export function findFences(attempts: readonly Attempt[]) {
   const kinds = new Set<string>();
   let lowest = Infinity;
@@ -74,7 +77,7 @@ export function findFences(attempts: readonly Attempt[]) {
   };
 }
 
-/** Filters out outdated attempts. Pass `settled` if the current transaction has already settled them, so that their messages are also retired. */
+/** Drops attempts that use a table's replaced key. If this transaction has already settled them, also takes their messages out of the balance. */
 export async function withoutOutdated(
   client: pg.ClientBase,
   attempts: readonly Attempt[],

@@ -15,7 +15,7 @@ interface AcceptedRequest {
   /** IDs that the same request may have had in the past, for example under a kind alias. */
   formerIds?: readonly string[];
   message: Omit<Arrived, 'messageId' | 'body'>;
-  /** `requested` returns the body as the client sent it. `completed` returns the body to process. */
+  /** Returns the body as the client sent it. The next function returns the body to process. */
   requested: (messageId: string) => Buffer;
   completed: (messageId: string) => Buffer;
   /** The requested send time, verbatim. A duplicate request must specify the same value. */
@@ -43,8 +43,8 @@ interface PreviousRequest {
 }
 
 /**
- * Stores a message received over HTTP. For a duplicate request, returns the original as `previous` instead. If identical requests race,
- * even across processes, only one stores a message.
+ * Stores a message received over HTTP. For a duplicate request, resolves with the original instead. If identical requests race, even across
+ * processes, only one stores a message.
  */
 export const acceptRequest = (pool: Pool, request: AcceptedRequest): Promise<Acceptance> =>
   storeRequest(pool, request).catch((error: unknown) => {

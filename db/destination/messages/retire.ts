@@ -34,7 +34,7 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     update ingestion.message_bodies set kept_cycle = null where message_id = any (array(select message_id from changed)) and kept_cycle is not null)`;
   for await (const page of pagesOf(pool, retired)) done += (await change(pool, retire, page, { also })).length;
   if (!retired.includes) await forgetHeartbeats(pool, retired.source);
-  // This comes last, because retention may delete messages in the meantime.
+  // Subtract the messages deleted by retention last, because it may have deleted more while we were scanning.
   return done + (await retireForgotten(pool, retired, false));
 }
 

@@ -26,7 +26,7 @@ export interface Filter {
 }
 const FILTER = '($1::text[] is null or m.kind = any ($1)) and ($2::text is null or m.state = $2)';
 
-/** Reads the given messages in `ids` order, skipping any that do not match the filter. */
+/** Reads the messages in the order given, skipping any that do not match the filter. */
 export const readFound = (pool: Pool, ids: readonly string[], { kinds, state }: Filter): Promise<Found[]> =>
   rowsOf(
     pool,
@@ -68,7 +68,7 @@ interface Searched {
   share: number;
 }
 
-/** One statement reads 8 MiB. */
+/** Table pages scanned per statement (8 MiB). */
 const PAGES_AT_ONCE = 1_024;
 
 const containing = (text: string): string => `%${text.replace(/[\\%_]/g, '\\$&')}%`;

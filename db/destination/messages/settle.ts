@@ -101,7 +101,7 @@ const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
-/** As with new messages, a newer version's body is saved only if the message ends up waiting or dead. */
+/** Saves a newer version's body if it ends up waiting or dead, and otherwise drops the old body. Also erases the history of deleted rows. */
 async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
   const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
   const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
@@ -127,10 +127,10 @@ const OUTCOME: Columns<Attempt> = {
 };
 const FIRST_ATTEMPT: Columns<Attempt> = { ...MESSAGE, ...OUTCOME, attempt: ['int4', () => 1] };
 
-/** If an attempt appears to have ended more than this many ms ago, the consumer's clock may have jumped, so apply the full delay from now. */
+/** Time since the attempt ended is deducted from the retry delay only below this many ms. A longer gap may mean that the clock has jumped. */
 const MAX_ELAPSED = 500;
 
-/** Milliseconds from `began` until the next attempt. Like the ticket's delay, the retry delay is measured from the end of the attempt. */
+/** Milliseconds from the transaction's start to the next attempt. The retry delay counts from the end of the last attempt, as the ticket's does. */
 function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
   if (outcome.state !== 'waiting') return undefined;
   const delay = Math.round(outcome.delay);
@@ -179,7 +179,7 @@ const POSITION: Columns<Attempt> = {
   attempt: ['int4', ({ message }) => message.attempt],
 };
 
-/** The SET list that applies outcome `i` to `messages m`. `i` must have the columns from `outcomeSince`. */
+/** The SET list that applies an outcome to `messages m`. The input row, aliased `i`, must have the columns from `outcomeSince`. */
 const TAKES_OUTCOME = `state = i.state, deaths = 0, ${setList({ ...REVISED, ...copied(ERROR) })},
              due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end,
              title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,

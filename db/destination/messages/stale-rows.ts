@@ -13,7 +13,7 @@ export interface StaleRow {
 const PAGE_SIZE = 20_000;
 const FIRST = '00000000-0000-0000-0000-000000000000';
 
-/** Yields a source's rows that are older than their kind's entry in `versions`. */
+/** Yields a source's rows whose version is below the one given for their kind. */
 export async function* findOlder(
   pool: Pool,
   source: string,
@@ -78,7 +78,7 @@ export const findSuccessors = (pool: Pool, source: string, kinds: readonly strin
     [source, kinds],
   );
 
-/** Skips rows that were marked again after they were read. */
+/** Clears the marks that asked for these rows to be republished, unless a row was marked again after it was read. */
 export async function forgetSuccessors(pool: Pool, rows: readonly Successor[]): Promise<void> {
   await pool.query(
     'delete from ingestion.successors where (message_id, noted_at) in (select * from unnest($1::uuid[], $2::timestamptz[]))',

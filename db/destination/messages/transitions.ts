@@ -13,7 +13,7 @@ import { failureLineOf, withFailure } from './failures.ts';
 
 const ANY_STATE = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
-/** The message's position when it was read. `new` maps to `waiting`, because the row has been inserted since then. */
+/** The message's position when it was read. A message that was new then has been inserted since, so we expect it to be waiting. */
 const POSITION: Columns<Message> = {
   was: ['text', ({ state }) => (state === 'new' ? 'waiting' : state)],
   cycle: ['int4', ({ cycle }) => cycle],
@@ -36,7 +36,7 @@ export const postpone = (delay: number): Transition<Message> => ({
   set: { due_at: `now() + i.delay * interval '1 ms'` },
 });
 
-/** Hides messages from the next sweep. Skips any that are no longer `overdue` ms late because an attempt finished in the meantime. */
+/** Hides messages from the next sweep. Skips any that are no longer overdue by the given milliseconds because an attempt has finished since. */
 export const markSwept = (overdue: number): Transition => ({
   from: ['waiting'],
   input: { overdue: ['int8', () => Math.round(overdue)] },
@@ -45,7 +45,7 @@ export const markSwept = (overdue: number): Transition => ({
   set: { due_at: 'now()' },
 });
 
-/** The caller must have locked the rows. */
+/** Starts a new cycle without a compare-and-swap, so the caller must have locked the rows. */
 export const beginCycle: Transition = { from: ['waiting', 'dead'], to: 'waiting' };
 
 /** Reruns a message with its current content, if the body was kept. */
@@ -113,7 +113,7 @@ export const adopt: Transition<Message> = {
   where: `${AT_POSITION} and m.lane is null`,
 };
 
-/** Skips redriven messages that still hold a position in a group, since later messages depend on that order. The caller must notify the scheduler. */
+/** Assigns a redriven message's lane and group, unless it still holds a position that later messages wait behind. The caller must notify the scheduler. */
 export const assignGroup: Transition<Placed> = {
   ...PLACES,
   where: `not exists (select from ingestion.line e where e.message_id = i.message_id and e.group_key <> '')`,
@@ -130,7 +130,7 @@ export const changeGroup: Transition<Placed> = {
 
 // Source row versions
 
-/** A message as last read, with its newer version in `arrived`. */
+/** A message as last read, together with the newer version that has arrived. */
 type Superseded = Message & { arrived: Arrived };
 const arrivedOf = ({ arrived }: Superseded) => arrived;
 const VERSION: Columns<Superseded> = {
@@ -171,9 +171,9 @@ export const followVersion: Transition<Superseded> = {
 };
 
 /**
- * Replaces the digest with a sentinel that matches no row, so the next version is processed even if its content is unchanged. Failed
- * deletions keep their null digest because the balance relies on it, so they must be redriven from the desk. Repairs use this instead of a
- * rerun at the source, because the affected rows are scattered.
+ * Replaces the content digest with a value that matches no row, so the next version is processed even if it is unchanged. Repairs use this
+ * because their rows are too scattered for a rerun at the source. Dead-lettered deletions are skipped, since the balance relies on their
+ * null digest. They must be redriven from the desk.
  */
 export const forgetContent: Transition = {
   from: ['stored', 'deleted', 'dead'],
@@ -192,7 +192,7 @@ export const retire: Transition = {
   notifies: false,
 };
 
-/** Retires a copied row after its table's key is replaced. Source rows are unordered, so even a dead letter blocks nothing in the scheduler. */
+/** Takes a copied row out of the balance after a key change. Includes dead letters, which is safe because table rows never block a group. */
 export const retireReplaced: Transition = {
   ...retire,
   from: [...retire.from, 'dead'],

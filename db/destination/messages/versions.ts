@@ -43,7 +43,7 @@ const staysDiscarded = ({ state, reason }: KeptMessage) => state === 'discarded'
 /** Maximum number of updates kept in a dead letter's history. Without a cap, a frequently changing row would fill the table. */
 const UPDATES_KEPT = 10;
 
-/** Saves a dead letter's error and body to its history, so operators can still see what went wrong. */
+/** Saves a dead letter's error and body to its history when a newer version replaces it, so operators can still see what went wrong. */
 const RECORD_UPDATES = `recorded as (
   insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
   select md5('update ' || m.cycle % ${UPDATES_KEPT})::uuid, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind,

@@ -10,7 +10,7 @@ export const RELEASED_TYPES = [
   ...['dead_letters', 'lane_held', 'groups_blocked', 'table_stopped'],
   ...['column_waiting', 'schema_added', 'source_unavailable', 'differences'],
 ];
-/** SQL for the second name of channel `$1`. Cannot collide with configured names, which may not contain a slash. */
+/** SQL for the name under which channel `$1` stores types unknown to release 1.3.0. Configured names have no slash, so it cannot collide. */
 export const EXTENSION = "$1 || '/2'";
 
 export interface Leased<Content> {

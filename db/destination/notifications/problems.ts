@@ -95,7 +95,7 @@ export interface CauseCount {
   recent: number;
 }
 
-/** Soft limit on individually tracked causes per channel. The top `LARGEST` causes are always tracked. */
+/** Soft limit on individually tracked causes per channel. The most frequent causes are tracked even beyond it. */
 const MAX_CAUSES = 1_000;
 const LARGEST = 20;
 /** Maximum number of recent dead letters to read. The rest are still included in the totals. */

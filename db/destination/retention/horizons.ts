@@ -1,5 +1,5 @@
-// Retention must not delete a message while a duplicate could still arrive. A round ends once the source and the lane's queues have drained
-// everything they held when the round began. A duplicate arrives within four rounds, one per hop: source, intake queue, lane and quarantine.
+// Retention must not delete a message while a duplicate could still arrive, so it waits in rounds. A round ends once the source and the lane's queues
+// have drained everything they held when it began. A duplicate needs at most one round per hop: source, intake queue, lane and quarantine.
 import { type Pool, rowsOf } from '../../pool.ts';
 
 const ROUNDS = 4;
@@ -8,7 +8,7 @@ export const HORIZON = `coalesce(h.rounds[${ROUNDS + 1}], '-infinity')`;
 /** If a consumer has not reported for this long, its deliveries are assumed to have been requeued. */
 const REPORT_LIFETIME = '2 min';
 
-/** Records that the source will not resend anything it delivered before `at` (epoch milliseconds). */
+/** Records that the source will not resend anything it delivered before the given time (epoch milliseconds). */
 export async function noteHeartbeat(pool: Pool, { source, at }: { source: string; at: number }): Promise<void> {
   await pool.query(
     `insert into ingestion.heartbeats as b values ($1, to_timestamp(least($2::float8 / 1000, date_part('epoch', now()))))
@@ -17,27 +17,30 @@ export async function noteHeartbeat(pool: Pool, { source, at }: { source: string
   );
 }
 
-/** A set of queues that messages for `lane` may pass through. The queues may belong to a different lane. */
+/** The state of one set of queues that a lane's messages may pass through. The queues may belong to a different lane. */
 export interface Passage {
   lane: string;
   /** The kinds that use these queues. */
   kinds: readonly string[];
   /** True if the lane queue has ready messages. These are newer than any that consumers have already received. */
   hasBacklog: boolean;
-  /** True if the intake or quarantine queue has messages. Their age is unknown, so the round cannot end. */
+  /** True if the intake or quarantine queue has messages. They could be duplicates of any age, so retention has to wait for them. */
   isBlocked: boolean;
 }
 
 interface Horizon {
   lane: string;
   source: string;
-  /** The horizon's age in milliseconds, or null if there is no horizon yet. */
+  /** Messages that finished at least this many milliseconds ago can no longer be redelivered. Null if that is not yet known for any message. */
   age: number | null;
-  /** Milliseconds since the current round began. */
+  /** How long retention has been waiting for the source and the queues to drain in the current round, in milliseconds. */
   waited: number;
 }
 
-/** Closes completed rounds that are at least `interval` ms old. Rounds wait for all `sources`, even those with no heartbeat yet. */
+/**
+ * Advances the time up to which retention may delete, wherever the source and queues have drained, at most once per `interval` ms. Also
+ * waits for listed sources that have not sent a heartbeat yet.
+ */
 export async function advanceHorizons(
   pool: Pool,
   passages: readonly Passage[],

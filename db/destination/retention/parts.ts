@@ -11,7 +11,7 @@ import { deleteOf } from '../messages/change.ts';
 export interface Rules {
   /** One entry per kind name or alias. `history` is how long actions on successful messages are kept. */
   kinds: ({ kind: string; lane: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
-  /** For discarded messages of kinds that no consumer knows. */
+  /** How long to keep discarded messages of kinds that no consumer knows. */
   unknown: number | null;
   audit: number | null;
 }
@@ -60,8 +60,8 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
 );
 
 /**
- * A versioned message is kept as long as its source row exists, or the next snapshot would process and count it again. This includes
- * filtered-out rows, whose messages are `deleted` but still have a digest.
+ * SQL for a message's retention period. A source row's message is kept as long as the row exists, or the next snapshot would process and
+ * count it again. This includes filtered-out rows, whose messages count as deleted but still have a digest.
  */
 const AGE_OF_MESSAGE = `
   case when m.state = 'deleted' then case when m.content is null then r.deleted end
@@ -81,7 +81,7 @@ const IS_OLD_MESSAGE = `
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
 const STATEMENTS: Record<Part, string> = {
-  // A trigger deletes the bodies and decrements the totals. We add the counts back without a cause, which hides them from the desk.
+  // A trigger deletes the bodies and decrements the totals. We add the counts back for the balance, but without a cause, so the desk omits them.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
     gone as (${deleteOf(unlocked('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)'))} returning *),
@@ -137,7 +137,7 @@ const STATEMENTS: Record<Part, string> = {
   ),
 };
 
-/** Moves deleted operations' totals to the null-operation bucket. If one of their messages changes later, the next pass moves that delta too. */
+/** Reassigns the totals of deleted operations to "no operation". If one of their messages changes later, the next pass moves that count too. */
 export async function mergeTotalsOfOperations(client: PoolClient): Promise<void> {
   await client.query(`
     insert into ingestion.totals_changes (kind, source, state, attempt, reason, cause_key, operation, messages)

@@ -1,7 +1,7 @@
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { forgetPages, mergeTotalsOfOperations, type Part, PARTS, type Rules } from './parts.ts';
 
-/** One step reads a megabyte, or up to about 10,000 messages. */
+/** Table pages scanned per retention step: one megabyte, or up to about 10,000 messages. */
 const PAGES = 128;
 /** The pause after a step, as a multiple of its duration. Deletion must keep up with new messages, but scans that delete nothing can go slower. */
 const RESTS = { deleting: 3, reading: 20 };

@@ -22,7 +22,7 @@ export interface BlockedGroup {
   lane: string;
   group: string;
   since: Date;
-  /** `since` in microseconds, for the page cursor. */
+  /** When the group became blocked, in epoch microseconds. Used as the page cursor. */
   died: string;
   /** The blocking dead letter's ID. */
   messageId: string;
@@ -52,7 +52,7 @@ export const readBlockedGroups = (pool: Pool, limit: number, after: TimePlace | 
     [...valuesOf(after), limit],
   );
 
-/** Lists the messages queued behind a dead letter, in run order. To paginate, pass the last row's `place` as `after`. */
+/** Lists the messages queued behind a dead letter, in run order. Pages are delimited by queue position. */
 export const readBehind = (
   pool: Pool,
   messageId: string,
@@ -103,8 +103,8 @@ export const blockerOf = (messageId: string): string => `(
    where w.message_id = ${messageId} and w.lease is null and w.place > h.place)`;
 
 /**
- * Counts how many of an operation's last `sent` messages are blocked behind another dead letter. Resolves with undefined if the operation
- * has any waiting message that is not blocked.
+ * Counts how many of an operation's most recently resent messages are blocked behind another dead letter. `sent` is the number of messages
+ * to check. Resolves with undefined if the operation has any waiting message that is not blocked.
  */
 export async function countBlockedOf(client: PoolClient, operation: string, sent: number): Promise<number | undefined> {
   const waitingAmong = (acts: string) => `

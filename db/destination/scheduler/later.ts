@@ -21,9 +21,9 @@ export interface LaterContext extends RecordContext {
 const CAUSE = causeKey('canceled', 'canceled', 'canceled');
 
 /**
- * Permanently discards a waiting message and writes an audit entry. `canceled` guarantees that no further attempt starts. `too_late` means
- * an attempt may be running or the message has finished. A `table_row` cannot be canceled, because that would also discard all later
- * changes to the row. `issued` makes a publisher's command idempotent: a retry gets the original result.
+ * Permanently discards a waiting message and writes an audit entry. On success, no further attempt starts. It is too late if an attempt may
+ * be running or the message has finished. Table rows cannot be canceled, because that would also discard all their later changes. `issued`
+ * is the timestamp of a publisher's command, which lets a retry get the original result.
  */
 export async function cancelMessage(
   messageId: string,
@@ -95,8 +95,8 @@ export async function findCanceled(pool: Pool, messageIds: readonly string[]): P
 }
 
 /**
- * Replaces a canceled message with a new one under the same ID, and schedules it. Resolves with false if the new message was `issued`
- * before the cancel command, or if another process has already made the replacement.
+ * Replaces a canceled message with a new one under the same ID, and schedules it. Resolves with false if the new message was sent before
+ * the cancel command, or if another process has already made the replacement.
  */
 export function replaceCanceled(
   pool: Pool,

@@ -50,8 +50,8 @@ export async function lookAgain(client: Pool | PoolClient, messageIds: readonly 
 }
 
 /**
- * Reports that a lane's intake queue is lagging and has only caught up to send time `reached`. For the next `duration` ms, scheduled
- * messages due after `reached` are kept out of their ordered groups.
+ * Reports that a lane's intake queue is lagging. `reached` is the latest send time that it has delivered. Scheduled messages that are due
+ * later stay out of their ordered groups, so they cannot overtake queued ones. The report expires after `duration` ms.
  */
 export async function reportIntakeLag(pool: Pool, lane: string, duration: number, reached?: Date): Promise<void> {
   await pool.query(

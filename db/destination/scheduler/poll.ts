@@ -35,13 +35,13 @@ export interface PollRequest {
   giveBack?: readonly Lease[];
   /** Whether to reclaim expired leases (default: true). Pass false after an outage, until other consumers have had time to renew. */
   takesBack?: boolean;
-  /** An expired lease counts against its message only if the poll runs before this time, by the database clock. */
+  /** An expired lease counts as a possible crash caused by its message only if the poll runs before this time, by the database clock. */
   countsExpiriesUntil?: Date | undefined;
 }
 
 interface Poll {
   granted: GrantedLease[];
-  /** IDs of the messages whose leases were renewed. Any other lease in `renew` has been lost. */
+  /** IDs of the messages whose leases were renewed. Any other lease that we asked to renew has been lost. */
   renewed: Set<string>;
   /** The database time when the poll ran. */
   moment: Date;

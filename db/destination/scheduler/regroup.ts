@@ -1,6 +1,6 @@
 // A message is assigned a lane and group when it is accepted. If the config changes, waiting messages must be moved to stay in order with
-// newer messages. We detect changes by recomputing the waiting messages' keys. Comparing the source of `group` would be unreliable, because
-// bundlers rewrite it and it may call other code.
+// newer messages. We detect changes by recomputing their group keys. Comparing the source code of the kind's `group` function would be
+// unreliable, because bundlers rewrite it and it may call other code.
 import type pg from 'pg';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import { contentOf } from '../../../messages/content.ts';
@@ -39,7 +39,7 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
   // A message accepted as ordered stays ordered, even if its kind no longer is.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
   const { lane, group } = placeInScheduler(content.kind.name, content, lanes);
-  // Never regroup source rows: their groups are unordered and change with the content. Also allow for keys escaped to fit the database encoding.
+  // Source rows keep their group, since they are unordered. A stored key also counts as unchanged if it was only escaped for the database encoding.
   const isSameGroup = version !== undefined || group === current.group || escapeUnicode(group) === current.group;
   if (isSameGroup) return lane === current.lane ? undefined : { lane, group: current.group };
   return { lane, group };
@@ -77,7 +77,7 @@ export async function findMoves(pool: Pool, placing: Placing, stop: AbortSignal)
   return movesAmong(pool, ids, placing, stop);
 }
 
-/** Read batch size. Each body can be up to `MAX_BODY_BYTES`. */
+/** Messages read per query. Kept small, because each body can be up to `MAX_BODY_BYTES`. */
 const READ_AT_ONCE = 100;
 
 async function movesAmong(

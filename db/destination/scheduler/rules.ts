@@ -5,12 +5,12 @@ import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 
 export type LaneRules = Pick<Lane, 'name' | 'ordered' | 'deadBlocks' | 'total' | 'perGroup'>;
 
-/** A lane's rules as stored in the database. Spacings are in microseconds. */
+/** A lane's rules as stored in the database. A rate limit is stored as a burst size and the spacing between starts, in microseconds. */
 export interface StoredRules extends Pick<Lane, 'name' | 'ordered' | 'deadBlocks'> {
   /** The kinds that last used the lane. */
   kinds: string[];
   limits: ReturnType<typeof limitsOf>;
-  /** When a consumer last confirmed the ordering (`orderConfirmed`) or limits (`limitsConfirmed`). Only compared for equality. */
+  /** When a consumer last confirmed that its config has this ordering. The next field is the same for limits. Only checked for changes. */
   orderConfirmed: string | null;
   limitsConfirmed: string | null;
 }
@@ -46,7 +46,7 @@ export async function readRules(database: Pool | pg.ClientBase): Promise<Map<str
   return new Map(rows.map((row) => [row.name, row]));
 }
 
-/** Records that a running consumer's config matches the stored rules. `order` and `limits` each list the lanes to confirm. */
+/** Records that a running consumer's config matches the stored rules. Takes the lanes whose ordering matches, and those whose limits match. */
 export async function confirmRules(pool: Pool, { order, limits }: Record<'order' | 'limits', string[]>): Promise<void> {
   await pool.query(
     `update ingestion.lanes
@@ -94,10 +94,10 @@ const columnsOf = ({ concurrency, rate }: Limits) => ({
   ...(rate ? pacingOf(rate) : { burst: null, spacing: null }),
 });
 
-/** The burst size, as milliseconds' worth of the rate limit. Bursts let high rates start several messages per poll. */
+/** A burst may start as many messages as the rate allows in this many milliseconds. This lets high rates start several messages per poll. */
 const BURST_TIME = 100;
 
-/** Widens the spacing to offset the burst, so that no window exceeds the rate limit. */
+/** Converts a rate to a burst size and the microseconds between starts. The gap is widened so that even a window with a burst stays in the limit. */
 function pacingOf({ starts, milliseconds }: Rate): { burst: number; spacing: number } {
   // A larger burst lowers the sustained rate, so cap it at a tenth of the window.
   const burst = Math.ceil((starts * Math.min(BURST_TIME, milliseconds / 10)) / milliseconds);

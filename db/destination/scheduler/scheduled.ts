@@ -3,7 +3,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
 
-/** Matches the predicate of the `messages_deferred` partial index. */
+/** SQL condition for a message that was scheduled for later and has not run yet. Must match the partial index `messages_deferred`. */
 export const IS_DEFERRED = 'ingestion.is_deferred(m.lane, m.version, m.attempt, m.due_at, m.changed_at)';
 
 const DEFERRED_TOTALS = `

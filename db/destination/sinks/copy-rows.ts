@@ -3,7 +3,7 @@ import type { Row } from '../../../messages/message-kind.ts';
 import type { Statement } from '../../together.ts';
 import { type NewRow, textOfScalar, unquoted } from './row-json.ts';
 
-/** Below this many rows, checking the table costs more time than COPY saves. */
+/** Below this many rows, checking whether the table is suitable for COPY takes more time than COPY saves. */
 export const FEWEST_COPIED = 50;
 
 /** Rows for a user's table. */

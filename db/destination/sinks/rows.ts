@@ -35,8 +35,8 @@ interface Write {
 }
 
 /**
- * The plan's checks detect which tables allow COPY. If the checks are skipped, all rows are inserted from JSON. `write` rejects with a
- * `RowLeftOutError` if a rule or trigger suppresses a row, or if a value does not fit its column.
+ * Plans the inserts, updates and deletes for these attempts. Large inserts use COPY if the plan's checks find that the table allows it, and
+ * JSON otherwise. `write` rejects with a `RowLeftOutError` if a rule or trigger suppresses a row, or a value does not fit its column.
  */
 function planRows(attempts: readonly Attempt[]): Plan {
   const writes = writesOf(attempts);
@@ -107,7 +107,7 @@ async function writeRows(client: pg.ClientBase, { kind, how, rows }: Omit<Write,
     repeats: kind.key !== undefined,
   };
   const text = STATEMENTS[how](target);
-  // Name the statement by its hash. Table and key names could exceed 63 bytes, and PostgreSQL would truncate them.
+  // Use a hash as the prepared statement's name. A name built from the table and key could exceed 63 bytes and be truncated.
   const count = (await client.query({ name: hash('md5', text), text, values })).rowCount ?? 0;
   if (count >= rows.length || how === 'delete' || (how === 'replace' && changedBy(target).length === 0)) return;
   const [last] = await rowsOf<{ rows: number }>(
@@ -141,7 +141,10 @@ const STATEMENTS: Record<How, (target: Target) => string> = {
   delete: ({ table }) => `delete from ${table} t using ${rowsFrom(table)} s where t.message_id = s.message_id`,
 };
 
-/** The base record is a row of nulls. With a plain null, PostgreSQL would check omitted columns against their domains, which may be NOT NULL. */
+/**
+ * SQL that turns the JSON in `$1` into rows. The first argument is a row of nulls, because with a plain null, PostgreSQL would validate
+ * omitted columns too, and fail on NOT NULL domains.
+ */
 const rowsFrom = (table: string) => `json_populate_recordset(row((null::${table}).*)::${table}, $1)`;
 
 /** Keeps the last row per key. This is done in SQL because `1` and `1.0` may be the same key. Keys containing a null are always distinct. */

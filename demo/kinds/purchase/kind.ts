@@ -46,7 +46,7 @@ const cents = (price: number | string): number => Math.round(Number(price) * 100
 
 /** Rejects internally inconsistent orders. The `validate` step checks prices against the catalog. */
 function check({ cliente, itens, valorTotal }: Purchase): void {
-  // Catch anything the destination might reject now, before the customer is charged.
+  // Reject names that the destination cannot store. Otherwise, the order would fail only after the customer has been charged.
   if (cliente.includes('\0') || !cliente.isWellFormed()) {
     throw new InvalidMessageError(
       'cliente contains a NUL character or half of a surrogate pair, which cannot be stored',
@@ -99,7 +99,7 @@ function languageOf(acceptLanguage = '*'): (typeof LANGUAGES)[number] {
   return language.toLowerCase() === 'en' ? 'en' : 'pt-BR';
 }
 
-/** Resolves with the product names from the catalog. */
+/** Checks the order's products and prices against the catalog. Resolves with the product names by ID, or ends the purchase as refused. */
 const validate: Step<Purchase> = async (order, context) => {
   check(order);
   const known = await readProducts(order, context.query);
@@ -185,7 +185,7 @@ async function readInvoice(messageId: string, query: Query) {
   return invoice?.pdf ? { name: titleOfInvoice(invoice.pdf), pdf: invoice.pdf } : undefined;
 }
 
-/** Resolves with false if the purchase has already been paid. */
+/** Requests the cancellation of a purchase. Resolves with false if it is too late because the purchase has been paid. */
 async function cancel(messageId: string, query: Query): Promise<boolean> {
   const [{ isPaid } = { isPaid: true }] = await query<{ isPaid: boolean }>(
     `select progress -> 'results' -> 'takePayment' is not null as "isPaid" from ingestion.message_bodies where message_id = $1`,

@@ -24,7 +24,7 @@ const SELECT = `
     from ingestion.messages m left join ingestion.message_bodies b using (message_id)
    where m.owner = $1`;
 
-/** Newest first, starting after the message with ID `after`. */
+/** Reads a page of a customer's messages, newest first. `after` is the ID of the last message on the previous page. */
 export const readOwnMessages = (
   pool: Pool,
   owner: string,
@@ -45,7 +45,7 @@ export async function readOwnMessage(pool: Pool, owner: string, messageId: strin
   return (await rowsOf<OwnMessage>(pool, { name: 'read_own_message', text, values: [owner, messageId] }))[0];
 }
 
-/** Returns the rows of stored messages from the table of their kind, by message ID. Empty if the user may only insert rows there. */
+/** Reads the messages' result rows from their kind's table, keyed by message ID. Returns an empty map if the database user cannot read it. */
 export async function readStoredRows(
   pool: Pool,
   kind: Pick<TableKind, 'table'>,

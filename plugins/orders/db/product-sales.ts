@@ -1,7 +1,7 @@
 import type { PluginTotals } from '../../../db/destination/totals.ts';
 import { hasRow, type PoolClient } from '../../../db/pool.ts';
 
-/** The batch size. It keeps each statement short, even with months of backlog. */
+/** How many changes one statement adds to the totals. The limit keeps it fast, even with months of backlog. */
 const PRODUCTS_AT_ONCE = 10_000;
 
 /** Triggers record each sale in `product_changes`. Folding adds those changes to `products` and `product_sales`. */
@@ -14,7 +14,7 @@ export const productSales: PluginTotals = {
     hasRow(client, "select from public.product_changes where at < now() - interval '3 seconds' limit 1"),
 };
 
-/** Resolves with the number of changes that were folded. */
+/** Moves a batch of `product_changes` into the per-product totals. Resolves with the number of changes moved. */
 async function foldProducts(client: PoolClient): Promise<number> {
   const { rows } = await client.query<{ orders: number }>({
     name: 'fold_products',

@@ -1,4 +1,4 @@
-/** A price's decimal separator. `either` means ambiguous: `1.234` could be 1.234 or 1234. */
+/** A price's decimal separator. It is `either` if the text is ambiguous: `1.234` could be a fraction or 1234. */
 export type Mark = 'point' | 'comma' | 'either' | 'none';
 
 export interface Amount {
@@ -16,7 +16,7 @@ const CLEAN = /^(?:0|[1-9]\d*)(?:\.\d\d?)?$/;
 const PLAIN = /^\d{1,15}(?:\.\d\d?)?$/;
 const SIGNS = 'US\\$|R\\$|[ACN]\\$|kr\\.?|zł|Kč|Ft|lei|Fr\\.?|руб\\.?|₽|Rs\\.?|Rp|RM|р\\.?|\\p{Sc}';
 const CURRENCY = `(?:${SIGNS}|${Intl.supportedValuesOf('currency').join('|')})`;
-/** The 100-character limit keeps the regex fast. */
+/** Matches a price with an optional sign, currency and exponent. The number is limited to 100 characters to keep the regex fast. */
 const WRITTEN = new RegExp(
   `^(?<sign>[-+(]?) ?(?<before>${CURRENCY})? ?(?<inner>[-+]?)(?<number>[\\d.,' ]{1,100}?)(?:e(?<exponent>[-+]?\\d{1,2}))? ?(?<after>${CURRENCY})?(?<end>[-)]?)$`,
   'iu',

@@ -13,8 +13,8 @@ const FALSE = 'false f no n 0 falsch nein faux non falso não'.split(' ');
 const BOOLEANS = new Map([...TRUE, ...FALSE].map((word) => [word, TRUE.includes(word)]));
 
 /**
- * Returns a function that converts a row to an order or rejects it with a reason, for example if the destination would not accept it. Call
- * the function on every row in sequence, because it keeps a running sum to detect total rows.
+ * Returns a function that converts a row to an order, or rejects it with a reason. Call it on every row in sequence, because it keeps a
+ * running sum to recognize summary rows such as "Total".
  */
 export function createRowCheck(understood: Understood, options: { importTotals?: boolean } = {}) {
   const { names, columns } = understood.table;

@@ -5,7 +5,7 @@ import { UnreadableFileError } from './file.ts';
 export const ROLES = ['product', 'price', 'security_check', 'created_at'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** Column names from the query parameters. `key` may be a comma-separated list. */
+/** The columns that the client chose in the query parameters. `key` may be a comma-separated list. */
 export type WantedColumns = Partial<Record<Role | 'key', string>>;
 
 /** The positions of the columns that were found. */
@@ -24,8 +24,8 @@ const plain = (name: string): string =>
 const words = (text: string): Set<string> => new Set(text.split(',').map(plain));
 
 /**
- * Unambiguous synonyms for `product` and `price`, used if the request specifies no column and the file has none by that name. Names such as
- * `Name` or `Total` often mean a customer or a sum, so they go in `POSSIBLE` and are only suggested in error messages.
+ * Column names that certainly mean the product or the price. They apply if the request names no column and the file has no `product` or `price`
+ * column. Names such as `Name` or `Total` often mean something else, so they belong in `POSSIBLE`, which only suggests them in errors.
  */
 const CERTAIN = {
   product: words(

@@ -22,7 +22,7 @@ const LINES = /[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g;
 export async function* readLines(texts: AsyncIterable<string>): AsyncGenerator<Line[]> {
   let number = 0;
   let rest = '';
-  /** Whether `rest` belongs to a truncated line that was already returned. */
+  /** True while we skip the remainder of an overlong line whose beginning was already yielded. */
   let isCut = false;
   const toLine = (text: string): Line => ({ number: (number += 1), text });
   for await (const text of texts) {
@@ -73,9 +73,9 @@ export interface QuoteEvidence {
 }
 
 /**
- * Reads a delimited file's rows in constant memory. `isComplete` tests whether the cells form a full row with a price. A stray quote affects only its
- * own line: invalid CSV is reparsed with literal quotes, and accepted if that gives a complete row. A quoted cell may span lines only if no
- * continuation line is itself a complete row. Otherwise, a title such as `"Summer hits` would swallow the following orders.
+ * Reads a delimited file's rows in constant memory. `isComplete` tests whether the cells form a full row with a price. A stray quote, as in
+ * `"Summer hits`, must not swallow the following orders, so a quoted cell cannot enclose a line that is itself a complete row. A line that
+ * is invalid CSV is reparsed with literal quotes, and accepted if that gives a complete row.
  */
 export async function* readDelimited(
   lines: AsyncIterable<Line[]>,

@@ -23,8 +23,8 @@ export function encodingNamed(label: string): string | undefined {
 }
 
 /**
- * Detects a text file's encoding. A byte order mark takes precedence, then `requested`, then content sniffing (other encodings are rarely
- * valid UTF-8). Falls back to the client's `announced` charset, and finally to Windows-1252.
+ * Detects a text file's encoding. In order of precedence: a byte order mark, the encoding requested in the query, content that looks like
+ * UTF-16 or UTF-8, the charset in the Content-Type header, and Windows-1252.
  */
 export async function detectEncoding(file: StoredFile, requested?: string, announced?: string): Promise<Encoding> {
   const head = file.head.toString('latin1');
@@ -84,7 +84,7 @@ async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: 
 const SIGNS =
   '\\x80-\\x84\\x86-\\x89\\x8b\\x8d\\x8f-\\x91\\x95\\x98\\x9b\\x9d\\xa2-\\xa8\\xac\\xb1-\\xb3\\xb5-\\xb9\\xbc-\\xbe';
 const LETTER = '[a-z\\xc0-\\xff]';
-/** Matches a Latin-1 word with symbols between its letters, or with more accented letters in a row than Western languages use. */
+/** Matches words that suggest a non-Western encoding: read as Latin-1, they have symbols among their letters or four accented letters in a row. */
 const NOT_WESTERN = new RegExp(
   `[\\xc0-\\xff]{4}|${LETTER}[${SIGNS}\\x85\\x93\\x94\\x99\\xa1\\xa9\\xab\\xae\\xaf\\xbb\\xbf]${LETTER}|[${SIGNS}]{2}|[${SIGNS}][\\xc0-\\xff]|[\\xc0-\\xff][${SIGNS}]`,
   'i',

@@ -71,7 +71,7 @@ export function createImports(options: {
     bytes_total: bytesTotal,
   });
 
-  /** Receives a file, detects its format and calls `use`, which may reread the file and is responsible for closing it. */
+  /** Receives a file, detects its format and passes both to the callback. The callback must close the file, unless it throws. */
   async function withFile<T>(
     request: ImportRequest,
     use: (understood: Understood, file: Awaited<ReturnType<typeof receive>>, progress: ImportProgress) => Promise<T>,

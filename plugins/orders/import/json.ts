@@ -56,7 +56,7 @@ export async function* readObjectLines(lines: AsyncIterable<Line[]>): AsyncGener
   }
 }
 
-/** `TOKENS` scans outside strings, and `IN_STRING` scans inside them. */
+/** The first pattern finds the next JSON token outside a string. The second finds the next quote or backslash inside one. */
 const TOKENS = /["{}[\],\n]|[^\s:"{}[\],]+/g;
 const IN_STRING = /["\\]/g;
 
@@ -70,7 +70,7 @@ export async function* readObjects(
 ): AsyncGenerator<(ObjectRow | RejectedRow)[]> {
   /** The stack of open brackets. */
   const open: string[] = [];
-  /** The nesting depth of the rows. Undefined outside the array. */
+  /** The bracket depth at which the row objects start. Undefined while we are outside the array that holds them. */
   let around = form === 'objects' ? 0 : undefined;
   let hasTable = false;
   let isFirst = false;

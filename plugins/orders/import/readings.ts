@@ -23,7 +23,7 @@ export function createReadings<Reading extends string>(one: Reading, other: Read
       if (others * 20 < ones) return one;
       return ones * 20 < others ? other : undefined;
     },
-    /** The first ambiguous value, unless the other values settle the format. */
+    /** Returns the first ambiguous value if the client has to choose the format: the other values do not decide it, or `isDoubtful` is set. */
     undecided(isDoubtful = false): { line: number; text: string } | undefined {
       return isDoubtful || this.decide() === undefined ? ambiguous : undefined;
     },

@@ -112,8 +112,8 @@ interface SavedOrders {
 }
 
 /**
- * Inserts orders and updates the import's progress in one transaction. `countsAfter` computes the new progress from the result. If another
- * process has already advanced the import past row `from`, changes nothing and resolves with false.
+ * Inserts orders and updates the import's progress in one transaction. `from` is the number of rows done so far. If another process has
+ * advanced the import since, changes nothing and resolves with false. `countsAfter` computes the new progress.
  */
 export const saveImported = (
   pool: Pool,
@@ -188,7 +188,7 @@ export async function findRepeated(
   return result;
 }
 
-/** Replaces NUL characters and lone surrogates, which a file may contain but PostgreSQL cannot store. */
+/** Serializes a value for a jsonb column, replacing NUL characters and lone surrogates, which PostgreSQL cannot store. */
 const toJsonb = (value: object): string =>
   JSON.stringify(value, (_name, one: unknown) =>
     typeof one === 'string' ? one.replaceAll('\0', '\ufffd').toWellFormed() : one,

@@ -200,7 +200,7 @@ function hintsOf(query: Static<typeof Query>, announced: FormatHints['announced'
   return { ...withoutUndefined(hints), columns: withoutUndefined({ product, price, security_check, created_at, key }) };
 }
 
-/** Accepted content types. Includes the generic types sent by `curl --data-binary` and used for unrecognized files. */
+/** Accepted content types, including the generic ones that `curl --data-binary` and other clients send when they do not know the file type. */
 const TABLES =
   /^(?:|text\/.*|application\/(?:csv|json|(?:x-)?ndjson|jsonl(?:ines)?|x-jsonlines|octet-stream|x-www-form-urlencoded|binary|vnd\.ms-excel.*|vnd\.openxmlformats.*|zip|gzip|x-gzip|pdf|xml))$/;
 

@@ -2,8 +2,8 @@ import { parseSize } from '../../../runtime/configuration.ts';
 import { ApiError } from '../../../apis/http/errors.ts';
 
 /**
- * Caps the total size of a process's concurrent uploads. The files are unlinked, so Kubernetes does not count them toward a volume's
- * `sizeLimit`. `setting` is the value of `UPLOAD_SPACE`, where '' means unlimited.
+ * Caps the total size of a process's concurrent uploads at `UPLOAD_SPACE`, where '' means unlimited. A Kubernetes volume's `sizeLimit`
+ * cannot do this, because it does not count our temporary files, which are unlinked while open.
  */
 export function createUploadSpace(setting: string) {
   const limit = setting === '' ? Infinity : parseSize(setting);

@@ -40,7 +40,7 @@ export interface Table {
   header: number | undefined;
   names: string[];
   columns: Columns;
-  /** `isComplete` tests whether the cells form a full row with a price. `quotes` enables CSV quoting. */
+  /** Streams the data rows in batches. `isComplete` tests whether cells form a full row with a price. `quotes` enables CSV quoting. */
   read: (
     isComplete: (cells: readonly unknown[]) => boolean,
     quotes?: boolean,
@@ -93,7 +93,7 @@ async function openDelimited(
   encoding: Encoding,
   hints: TableHints,
 ): Promise<Table> {
-  // Excel adds this line to declare the delimiter.
+  // Excel allows a first line such as `sep=;` that declares the delimiter.
   const named = /^"?sep=(.)"?\s*$/i.exec(head[0]?.text ?? '')?.[1];
   const lines = named === undefined ? head : head.slice(1);
   if (lines.every(({ text }) => text.trim() === '')) {
@@ -138,14 +138,14 @@ async function* from(lines: AsyncIterable<Line[]>, first: number): AsyncGenerato
     yield (some[0]?.number ?? first) >= first ? some : some.filter((one) => one.number >= first);
 }
 
-/** Counts the rows that have the most common column count. */
+/** Scores how well a delimiter splits the rows: the largest number of rows with the same column count, ignoring single-column rows. */
 function regularity(rows: readonly Row[]): number {
   const counts = new Map<number, number>();
   for (const { cells } of rows) if (cells.length > 1) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
   return Math.max(0, ...counts.values());
 }
 
-/** Picks the first row that matches the most wanted columns as the header. `found` is the number of matches. */
+/** Picks the header: the row that contains the most of the column names we need, or the earliest on a tie. `found` counts those names. */
 function findHeader(all: readonly Row[], { header, columns: wanted }: TableHints) {
   const rows = all.filter(({ cells }) => cells.length <= MAX_COLUMNS);
   const describe = (row: Row | undefined) => {
@@ -183,7 +183,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
       break;
   }
   const { header, names, columns } = findHeader(head, hints);
-  /** An unformatted date cell is a serial day number, so adjust it for the workbook's epoch. */
+  /** A date cell without date formatting holds a day count. Some workbooks count from 1904, so convert it to days since 1900. */
   const withDay = ({ line, cells }: Row): Row => ({
     line,
     cells: cells.map((cell, at) =>

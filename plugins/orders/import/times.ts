@@ -2,7 +2,7 @@
 type DateOrder = 'dmy' | 'mdy' | 'either' | 'none';
 
 interface WrittenTime {
-  /** If `order` is `either` or `mdy`, `month` holds the number that was written first. */
+  /** An ambiguous date such as `01/02/2024` is stored as if the month came first. `toIsoTime` swaps month and day if needed. */
   year: number;
   month: number;
   day: number;
@@ -73,7 +73,7 @@ function parseNumber(text: string): WrittenTime | undefined {
   const digits = text.split('.', 1).join().length;
   const seconds = digits === 5 ? Math.round((Number(text) - 25_569) * 86_400) : Number(text);
   const milliseconds = digits === 13 ? Number(text) : seconds * 1_000;
-  // Only accept serial dates in the years 1954 to 2119.
+  // A five-digit number only counts as a spreadsheet date if it falls in the years 1954 to 2119.
   if (digits === 5 && (Number(text) < 20_000 || Number(text) >= 80_000)) return undefined;
   const [date = '', clock = ''] = new Date(milliseconds).toISOString().slice(0, -1).split('T');
   const [year = 0, month = 0, day = 0] = date.split('-').map(Number);

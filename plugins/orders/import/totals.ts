@@ -16,9 +16,9 @@ const firstText = (cells: readonly unknown[], except: number): string =>
   textOf(cells.find((cell, index) => index !== except && textOf(cell) !== ''));
 
 /**
- * Returns a function that detects total rows and returns a rejection reason. It uses three signals: the row is last, its amount equals the
- * running sum, or it has at most half as many filled cells as the first row. A row labeled as a total needs any one signal, and an
- * unlabeled row needs all three. If the name merely mentions a total, the amount must be the sum of several rows.
+ * Returns a function that recognizes a report's summary rows and returns a reason to reject them. There are three signals: the row is last,
+ * its amount equals the running sum, and it is at least half empty compared with the first row. A row labeled "Total" needs one signal, and
+ * an unlabeled row needs all three. A name that only contains a label, such as "Net total", needs the matching sum.
  */
 export function createTotalCheck({ table, rows }: Understood) {
   const { product = 0, price = 0 } = table.columns.positions;

@@ -139,8 +139,8 @@ export async function understand(
 }
 
 /**
- * Guards against misreading `1,200` as 1.2 just because a single `3,5` made the comma the decimal mark. Three-decimal prices are rare, so
- * they are suspect unless the file has an unambiguous example.
+ * Guards against misreading `1,200` as 1.2 just because a single `3,5` suggests a decimal comma. If such prices outnumber the unambiguous
+ * ones, we ask the client, unless a price such as `0,125` proves that the file uses three decimals.
  */
 function createThousandthsCheck() {
   const counts = { either: { point: 0, comma: 0 }, decided: { point: 0, comma: 0 } };

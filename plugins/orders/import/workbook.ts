@@ -21,7 +21,7 @@ const MAX_MEMORY = 1_024 * MEBIBYTE;
 const SAFE_SHARE = 0.85;
 /** Milliseconds between memory checks. */
 const CHECK_INTERVAL = 10;
-/** The library needs this multiple of the XML size for copies. The copying cannot be interrupted, so check up front. */
+/** The XLSX library needs this many times the XML's size in memory for copies. It cannot be stopped while copying, so we check beforehand. */
 const COPIES = 4;
 const DAYS_FROM_1900_TO_1904 = 1_462;
 

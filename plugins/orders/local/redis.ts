@@ -16,7 +16,7 @@ export async function startRedis(options: ServerOptions & { persistent: boolean 
     ...['password.conf', '--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--daemonize', 'no'],
     ...['--save', '', '--appendonly', options.persistent ? 'yes' : 'no'],
   ];
-  // `findLeftovers` recognizes Redis by its working directory, because Redis overwrites its environment.
+  // Run Redis in its data folder, by which `findLeftovers` recognizes an orphaned one. Its environment is no help, because Redis overwrites it.
   const service = startProcess({ name: 'redis', file: 'redis-server', args, cwd: folder, env, onLine });
   await untilReady(service, () => hasLoaded(port, password, service.pid ?? 0), 60_000);
   return { ...service, port, url: redisUrlOf(port, password) };

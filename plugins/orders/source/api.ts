@@ -58,6 +58,6 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
 function stateOf(document: CursorDocument | undefined, leased: boolean) {
   if (leased) return 'running';
   if (document === undefined) return 'idle';
-  // A `running` status without a lease means that the run ended without recording its result.
+  // If the saved status is `running` but nobody holds the Redis lease, publishing ended without recording its result.
   return document.status_process === 'running' ? 'interrupted' : document.status_process;
 }

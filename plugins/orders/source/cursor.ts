@@ -4,7 +4,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { type CursorDocument, LeaseLostError, RedisUnavailableError, type RunLease } from './lease.ts';
 import { readSourceIdentity } from './table.ts';
 
-/** Holds the Redis lease during a run, and saves the cursor after each page. */
+/** Holds a lease in Redis while the source publishes, so that only one process does so at a time. Saves the cursor after each page. */
 export const leaseWithCursor = (redis: RunLease, pool: Pool, duration: number): Lease => ({
   duration,
   unblock: redis.unblock,

@@ -60,7 +60,7 @@ export async function openOrders(pool: Pool, given: Omit<OrderStamp, 'identity'>
     await catchUp(pool, shape, attachment);
     return attachment;
   };
-  // Errors suggest `migrate` instead of `attach`, which would create the triggers with a different key.
+  // Error messages suggest the `migrate` command. The usual `attach` would create triggers that record the wrong key columns for orders.
   const orders = { table: 'orders', types: [ORDER_TYPE], describe: describeOrders, check, command: () => 'migrate' };
   const opened = await openTable(pool, orders, async (shape) => {
     const stamp: OrderStamp = { ...given, identity: await readSourceIdentity(pool) };

@@ -15,7 +15,7 @@ export const messageIdOf = (
   { system, identity }: Pick<OrderStamp, 'system' | 'identity'>,
 ): string => orderMessageId(identity.namespace, { id, system, table: identity.table_resource, createdAt: created_at });
 
-/** The output is deterministic. Only the product name needs JSON escaping. */
+/** Builds an order's message, which is always the same for the same row. The JSON is concatenated by hand, and only the product needs escaping. */
 export function messageOfOrder(order: SourceOrder, stamp: OrderStamp): Outgoing & { body: string } {
   const { id, product, price, created_at, security_check } = order;
   const json = `{"id":${id},"product":${JSON.stringify(product)},"price":"${price}","created_at":"${created_at}","security_check":${String(security_check)}}`;

@@ -39,7 +39,7 @@ const attachingOrders = (client: pg.Client): Step => ({
   run: async () => {
     const [settings] = await rowsOf<{ lock_timeout: string }>(client, 'show lock_timeout');
     for (const { sql } of await planOrders(client)) await client.query(sql);
-    // Restore `lock_timeout`. Attaching shortens it, but the next migration has to wait for readers.
+    // Restore `lock_timeout`. The SQL that creates the triggers shortens it, but the next migration has to wait for the table's readers.
     await client.query(`select set_config('lock_timeout', $1, true)`, [settings?.lock_timeout]);
     const table = await describeOrders(client);
     const changes = changesOf(table);

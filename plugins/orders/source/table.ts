@@ -115,7 +115,7 @@ export async function insertMadeUpOrders(
 
 type ListedOrder = SourceOrder & { published: boolean };
 
-/** Lists orders by ID. A check constraint keeps the IDs small enough for a float. */
+/** Lists orders by ID. Casting the ID to float8 loses no precision, because a check constraint limits its size. */
 export const readOrders = async (pool: Pool, after: number, limit: number): Promise<ListedOrder[]> => {
   const changes = changesOf(await describeOrders(pool));
   return askSource(pool, {

@@ -5,7 +5,7 @@ import { rowsOf } from '../../../db/pool.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { handleOrder } from '../handler.ts';
 
-/** An order's source key (`id`, `created_at`) is read from its destination row, falling back to the message body. */
+/** Tells verification how to read orders. Their source key (`id`, `created_at`) comes from the destination row, or else from the message body. */
 export const ORDER_FORMAT: OwnFormat = {
   // Only compare columns if the kind uses the default handler. A custom handler may store anything.
   storesColumns: (kind) => kind.handle === handleOrder,

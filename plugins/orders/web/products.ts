@@ -57,7 +57,7 @@ export function registerProducts(app: HttpServer, { pool }: RouteContext): void 
 }
 
 const FEED_PRODUCTS = 48;
-/** Throttles product counts to limit database load: after each count, wait this many times as long as the query took. */
+/** After counting the products, wait this many times the query's duration before counting again. This limits the database load. */
 const REST_OF_COUNT = 20;
 
 /** Returns a reader for the feed's `products` list: the best sellers and the number of distinct products ever sold. */

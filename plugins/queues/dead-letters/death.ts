@@ -123,7 +123,7 @@ function describe({ reason, queue }: Record<string, unknown>): string {
 
 const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.filter((one) => typeof one === 'string') : []);
 
-/** `headers` come from `plainHeaders`. Never throws. */
+/** Works out why and in which queue a message died. The headers must have been converted by `plainHeaders`. Never throws. */
 export function deathOf(headers: Headers, options: DeathOptions): Death {
   const entries = entriesOf(headers);
   const report = reportOf(headers, options);
@@ -147,7 +147,7 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
   };
 }
 
-/** Returns the route for a dead letter that failed again after a redrive via `sent`. Prefers that known route to a guess from the headers. */
+/** Decides where to send a dead letter that failed again after a redrive. Reuses that redrive's route, unless the new headers name the queue. */
 export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {
   const known = { ...sent, basis: sent.basis ?? 'named' };
   if (queue === undefined || basis !== 'named') return known;

@@ -1,4 +1,4 @@
-// Dramatiq stores a task's ID, retry count and error in the body. Each retry is a new message without our header.
+// Dramatiq, a Python task queue, keeps a task's ID, retry count and error in the body. Its retries lose the header that we add on a redrive.
 import { DEEPEST_NESTING, fieldsOf, isDeeperThan } from '../../../messages/body.ts';
 import { jsonIn } from '../../../messages/hide.ts';
 

@@ -142,7 +142,7 @@ async function store(
   const messages = incoming.map((one) => receivedMessageOf(one));
   const receipts = await receiveAll(messages, options);
 
-  // A dead letter with a duplicate key but a different payload is kept, too. The operator decides whether both should run.
+  // If a dead letter has the key of a stored message but a different payload, store it too. The operator decides whether both should run.
   const repeated = as === 'dead' ? receipts.filter(({ status }) => status === 'duplicate') : [];
   const rows = await readMessages(
     pool,

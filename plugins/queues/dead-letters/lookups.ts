@@ -20,17 +20,17 @@ export interface QueueRouting {
   deadLettering?: {
     exchange: string;
     routingKey?: string;
-    /** Set only if the exchange may drop a message based on its routing keys. */
+    /** The dead-letter exchange's bindings. Set only if that exchange drops messages whose routing keys match no binding. */
     bindings?: Binding[];
   };
 }
 
 export interface Lookups {
-  /** Undefined if the broker does not report the count. Since RabbitMQ 4.2.6, this lookup requires a permission on the queue. */
+  /** Counts a queue's consumers. Undefined if the broker refuses, as RabbitMQ 4.2.6 and later do when we have no permission on the queue. */
   consumersOf: (queue: string) => Promise<number | 'missing' | undefined>;
   /** Undefined if the management API is unavailable. */
   routingOf: (queue: string) => Promise<QueueRouting | undefined>;
-  /** If `through` is undefined, checks the default exchange. */
+  /** Lists the permissions we lack to send through the given exchange. Pass undefined for the default exchange. */
   missingPermissions: (through: RedriveExchange | undefined) => Promise<string[]>;
 }
 
@@ -92,7 +92,7 @@ async function readRouting({ get, vhost }: Management, queue: string): Promise<Q
   if (typeof routingKey === 'string') return { bindings, deadLettering: { exchange, routingKey } };
   const path = `/exchanges/${vhost}/${encodeURIComponent(exchange || 'amq.default')}`;
   const { type, policy, arguments: declared } = fieldsOf(await get(path));
-  // A policy may add an alternate exchange.
+  // An alternate exchange catches unmatched messages. Any policy might add one, so assume that an exchange with a policy drops nothing.
   const dropsByKey = (type === 'direct' || type === 'topic') && !policy && !fieldsOf(declared)['alternate-exchange'];
   const byKey = dropsByKey && { bindings: await bindingsAt(`${path}/bindings/source`) };
   return { bindings, deadLettering: { exchange, ...byKey } };

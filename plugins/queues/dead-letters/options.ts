@@ -19,7 +19,7 @@ export interface DeadLettersOptions {
   returnTo?: ReturnTo;
   /** How long to watch a redriven dead letter. If it does not fail again in that time, it counts as stored. Defaults to `10s`. */
   watch?: string;
-  /** How long to keep dead letters after they are sent back or discarded. `stored` also sets the resend window, which defaults to 7 days. */
+  /** How long to keep dead letters after they are sent back or discarded. `keep.stored` also sets how long they can be resent (default: 7 days). */
   keep?: AnyKind['keep'];
   /** The fields and headers to redact, by name. A redrive still sends the real values. */
   hide?: readonly string[];

@@ -6,7 +6,7 @@ import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
 export interface Changes {
   /** The value for `LETTER_HEADER`. */
   mark: string;
-  /** `cc` (the additional routing keys) and `expiration` restore values that the broker stripped when it dead-lettered the message. */
+  /** The additional routing keys. The broker stripped these and the expiration when it dead-lettered the message, so we restore both. */
   cc: readonly string[] | undefined;
   expiration: string | undefined;
   errorHeader: string | undefined;
@@ -42,7 +42,7 @@ export function propertiesFor(given: SplitProperties, changes: Changes): SplitPr
 }
 
 function reset(name: string, value: Buffer): Buffer {
-  // Keep the rest of Rascal's table, which says how the body is encrypted.
+  // The Rascal library keeps both failure history and encryption details in this header, so remove only the history.
   if (name === 'rascal') return filterTable(value, ([field]) => field !== 'error' && field !== 'recovery');
   if (!RETRY_COUNTER.test(name)) return value;
   const encoded = value.toString('latin1');

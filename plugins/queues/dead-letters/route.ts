@@ -34,7 +34,8 @@ export async function planReturn(letter: KeptLetter, options: SendingBack, broke
   const route = isShortText(target.routingKey) ? target : { ...target, ...inferKey(letter, queue, routing) };
   const { routingKey = queue, cc = [] } = route;
   const exchange = originalExchangeOf(isShortText(route.exchange) ? route.exchange : '');
-  // Skip this check if the message keeps its routing keys and the broker never dead-lettered it: it is then no worse off than a new message.
+  // Refuse if another failure would lose the message. Skip the check if it keeps its routing keys and the broker never dead-lettered it,
+  // since it then runs the same risk as any new message.
   if ((route !== target || letter.headers?.['x-death']) && wouldDrop(routing, [routingKey, ...cc]))
     return {
       refusal:
@@ -95,7 +96,7 @@ function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader
 async function isCertain(queue: string, basis: Route['basis'], letter: KeptLetter, broker: Lookups): Promise<boolean> {
   if (basis === 'routingKey') return (await broker.consumersOf(queue)) !== 'missing';
   if (basis !== 'expiry') return basis === 'named';
-  // Rule out retry delay queues, which have no consumers and do not route to the dead-letter queue.
+  // The message expired in this queue, which may only be a retry delay queue. Those have no consumers and do not feed the dead-letter queue.
   if (Number(await broker.consumersOf(queue)) > 0) return true;
   const { exchange, routingKey = letter.death.routingKey } = (await broker.routingOf(queue))?.deadLettering ?? {};
   return exchange === letter.exchange && routingKey === letter.routingKey;
@@ -127,7 +128,7 @@ function wouldDrop(routing: QueueRouting | undefined, keys: readonly string[]): 
 /** Matches the key using topic exchange rules. */
 function matches({ pattern }: Binding, key: string): boolean {
   const words = key === '' ? [] : key.split('.');
-  // All possible counts of words matched so far, in ascending order.
+  // For each way to match the pattern so far, how many of the key's words it consumes. In ascending order.
   let counts = [0];
   for (const part of pattern === '' ? [] : pattern.split('.')) {
     const [fewest = Infinity] = counts;

@@ -1,4 +1,4 @@
-// The `deadLettersOf` handler. The first step sends the dead letter back. The second runs after `watch`, unless the message failed again.
+// The `deadLettersOf` handler. Step one sends the dead letter back. Step two marks it as stored if it survives the watch period.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
 import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';

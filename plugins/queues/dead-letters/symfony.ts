@@ -1,5 +1,5 @@
-// Symfony Messenger's default serializer stores its stamps in the body rather than in headers. A worker drops a failed message if the
-// stamps show that it has already been through a failure transport.
+// Symfony Messenger's default serializer stores message metadata ("stamps") in the body rather than in headers. A worker drops a failed
+// message if its stamps show that it has already been in a failure queue.
 import { hash } from 'node:crypto';
 import { fieldsOf } from '../../../messages/body.ts';
 import { jsonIn } from '../../../messages/hide.ts';
@@ -19,15 +19,15 @@ function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase6
   return end < 0 ? undefined : { stamps: text.slice(0, end), message: text.slice(end), isBase64 };
 }
 
-/** Strips the stamps, leaving the part of the body that is stable across failures. Non-Symfony bodies are returned unchanged. */
+/** Strips Symfony's metadata ("stamps"), leaving the part of the body that is stable across failures. Other bodies are returned unchanged. */
 export function withoutStamps(body: Buffer): Buffer {
   const envelope = splitEnvelope(body);
   return envelope ? Buffer.from(envelope.message, 'latin1') : body;
 }
 
 /**
- * Renames the failure stamps' keys so that workers ignore them. Removing the stamps would break PHP's positional references. `mark` keeps
- * the new keys unique across redrives.
+ * Hides past failures from Symfony workers by renaming the metadata entries ("stamps") that record them. Removing the entries would break
+ * PHP's positional references. The new names include a hash of `mark`, so they differ for each redrive.
  */
 export function resetStamps(body: Buffer, mark: string): Buffer {
   const envelope = splitEnvelope(body);

@@ -14,7 +14,7 @@ export interface Clearance {
   waiting: { name: string; reason: string }[];
   /** Columns to watch for values copied from hidden columns. */
   watched: { column: KnownColumn; hidden: KnownColumn[] }[];
-  /** Columns whose first values must be sampled before publishing. */
+  /** New columns that are still empty. Once they get values, we must check those for copies of hidden data before publishing them. */
   awaited: KnownColumn[];
 }
 
@@ -35,7 +35,7 @@ export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rul
 export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
   const { name, origins = [] } = table;
   const { isExact } = rules.of(name);
-  // Key the decision by pattern, so that it covers every table the pattern excludes, e.g. monthly tables that later become partitions.
+  // Builds the `allow` entry. It names the excluding pattern, if any, so that one entry covers e.g. all monthly tables that become partitions.
   const textOf = (origin: TableOrigin) => {
     const { isLeftOut, pattern = origin.name } = rules.of(origin.name);
     return `${name} from ${isLeftOut ? pattern : origin.name}`;
@@ -64,7 +64,7 @@ const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string>
   copied: 'has been copied to',
 };
 
-/** Returns the clearances by kind name, or a `TableProblem` if a column blocks the whole table. */
+/** Works out which columns each kind must withhold or watch, keyed by kind name. Returns a `TableProblem` if a column blocks the whole table. */
 export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableProblem {
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
@@ -90,8 +90,8 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
             );
         }
       }
-      // A key column cannot be withheld, since every message contains the key, so stop the whole table. Also stop if the inventory cannot
-      // be stored: after a restart, the source would assume that the column had already been published.
+      // Stop the whole table if we cannot withhold just this column. Key columns are in every message. And without a stored inventory, a
+      // restart would make the source forget that the column is withheld.
       if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
       else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
       else if (column.isWatched) {
@@ -140,7 +140,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
       : undefined;
 
   if (view.omits(name) && !column.isKey) return undefined;
-  // Listing the column in an option counts as an operator decision, unless the option was written for an earlier column with the same name.
+  // Naming a column in `columns` or `mask` approves it, unless that config was written for an earlier column with the same name.
   const isMeant = hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from));
   if ((listed || view.masks(name)) && isMeant) return undefined;
   if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
@@ -187,7 +187,7 @@ export function findUnknownEntries(
 /** Whether an unmatched config entry may have been intended for this table. */
 export function mayBeMeant(entry: string, table: KnownTable, rules: Rules): boolean {
   const [one, other] = [baseNameOf(plainNameOf(entry)), baseNameOf(plainNameOf(table.name))];
-  // For tables attached manually or created later, an exclusion entry only counts if the names are similar.
+  // A misspelled exclusion could mean any table. But if this one is already attached or was created later, we also require a similar name.
   return (
     !rules.of(entry).isLeftOut || (!table.isLater && !table.stem) || distance(one, other) <= 2 || other.includes(one)
   );

@@ -22,11 +22,11 @@ import { createRules } from './rules.ts';
 import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts';
 import type { Database } from '../../../db/pool.ts';
 
-/** Permission to publish a table, valid for the schema that the guard inspected. */
+/** Permission to publish a table. It is only valid until the table's schema changes. */
 export interface Permit {
   /** An SQL condition that holds while the permit is valid. */
   isCurrent: string;
-  /** Keyed by kind name. */
+  /** The columns that each kind must withhold or watch, keyed by kind name. */
   clearances: ReadonlyMap<string, Clearance>;
 }
 
@@ -37,7 +37,7 @@ export interface Guard {
   permitOf: (table: string) => Permit;
   /** Records that a hidden value was found in another column. The table is stopped the next time it is opened. */
   noteCopy: (table: string, columns: { to: number; from: number }) => void;
-  /** Throws if the page contains a new column's first values. Those values are sampled when the table is reopened. */
+  /** Throws if a new, previously empty column has values in this page. Reopening the table then checks them for copies of hidden data. */
   checkPage: (shape: TableShape, page: Page) => void;
   added: Addition[];
 }
@@ -153,7 +153,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   };
 }
 
-/** Returns the columns whose values in this row are long enough to compare. */
+/** Returns the columns whose values in this row are long enough that a match with hidden data would be meaningful. */
 const filledIn = (text: unknown): string[] =>
   Object.entries(typeof text === 'string' ? (JSON.parse(text) as object) : {}).flatMap(([name, value]) =>
     (typeof value === 'string' ? value : JSON.stringify(value)).length >= SHORTEST.contained ? name : [],

@@ -25,7 +25,7 @@ interface Tracing {
 interface Traced {
   found: CatalogTable;
   old: KnownTable | undefined;
-  /** False if `old` matched only by name or triggers, because the table was restored or recreated. */
+  /** True if the previous entry matched by OID. A restored or recreated table can only match by name or triggers. */
   isSame: boolean;
   table: KnownTable;
 }
@@ -222,7 +222,7 @@ function traceColumns(
   };
 }
 
-/** How many shared columns (excluding keys and timestamps) suggest a copy. Smaller overlaps are often coincidental. */
+/** Two tables that share this many columns, not counting keys and timestamps, may be copies. Smaller overlaps are often coincidental. */
 const DISTINCTIVE = 3;
 
 /** Whether a new table looks like a full or partial copy of `model`, a table with hidden data. */
@@ -268,7 +268,7 @@ function noteHiddenNames(all: readonly Traced[], models: readonly KnownTable[], 
   }
 }
 
-/** Drops origins that involve no hidden data, so that adding an option later does not retroactively flag old migrations. */
+/** Forgets where data came from unless it is hidden there now, so that hiding something later does not retroactively flag old migrations. */
 function pruned(table: KnownTable, rules: Rules): KnownTable {
   const origins = table.origins?.filter((origin) => !isCovered(rules, table, origin)) ?? [];
   const views = viewsOf(rules, table);

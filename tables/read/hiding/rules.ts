@@ -64,7 +64,7 @@ function viewOf(target: AttachedTable, { columns, formerNames = [] }: Pick<Known
     target,
     omits,
     masks: (name: string) => masked.includes(name),
-    /** Whether `except` or `map` explicitly hides the column. Being absent from `columns` does not count. */
+    /** Whether the `except` or `map` option explicitly hides the column. Merely being left out of the `columns` option does not count. */
     conceals: (name: string) => except.includes(name) || masked.includes(name),
     hides: (name: string) => omits(name) || masked.includes(name),
     mayMap: (name: string) =>
@@ -115,7 +115,7 @@ export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin):
   if (own.isExact && !table.isSuccessor && origin.how !== 'attached') return true;
   if (origin.how === 'copied') return false;
   if (!own.isExact && own.pattern === other.pattern) return true;
-  // An unrestricted origin proves nothing: an operator may have removed its config entry when the table seemed to be gone.
+  // Only compare with config entries that hide something. The original table may have none because an operator removed them when it seemed gone.
   const strict = other.targets.filter(restricts);
   return strict.length > 0 && own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)));
 }

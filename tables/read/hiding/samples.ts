@@ -1,4 +1,4 @@
-// Checks the first values in new tables and columns against the values withheld from other tables.
+// Samples new tables and columns as soon as they have data, to detect values that were copied from another table's hidden data.
 import { findAmong, findAnyValue, type Part, sampleOf } from '../../capture/copied-values.ts';
 import type { Catalog, Inventory, KnownColumn, KnownTable } from '../../capture/inventory.ts';
 import { askBriefly } from '../../capture/pages.ts';
@@ -12,14 +12,14 @@ import { holdsAnything } from './lineage.ts';
 import { isCovered, type Rules, viewsOf } from './rules.ts';
 import type { Database } from '../../../db/pool.ts';
 
-/** Identifies a column and, through the SQL condition `where`, the rows where its first values appeared. */
+/** Locates the first data to appear in a previously empty column: the table's OID, the column number, and an SQL condition for the rows. */
 export interface FirstValues {
   id: number;
   number: number;
   where: string;
 }
 
-/** Read-only mode stops filter functions from writing. The timeout cancels a slow query before the server is deemed unavailable, which would stop all tables. */
+/** Read-only mode stops user filters from writing. The timeout keeps a slow query from looking like an outage, which would stop all tables. */
 const limited = (text: string) =>
   `set transaction read only; set local statement_timeout = ${responseTimeout(3_000)}; ${text}`;
 
@@ -59,7 +59,7 @@ function divide(table: KnownTable, rules: Rules) {
   };
 }
 
-/** Records the sampled values' origins in the inventory. Resolves with a map from table name to error for failed comparisons. */
+/** Samples new columns for values that other tables hide, and records matches in the inventory. Resolves with any query errors, by table name. */
 export async function compareSamples(
   client: Database,
   { tables }: Inventory,
@@ -122,7 +122,7 @@ export async function compareSamples(
   return failures;
 }
 
-/** Where a hidden column was dropped, marks the table's new all-null columns, since those cannot contain the hidden values. */
+/** A dropped hidden column's values may have moved to a new column. Marks the new columns that are all null, since they can be ruled out. */
 export async function markEmptyColumns(client: Database, catalog: Catalog, before: Inventory, rules: Rules) {
   const known = new Map(before.tables.map((one) => [one.id, one]));
   for (const { id, name, columns } of catalog.tables) {

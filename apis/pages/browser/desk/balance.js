@@ -23,7 +23,7 @@ const ICONS = {
   stopped: 'alert',
   different: 'alert',
 };
-/** Stopped-table problem codes that have translations. */
+/** The reasons for a stopped table that have their own translation. Any other reason is shown as a generic failure. */
 const PROBLEMS = /** @type {const} */ ([
   'unusable',
   'not_attached',
@@ -55,7 +55,7 @@ const differencesOf = ({ result }) => (result ? result.missing + result.differen
 const allDifferencesOf = ({ verified = [] }) => verified.reduce((sum, one) => sum + differencesOf(one), 0);
 
 /**
- * With more messages than rows `in_flight` is negative, which is shown as 0. Scheduled and blocked messages only appear if there are any.
+ * Returns a source's row counts by state. Negative counts (more messages than rows) become 0. States that the API omits are left out.
  * @param {SourceBalance} source
  */
 export const partsOf = (source) =>
@@ -64,7 +64,7 @@ export const partsOf = (source) =>
     return count === undefined ? [] : { name, count: count && Math.max(0, count) };
   });
 
-/** Like `partsOf`, but for a webhook or queue, where some labels differ. @param {SourceBalance} source @param {Received} received */
+/** Returns the message counts by state for a webhook or queue source. @param {SourceBalance} source @param {Received} received */
 const receivedPartsOf = (source, { waiting, queues }) => [
   ...(queues.length > 0
     ? [
@@ -147,7 +147,10 @@ export function startBalance(page) {
     )}
   `;
 
-  /** Includes the untranslated `reason`, which contains the names and SQL. @param {NonNullable<SourceBalance['stopped']>[number]} stopped */
+  /**
+   * Explains why a table is stopped. Also shows the server's English text, which has the names and SQL. @param
+   * {NonNullable<SourceBalance['stopped']>[number]} stopped
+   */
   function stoppedNote({ table, problem, reason }) {
     const known = PROBLEMS.find((one) => one === problem) ?? 'failed';
     return html`<p class="note" data-part="stopped">
@@ -186,7 +189,7 @@ export function startBalance(page) {
     </li>`;
   }
 
-  /** A long list stays collapsed unless a table needs attention. @param {SourceBalance} source */
+  /** Lists the latest comparison of each table. A long list is collapsed unless a table needs attention. @param {SourceBalance} source */
   function verifiedList({ verified }) {
     if (!verified) return nothing;
     const hasProblem = verified.some((one) => differencesOf(one) > 0 || one.result?.problem);

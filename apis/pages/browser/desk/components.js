@@ -9,14 +9,14 @@ import { ask } from '../view/request.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').RedriveCommand>} RedriveCommand */
 
 /**
- * `scope` and `inWords` describe the selected dead letters and their filter to the user.
+ * A request to start an operation. `scope` is a label for the selected dead letters, and `inWords` has the labels of their filters.
  * @typedef {{ kind: 'redrive' | 'discard' | 'restore', selection: RedriveCommand['selection'], scope: string,
  *   again?: boolean, inWords?: readonly string[], onStarted?: () => void }} Command
  */
 
 /** @typedef {import('../view/page.js').Page<import('../text/desk-texts.js').DeskTexts>} DeskPage */
 /**
- * Shared by all parts of the desk. `startOperation` rejects if the API refuses the request.
+ * The context shared by all parts of the desk. `startOperation` rejects if the API refuses the request.
  * @typedef {ReturnType<typeof import('../view/session.js').withSession<DeskPage>> & {
  *   openCommand: (command: Command) => void, openLetter: (messageId: string) => void,
  *   startOperation: (path: string, wanted?: unknown) => Promise<void> }} Desk
@@ -46,10 +46,10 @@ export const SYMBOLS = {
 };
 
 /**
- * A button that only operators can use. For everyone else, its description says why.
+ * A button that is enabled only for operators. Other users get a tooltip that explains why it is disabled.
  * @param {Desk} page @param {keyof typeof SYMBOLS} kind @param {() => void} run
- * @param {{ className?: string, of?: string, isDirect?: boolean, disabledReason?: string | undefined, label?: string }} [how] `of`: what it applies to, for
- * screen readers; `isDirect`: it does not open a dialog; `disabledReason`: why it would have no effect
+ * @param {{ className?: string, of?: string, isDirect?: boolean, disabledReason?: string | undefined, label?: string }} [how] `of` names the target for
+ * screen readers. `isDirect` means that no dialog opens. `disabledReason` disables the button for operators too
  */
 export function operatorButton(page, kind, run, { className = '', of, isDirect = false, disabledReason, label } = {}) {
   const { known } = page.text;

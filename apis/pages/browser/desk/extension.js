@@ -2,18 +2,18 @@
 /** @typedef {import('typebox').Static<typeof import('../../../web/balance/unaccounted.ts').UnaccountedPage>['rows'][number]} UnaccountedRow */
 
 /**
- * Form fields that a plugin shows above the text of a body, for parts of it.
+ * Extra form fields that a plugin shows above the JSON editor, for editing parts of the message body.
  * @typedef {object} EditFields
- * @property {string} hint the hint below the text
+ * @property {string} hint the hint below the JSON editor
  * @property {(json: string, faults: Partial<Record<string, string>>) => unknown} view
- * @property {(json: string, name: string, value: string) => string} onInput returns the text after an input in any field
- * @property {(why: string) => string} fieldOfRefusal names the field that an error of the API is about; `json` is the text
+ * @property {(json: string, name: string, value: string) => string} onInput returns the updated JSON after a field has changed
+ * @property {(why: string) => string} fieldOfRefusal maps an API error to a field name, or to 'json' for the JSON editor
  */
 
 /**
  * @typedef {object} DeskExtension
  * @property {(page: Desk, letter: LetterDetails) => EditFields | undefined} [editFields]
- * @property {(page: Desk) => { columns: string[], cells: (row: UnaccountedRow) => unknown[] }} [unaccounted] replaces the columns of unaccounted rows
+ * @property {(page: Desk) => { columns: string[], cells: (row: UnaccountedRow) => unknown[] }} [unaccounted] custom columns for unaccounted rows
  */
 
 /** Plugins register their additions to the desk here. Their scripts run before the page's script. @type {DeskExtension} */

@@ -60,7 +60,7 @@ export function changeFilter(filter, change) {
   return /** @type {DeskFilter} */ (Object.fromEntries(set));
 }
 
-/** A search by message ID ignores the state and all other fields. @param {DeskFilter} filter @returns {Query} */
+/** Builds the API query. A search by message ID ignores all other fields. @param {DeskFilter} filter @returns {Query} */
 export const queryOf = (filter) =>
   filter.message_id === undefined ? { ...filter } : { message_id: filter.message_id };
 
@@ -128,7 +128,7 @@ export function createFilter(page, onChange) {
     document.getElementById('letter-search')?.focus();
   }
 
-  /** Describes all fields except the state. @param {DeskFilter} of */
+  /** Returns a label for each filter field that is set, except the state. @param {DeskFilter} of */
   function describe(of) {
     /** @type {[keyof DeskFilter, string | undefined][]} */
     const said = [
@@ -174,7 +174,7 @@ export function createFilter(page, onChange) {
   /** @param {'died_from' | 'died_before'} field @param {string} label */
   function time(field, label) {
     const set = withValue((value) => change({ [field]: isoOf(value) }));
-    // A partly typed time has an empty value. `live` avoids writing it back, which would clear the field.
+    // A partly typed time reads as ''. The `live()` directive keeps Lit from writing '' back, which would clear the field.
     return html`
       <label class="field stack note firm">
         ${label}

@@ -11,10 +11,10 @@ import { EVERY, operatorButton, whyStale } from './components.js';
 
 /** The queue depth at which a lane counts as backlogged. */
 const BACKLOG = 100;
-/** How many healthy lanes are shown initially, and how many kinds a lane lists by name. */
+/** Limits two lists: the healthy lanes that are shown initially, and the kind names that are shown per lane. */
 const FEW = 5;
 
-/** `waiting` means that a service is unavailable. @param {Lane} lane */
+/** Returns 'paused', 'waiting' (for an unavailable service), or undefined if the lane is running. @param {Lane} lane */
 function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
   if (pausedAt !== null) return 'paused';
   return service === null ? undefined : 'waiting';
@@ -26,7 +26,7 @@ const isWorthShowing = (lanes) =>
   lanes.some((lane) => laneStateOf(lane) !== undefined || (lane.ready ?? 0) >= BACKLOG || lane.line !== undefined);
 
 /**
- * `loadSchedulerLists` returns the parts for groups and scheduled messages, or starts to load them.
+ * Creates the lanes panel. `loadSchedulerLists` lazy-loads the scheduler's UI, and returns undefined until it is ready.
  * @param {Desk} page @param {() => { laneNotes: (line: NonNullable<Lane['line']>) => unknown } | undefined} loadSchedulerLists
  */
 export function createLanes(page, loadSchedulerLists) {
@@ -34,7 +34,7 @@ export function createLanes(page, loadSchedulerLists) {
   const { text, count } = page.text;
   /** @type {readonly Lane[]} */
   let lanes = [];
-  /** Names of the visible lanes. Entries are never removed, so a lane's button does not vanish when clicked. @type {Set<string>} */
+  /** Names of the visible lanes. We never remove one, so that a lane does not vanish when the user resumes it. @type {Set<string>} */
   const listed = new Set();
 
   /** Explains why a lane is paused or waiting. @param {Lane} lane */

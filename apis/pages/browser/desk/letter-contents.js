@@ -21,7 +21,7 @@ function format(body) {
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
-/** Renders the collapsible sections. A stored message's body may have been purged. @param {Desk} page @param {LetterDetails} letter */
+/** Renders the stack trace, body and headers. The body may have been purged after a success. @param {Desk} page @param {LetterDetails} letter */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
 

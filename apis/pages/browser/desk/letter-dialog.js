@@ -23,7 +23,7 @@ import { diffLines, readable } from './message-text.js';
 
 /** Unchanged lines shown around a change. */
 const AROUND = 2;
-/** Maps each diff line type to its marker and to the outcome that determines its color. */
+/** Maps each type of diff line to its prefix and its color. Colors are named after attempt outcomes. */
 const DIFF_LOOKS = { same: ['\u00a0', 'unknown'], removed: ['−', 'dead'], added: ['+', 'succeeded'] };
 /** The sender metadata fields shown in the dialog. */
 const SENT = /** @type {const} */ (['type', 'queue', 'exchange', 'routing_key']);
@@ -32,7 +32,7 @@ const LONGEST_DIFF = 300_000;
 const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash', restored: 'undo', updated: 'edit' };
 
 /**
- * The dialog for the dead letter in the URL fragment. `loadSchedulerLists` returns the parts for groups, or starts to load them.
+ * The dialog for the dead letter in the URL fragment. `loadSchedulerLists` returns undefined until the scheduler's UI has loaded.
  * @param {Desk} page
  * @param {() => { letterNote: (letter: LetterDetails, line: NonNullable<LetterDetails['line']>) => unknown } | undefined} loadSchedulerLists
  */

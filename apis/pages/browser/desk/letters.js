@@ -18,7 +18,7 @@ const MAX_BY_NAME = 1_000;
 
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 
-/** Maps each state to its icon and to the outcome that determines its color. */
+/** Maps each message state to its icon and its color. Colors are named after attempt outcomes. */
 export const LOOKS = /** @type {const} */ ({
   dead: ['dead', 'dead'],
   discarded: ['trash', 'unknown'],
@@ -43,7 +43,7 @@ export function createLetters(page, filter, sum) {
 
   const isChosen = (/** @type {string} */ id) => chosen === 'all' || chosen.has(id);
   const ids = () => list.items.map(keyOf).filter(isChosen);
-  /** An ID search can return a message in any state, so selection is disabled. Actions are still available in the dialog. */
+  /** Rows cannot be selected during a search by ID, which may find a message in any state. The message's dialog still offers the actions. */
   const canChoose = () => filter.current().message_id === undefined;
 
   /** @param {Set<string> | 'all'} which */
@@ -210,7 +210,7 @@ export function createGroups(page, filter) {
   const { formats } = page;
   const { text, count, known } = page.text;
   let showsAll = false;
-  /** The filter without the cause, so that the other groups stay in the list. */
+  /** The current filter without its cause, so that selecting one cause does not hide the others. */
   const others = () => changeFilter(filter.current(), { message_id: undefined, cause_key: undefined });
   const list = createList(page, causeOf, async (asked, signal) => {
     const query = { ...others(), ...asked };
@@ -293,7 +293,7 @@ export function createGroups(page, filter) {
   return {
     load: () => void list.load(),
     tryAgain: list.tryAgain,
-    /** The number of matching dead letters; undefined if not all groups are loaded. */
+    /** The number of dead letters that match the filter, or undefined if some may be on pages that are not loaded yet. */
     sum: () => {
       const { cause_key: chosen } = filter.current();
       const counted = list.items.filter(({ cause_key: key }) => chosen === undefined || key === chosen);

@@ -57,11 +57,11 @@ export function createSchedulerLists(page, lanes) {
     );
 
   /**
-   * A panel with the oldest blocked or held groups, which only appears and polls while there are any.
+   * A panel that lists the oldest blocked or held groups. While there are none, it is hidden and does not poll.
    * @template {{ lane: string, group: string | null, since: string, waiting: number }} Group
    * @param {'blocked' | 'held'} sort
    * @param {{ keyOf: (group: Group) => unknown, details: (group: Group) => unknown, column: string, cell: (group: Group) => unknown }} how
-   *   `column` and `cell` add a column to the list of all groups
+   *   `column` and `cell` define an extra column for the "Show all" dialog
    */
   function groupPanel(sort, { keyOf, details, column, cell }) {
     /** @typedef {{ groups: Group[], next: string | null }} Answer */

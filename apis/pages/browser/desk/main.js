@@ -40,7 +40,7 @@ const line = () =>
 
 /** @type {{ hurry: () => void } | undefined} */
 let letter;
-// Once loaded, the dialog tracks URL changes itself.
+// Lazy-loads the dead letter dialog. After that, the dialog watches the URL and opens itself.
 const startLetterDialog = onDemand(page, async () => {
   const { createLetterDialog } = await import('./letter-dialog.js');
   return () => (letter ??= createLetterDialog(page, loadSchedulerLists));

@@ -48,7 +48,7 @@ export function diffLines(before, after) {
 }
 
 /**
- * Finds the next common line, from line `i` of `a` and line `j` of `b` on. Returns the ends of both if there is none nearby.
+ * Returns the indexes of the next matching lines, starting at `a[i]` and `b[j]`. If no match is nearby, returns the arrays' lengths.
  * @param {string[]} a @param {string[]} b @param {number} i @param {number} j @returns {[i: number, j: number]}
  */
 function nextCommon(a, b, i, j) {
@@ -60,7 +60,7 @@ function nextCommon(a, b, i, j) {
 }
 
 /**
- * The initial text of an edit. Its message ID is the one that the message is stored under, which cannot change.
+ * Returns the initial JSON for the edit form. It always contains the stored message ID, because an edit cannot change the ID.
  * @param {Pick<LetterDetails, 'message_id' | 'body' | 'template' | 'received'>} letter
  * @returns {{ text: string, is: 'as_it_was' | 'given_its_id' | 'empty' | 'too_large' }}
  */

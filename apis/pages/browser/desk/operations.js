@@ -13,7 +13,7 @@ import { bar, EVERY, legendEntry, openTable, operatorButton, SYMBOLS, whyStale }
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operations.ts').OperationMessagePage>} OperationMessagePage */
 /** @typedef {'pause' | 'resume' | 'cancel'} Control */
 
-/** `FEW` operations are shown initially, and each click on "More" adds `MORE`. `MAX_AT_ONCE` is the page size limit per request. */
+/** How many operations to show initially, to add per click on "More", and to fetch per request, respectively. */
 const FEW = 8;
 const MORE = 50;
 const MAX_AT_ONCE = 200;
@@ -27,8 +27,8 @@ export function controlsOf({ state }) {
 }
 
 /**
- * Splits the messages of an operation into parts that add up to its total. `on_the_way`: published, outcome not known yet.
- * `marked`: discarded or restored, so there is no outcome.
+ * Splits an operation's messages into progress bar segments. `on_the_way` counts published messages with no outcome yet.
+ * `marked` counts messages that need no further processing, such as discarded or restored ones.
  * @param {Operation} operation
  */
 export function progressOf(operation) {
@@ -46,7 +46,7 @@ export function progressOf(operation) {
 }
 
 /**
- * Explains why an operation is waiting or stopped; empty if it is running. Errors are quoted as reported.
+ * Explains why an operation is waiting or was stopped by its canary, or returns ''. Error messages are not translated.
  * @param {Pick<Desk, 'text' | 'formats'>} page @param {Operation} operation
  */
 export function whyItStands({ text: { text, count }, formats }, { waits_for: why, stopped_by: stopped, canary }) {

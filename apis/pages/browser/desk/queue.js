@@ -9,9 +9,9 @@ import { EVERY, operatorButton, whyStale } from './components.js';
 /** @import { LetterSummary } from './filter.js' */
 
 /**
- * Polls the number of dead letters, which also monitors the connection.
+ * Polls the dead letter counts. The same requests drive the connection indicator.
  * @param {Desk} page
- * @param {(summary: LetterSummary, hasChanged: boolean) => void} onAnswer `hasChanged`: the lists have to be reloaded
+ * @param {(summary: LetterSummary, hasChanged: boolean) => void} onAnswer `hasChanged` means that the lists need a reload
  */
 export function startQueue(page, onAnswer) {
   const { notices, session } = page;

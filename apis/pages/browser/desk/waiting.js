@@ -19,7 +19,7 @@ import { operatorButton } from './components.js';
 
 const { text, count } = schedulerText;
 
-/** Reload callbacks for open dialogs and group panels. They also run after a rejected request, which implies stale data. @type {Set<() => void>} */
+/** Callbacks that reload open dialogs and panels after a change. They also run if it is rejected, since that suggests stale data. @type {Set<() => void>} */
 export const reloads = new Set();
 
 /** @param {Named} message */
@@ -29,7 +29,7 @@ const nameOf = ({ title, kind }) => title ?? kind ?? '';
 export const linkTo = (message) =>
   html`<a href=${messageLink.hashOf(message.message_id)}>${foreignText(nameOf(message))}</a>`;
 
-/** Posts a change and announces `success` if it goes through. @param {Desk} page @param {string} path @param {string} success */
+/** Posts a change. If it succeeds, announces the given text to screen readers. @param {Desk} page @param {string} path @param {string} success */
 async function sendChange(page, path, success) {
   await page
     .withLogin(() => post(path))
@@ -56,7 +56,7 @@ export const releaseButton = (page, id, group) =>
   );
 
 /**
- * The buttons for a waiting message.
+ * Renders the "Run now" and "Cancel" buttons for a waiting message.
  * @param {Desk} page @param {Named} message @param {{ isRunning?: boolean, isDue?: boolean }} [state]
  */
 function waitingButtons(page, message, { isRunning = false, isDue = false } = {}) {

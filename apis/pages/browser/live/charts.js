@@ -25,7 +25,7 @@ export function startCharts(page) {
       formats.minute(minute.at),
       ...shown.map((outcome) => formats.number(minute[outcome])),
     ]);
-    // Check the rates too, because they include new attempts whose bucket is still incomplete.
+    // The buckets do not include the most recent attempts yet, so also check the live rates before showing the system as idle.
     const isQuiet =
       OUTCOMES.every((outcome) => sum[outcome] === 0) &&
       Object.values(state.rates.outcomes).every((rate) => rate === 0);
@@ -112,8 +112,8 @@ export const asTable = (title, columns, rows) =>
   </details>`;
 
 /**
- * Returns the bars of the chart as one path per outcome, in a box of `BARS` by 100. Dead letters point downwards, so that they
- * can be recognized without color. `axis` is the y position of the zero line, `top` the value at the upper edge.
+ * Returns one SVG path per outcome, for a view box of `BARS` by 100 units. Bars for dead letters point down, so that they are
+ * recognizable without color. Also returns the y position of the zero line and the value at the top edge.
  * @param {readonly Bucket[]} buckets oldest first
  */
 export function outcomeBars(buckets) {
@@ -145,7 +145,7 @@ export function roundUp(value) {
   return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
 
-/** Sums the buckets. `succeeded` excludes messages that ended early. @param {string} at @param {readonly Bucket[]} buckets */
+/** Sums the buckets, counting messages that ended early separately from other successes. @param {string} at @param {readonly Bucket[]} buckets */
 function addUp(at, buckets) {
   const sum = { at, succeeded: 0, ended: 0, retrying: 0, dead: 0 };
   for (const { ended_early: ended = 0, ...bucket } of buckets) {
@@ -166,14 +166,14 @@ export function byMinute(buckets) {
   });
 }
 
-/** Caps the number of empty rows, because MAX_ATTEMPTS can be as high as 1,000. */
+/** The chart has a row for each possible attempt, even if empty. Cap those rows, because MAX_ATTEMPTS can be as high as 1,000. */
 const MAX_ROWS = 12;
 
 /** Returns a row for each possible attempt. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */
 export function attemptRows(needed, maxAttempts) {
   const messages = new Map(needed.map(({ attempt, messages: n }) => [attempt, n]));
   const first = Array.from({ length: Math.min(maxAttempts, MAX_ROWS) }, (_, index) => index + 1);
-  // Messages may have needed more attempts before MAX_ATTEMPTS was lowered.
+  // Also include higher attempt numbers found in the data, such as those from before MAX_ATTEMPTS was lowered.
   const attempts = [...new Set([...first, ...messages.keys()])].slice(0, 2 * MAX_ROWS);
   return attempts.map((attempt) => ({ attempt, messages: messages.get(attempt) ?? 0 }));
 }

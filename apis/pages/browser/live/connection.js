@@ -20,10 +20,10 @@ const LOGIN_ENDED = 4401;
 /** `connecting` also covers reconnecting. @typedef {'connecting' | 'waiting' | 'live'} ConnectionState */
 
 /**
- * Keeps one connection to the feed. It resumes after the last frame received, and reconnects with backoff when the connection
- * is lost or silent, or when a frame is missing.
+ * Maintains a WebSocket connection to the feed. Reconnects with backoff if the connection drops, goes silent or skips a frame.
+ * Where possible, it resumes after the last frame received.
  * @param {(frame: ServerFrame) => void} onFrame
- * @param {(state: ConnectionState, triedAt?: number) => void} onState `triedAt`: milliseconds since 1970
+ * @param {(state: ConnectionState, triedAt?: number) => void} onState `triedAt` is the time of the next try, in epoch milliseconds
  * @param {() => string} [tokenOf] the token for the next connection, or an empty string
  */
 export function createConnection(onFrame, onState, tokenOf = () => '') {
@@ -34,7 +34,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
   let failures = 0;
   /** When the connection went live, in epoch milliseconds. */
   let liveSince = 0;
-  /** Timeout for the next frame, or delay before the next attempt. @type {ReturnType<typeof setTimeout> | undefined} */
+  /** While connected, the timeout for the next frame. Otherwise, the reconnect timer. @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
 
   function connect() {
@@ -54,7 +54,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
       if (socket !== opened) return;
       if (tokenOf() === token || event.code !== LOGIN_ENDED) lose();
       else {
-        // The session was renewed in the meantime.
+        // The server rejected the old token, but we already have a new one, so reconnect immediately.
         stop();
         connect();
       }
@@ -118,7 +118,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let hiding;
   /**
-   * The last lost connection, until the page reports what happened since. `behind` counts the missed frames still to come.
+   * Tracks a disconnect until we have told the user what they missed. `behind` is the number of frames still to be replayed.
    * @type {{ at: number, before: Totals, behind: number, hasGap: boolean } | undefined}
    */
   let loss;
@@ -150,7 +150,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
   /** @param {ConnectionState} next */
   function onState(next, at = 0) {
     connection = next;
-    // Keep the notice visible while reconnecting.
+    // Resetting `triedAt` would hide the "connection lost" notice, so keep the value while reconnecting.
     if (next !== 'connecting') triedAt = at;
     if (next === 'waiting') {
       // Browsers do not reveal why a handshake failed, so check whether the session has ended.

@@ -3,10 +3,10 @@
 
 /**
  * @typedef {object} LiveExtension
- * @property {((page: LivePage) => (frame: ServerFrame) => void)[]} parts each starts a part of the page, and returns its listener for the feed
+ * @property {((page: LivePage) => (frame: ServerFrame) => void)[]} parts each sets up a page section and returns its feed listener
  * @property {(page: Pick<LivePage, 'formats'>, message: object) => string | undefined} [amountOf] a value to show next to a title
  * @property {(page: LivePage, totals: Totals) => string | undefined} [storedNote] a note below the number of stored messages
- * @property {(page: LivePage, details: MessageDetails) => [name: string, value: unknown][]} [factsOf] replaces the source in the dialog of a message
+ * @property {(page: LivePage, details: MessageDetails) => [name: string, value: unknown][]} [factsOf] replaces "Source" in the message dialog
  */
 
 /** Plugins register their additions to the live page here. Their scripts run before the page's script. @type {LiveExtension} */

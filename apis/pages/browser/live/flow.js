@@ -7,7 +7,7 @@ import { sumOf } from './state.js';
 
 /** Splits a title into lines of 21 characters. At most three are shown. */
 const LINE = /.{1,21}/gsu;
-/** Each component uses the color of an outcome. @type {Partial<Record<PartName, string>>} */
+/** The colors of the diagram's boxes. Colors are named after attempt outcomes. @type {Partial<Record<PartName, string>>} */
 const COLORS = { attempts: 'running', retry: 'retrying', destination: 'succeeded', dead: 'dead' };
 
 /** Draws the system as a diagram with counts and rates, and as a table for screen readers. @param {LivePage} page */
@@ -50,7 +50,7 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
     const { parts, others } = flowNumbers(state);
     const { box, places } = narrow.matches ? tall : wide;
     const names = /** @type {PartName[]} */ (Object.keys(places));
-    // If there are fewer than two sources, hide the unused slots, which have no title.
+    // The diagram has two boxes for sources. Hide any that are unused, which we recognize by their empty title.
     const shown = names.map((name) => show(name, parts[name], places[name])).filter(({ row: [title] }) => title !== '');
     const columns = [text('flow.table.part'), text('flow.table.number'), text('flow.table.rate')];
     const rows = shown.map(({ row }) => row);
@@ -72,11 +72,11 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
 }
 
 /**
- * The count of a component and the messages per second that reach it; undefined while unavailable.
+ * The numbers for one box in the diagram: its message count and its rate per second. Each is undefined if unavailable.
  * @typedef {{ name: string | undefined, number: number | undefined, rate: number | undefined }} FlowNumber
  */
 
-/** Picks the two sources with the most messages; `others` is the number of remaining sources. @param {FeedState} state */
+/** Computes the diagram's counts and rates. Only the two sources with the most messages get a box. @param {FeedState} state */
 export function flowNumbers({ totals, rates, queues, connections }) {
   const isBrokerAway = connections.broker.state === 'away';
   /** @param {number | undefined} number @param {number} [perSecond] @param {string} [name] @returns {FlowNumber} */
@@ -110,8 +110,8 @@ export function flowNumbers({ totals, rates, queues, connections }) {
 }
 
 /**
- * The layout of the diagram, in units of its view box. `way` is the path that leads from a source to the queue, from the
- * retries back to the queue, or to any other component from the one before it. `label` is the position of its rate.
+ * The diagram's layout, in view box units. `way` is the SVG path of the arrow into a box (for a source, out of it). The queue's
+ * arrow is the one that comes from the retries. `label` is where the arrow's rate is shown.
  * @typedef {'source_1' | 'source_2' | 'queue' | 'attempts' | 'retry' | 'destination' | 'dead'} PartName
  * @typedef {{ at: [x: number, y: number], way: string, label?: [x: number, y: number] }} Place
  * @typedef {{ box: string, places: Record<PartName, Place> }} FlowLayout

@@ -43,7 +43,7 @@ export function startLiveMessages(page, kinds) {
     if (waiting > 0 && isHeld) return count('messages.held', waiting);
     if (chosen !== '') return text('messages.of-kind');
     const sample = attempts.sampled(performance.now());
-    // The list may be incomplete, because the feed only samples bursts and the unrecorded successes of table copies.
+    // The list may be incomplete, because the feed sends only a sample of attempts during bursts and for successfully copied rows.
     const counted = state.buckets.reduce((sum, { succeeded, retrying, dead }) => sum + succeeded + retrying + dead, 0);
     const lacksSome = attempts.shown().length + waiting < Math.min(ROWS, counted);
     if (sample === undefined) return lacksSome ? count('messages.some', counted) : text('messages.all');
@@ -120,7 +120,7 @@ export function startLiveMessages(page, kinds) {
   };
 }
 
-/** If the attempt limit is higher than this, rows show numbers only, without dots. */
+/** Each row draws one dot per allowed attempt, unless that would take more than this many dots. */
 const MAX_MARKS = 8;
 
 /**
@@ -173,8 +173,8 @@ const withoutCopies = (events) => [...new Map(events.map((event) => [attemptKey(
 const SPAN = 3_000;
 
 /**
- * The attempts of the live list. A burst is shown a few at a time, oldest first, so that a reader can follow. If there are too
- * many, the list becomes a sample: newer attempts replace older ones, but dead letters are kept.
+ * Buffers attempts for the live list. A burst is shown a few at a time, oldest first, so that the user can follow it. If the
+ * buffer overflows, older attempts are dropped, but up to half of it is reserved for dead letters.
  * @param {number} most size of the list and of its backlog @param {readonly AttemptEvent[]} last newest first
  */
 export function createAttemptList(most, last) {
@@ -216,7 +216,10 @@ export function createAttemptList(most, last) {
   };
 }
 
-/** Prefers dead letters, then the newest attempts. @param {readonly AttemptEvent[]} events newest first @param {number} limit */
+/**
+ * Picks which attempts to keep: dead letters for up to half the limit, then the newest others. @param {readonly AttemptEvent[]} events
+ * newest first @param {number} limit
+ */
 export function chooseAttempts(events, limit) {
   if (events.length <= limit) return [...events];
   const dead = events.filter((event) => event.outcome === 'dead').slice(0, Math.ceil(limit / 2));

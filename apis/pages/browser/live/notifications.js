@@ -6,7 +6,7 @@ import { extension } from './extension.js';
 
 /** @import { LivePage, ServerFrame } from './state.js' */
 
-/** How many arrival IDs to remember, to avoid announcing a message a second time when it is stored. */
+/** We remember this many messages that were announced on arrival, so that we do not announce them again when they are stored. */
 const MAX_ARRIVALS = 200;
 
 /** The minimum interval between screen reader announcements, in milliseconds. */

@@ -5,7 +5,7 @@ import { foreignText, icon } from '../view/html.js';
 /** @import { LivePage } from './state.js' */
 
 /**
- * A kind with its tables, or a table that has no kind.
+ * A row of the overview: either a kind with its source tables, or a table that has no kind.
  * @typedef {{ name: string, verdict: Overview['verdict'], problems: Problem[], kind?: KindOverview, tables: TableOverview[] }} Row
  */
 

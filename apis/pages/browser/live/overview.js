@@ -15,15 +15,15 @@ const EVERY = 2_000;
 /** The collapsed table shows `FEW` rows, or up to `MAX` if more rows have problems. */
 const FEW = 6;
 const MAX = 10;
-/** The maximum number of kinds listed in the verdict banner. */
+/** The health banner at the top of the page names at most this many kinds that have problems. */
 const NAMED = 5;
 const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
 
 const hasProblem = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVERITY.warning;
 
 /**
- * One row for each kind with its tables, and one for each table without a kind. Rows with problems come first, then active ones. The order
- * does not depend on rates, so that rows stay where they are. @param {Overview} overview @returns {Row[]}
+ * Builds one row per kind, plus one per table without a kind. Rows with problems come first, then active ones. We do not
+ * sort by rate, because rows would keep jumping around. @param {Overview} overview @returns {Row[]}
  */
 function rowsOf({ kinds, tables }) {
   const names = new Set(kinds.map(({ kind }) => kind));

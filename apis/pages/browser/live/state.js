@@ -8,7 +8,7 @@
 /** @typedef {import('../view/page.js').Page<typeof import('../text/live-texts.js').liveTexts>} FirstPage */
 
 /**
- * `refresh` redraws all parts one by one; `draw` redraws them immediately, in response to the user.
+ * The live page's context. `refresh()` spreads a redraw over several frames. `draw()` redraws at once, for responses to user input.
  * @typedef {ReturnType<typeof import('../view/session.js').withSession<FirstPage>> & { state: FeedState, refresh: () => void,
  *   openMessage: (messageId: string) => void }} LivePage
  */
@@ -23,7 +23,7 @@ export const BARS = 150;
 export function createFeedState() {
   const connecting = /** @type {const} */ ({ state: 'connecting', since: '' });
   const state = {
-    /** False until the first snapshot. */
+    /** False until the live feed has sent the initial state. */
     known: false,
     at: '',
     maxAttempts: 5,
@@ -61,8 +61,8 @@ export function sumOf({ sources }) {
 }
 
 /**
- * Explains why there are no attempts to show. The feed only knows those since its process connected to the broker, and a first copy of a
- * small table can be over by then.
+ * Explains why there are no attempts to show. The feed only sees attempts made after the web process connected to the broker, so it
+ * may have missed the entire initial copy of a small table.
  * @param {Pick<LivePage, 'text' | 'formats'> & { state: Pick<FeedState, 'at' | 'connections' | 'bucketSeconds'> }} page
  */
 export function whyQuiet({ text: { text }, formats, state }) {

@@ -7,7 +7,7 @@ import { extension } from './extension.js';
 /** Animations are disabled above this many attempts per second. */
 const BUSY = 50;
 
-/** The four totals at the top, and the instructions for an empty system. @param {LivePage} page */
+/** Renders the four totals at the top of the page, plus getting-started instructions if there are no messages yet. @param {LivePage} page */
 export function startTotals(page) {
   const { formats, state, drawings, clock, announce } = page;
   const { text, count, known } = page.text;

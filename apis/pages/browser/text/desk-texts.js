@@ -206,7 +206,7 @@ export const deskTexts = {
 };
 
 /**
- * All texts of the desk, including those that its dialogs add when they are loaded.
+ * All of the desk's UI strings, including those of lazy-loaded dialogs.
  * @typedef {typeof deskTexts & typeof import('./letter-texts.js').letterTexts & typeof import('./command-texts.js').commandTexts &
  *   typeof import('./audit-texts.js').auditTexts} DeskTexts
  */

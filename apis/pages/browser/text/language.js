@@ -20,7 +20,7 @@ function once(make) {
 /** @template {Texts} T @param {T} texts @param {string} locale */
 export function createText(texts, locale) {
   const numbers = once(() => new Intl.NumberFormat(locale));
-  /** Looks up the translation for `key`, falling back to `otherwise`. @param {string} key @param {string} otherwise */
+  /** Looks up a translation, and returns the fallback text if there is none. @param {string} key @param {string} otherwise */
   const known = (key, otherwise) =>
     (Object.hasOwn(texts, key) && texts[key]?.[locale === 'pt-BR' ? 1 : 0]) || otherwise;
   /** @param {string} template @param {Record<string, string | number>} values */
@@ -33,7 +33,7 @@ export function createText(texts, locale) {
     /** @param {keyof T & string} key @param {Record<string, string | number>} [values] */
     text: (key, values = {}) => fill(known(key, key), values),
     /**
-     * Returns the text for a number, in the singular or the plural. `{n}` is that number unless `values` has another.
+     * Returns the singular or plural form of a string. The placeholder `{n}` becomes the formatted number, unless `values.n` is set.
      * @param {keyof T & string} key @param {number} n @param {Record<string, string | number>} [values]
      */
     count: (key, n, values = {}) => {
@@ -78,7 +78,7 @@ export function createFormats(locale) {
     rate: (value) => (value < 10 ? one() : whole()).format(value),
     /** @param {number} share 0 to 1 */
     percent: (share) => percent().format(share),
-    /** Formats a decimal string without losing precision. Other strings, which dead letters may contain, pass through. @param {string} amount */
+    /** Formats a decimal string without losing precision. Invalid amounts, as found in dead letters, are returned as is. @param {string} amount */
     money: (amount) =>
       /^-?\d+(\.\d+)?$/.test(amount) ? cents().format(/** @type {Intl.StringNumericLiteral} */ (amount)) : amount,
     /** Formats a shop price with its currency symbol. @param {string} amount */

@@ -1,8 +1,8 @@
 /** Maps keys to translations. @typedef {Record<string, [english: string, portuguese: string]>} Texts */
 
 /**
- * The texts shared by all pages, in English and Brazilian Portuguese. `{name}` is a placeholder. `{row|rows}` picks the
- * singular or plural form; `count` fills in such texts.
+ * UI strings shared by all pages, in English and Brazilian Portuguese. `{name}` is a placeholder. `{row|rows}` gives the
+ * singular and plural forms, and only works with `count()`.
  * @satisfies {Texts}
  */
 export const texts = {

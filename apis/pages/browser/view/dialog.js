@@ -4,7 +4,7 @@ import { draw, iconButton } from './html.js';
 /** @import { Page } from './page.js' */
 
 /**
- * `first` selects the element that gets the focus; by default that is the title. `foot` contains the buttons of a form.
+ * `first` is a CSS selector for the element to focus (by default, the title). `foot` renders the buttons and makes the dialog a form.
  * @typedef {{ title: string | (() => string), id?: string, className?: string, first?: string, view: () => unknown, foot?: () => unknown,
  *   onClose?: () => void }} DialogOptions
  */
@@ -38,11 +38,11 @@ export function openDialog(page, { title, id = '', className = '', view, foot, f
   }
 
   dialog.addEventListener('click', (event) => {
-    // The dialog has no padding, so this is a backdrop click. Forms stay open to avoid losing input.
+    // The contents cover the whole dialog, so a click on the element itself is on the backdrop. Forms stay open to avoid losing input.
     if (event.target === dialog && !foot) close();
   });
   dialog.addEventListener('close', () => {
-    // If the previously focused element is gone, focus the underlying dialog. `activeElement` may still point into the closed dialog.
+    // If the browser could not restore the focus (it is nowhere, or still in the closed dialog), move it to the topmost open dialog.
     const focused = document.activeElement;
     const isLost = focused === null || focused === document.body || dialog.contains(focused);
     if (isLost) [...document.querySelectorAll('dialog[open]')].at(-1)?.querySelector('h2')?.focus();
@@ -59,8 +59,8 @@ export function openDialog(page, { title, id = '', className = '', view, foot, f
 }
 
 /**
- * Loads a module on first use. Calls made while it is loading share one call, so that a double click opens one dialog. If
- * loading fails, a dialog says so, the call resolves with undefined, and the next call tries again.
+ * Wraps a lazy-loaded function. Calls made during loading are merged into one, so that a double click opens only one dialog. If
+ * loading fails, we show an error dialog and resolve with undefined. The next call tries again.
  * @template {unknown[]} Given
  * @template Result
  * @param {Pick<Page, 'text' | 'drawings'>} page
@@ -91,8 +91,8 @@ export function onDemand(page, load) {
 const LOAD_AGAIN = 5_000;
 
 /**
- * Returns a function for views, which returns a part of the page once it has been loaded. Its first call starts the loading, and the page
- * is redrawn afterward.
+ * Returns a synchronous getter for a lazy-loaded part of the page. The first call starts the load. The getter returns undefined until
+ * the load has finished, at which point the page is redrawn.
  * @template Part @param {Pick<Page, 'draw'>} page @param {() => Promise<Part>} load
  */
 export function whenLoaded(page, load) {

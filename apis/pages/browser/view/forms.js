@@ -19,7 +19,7 @@ const attributes = (values) =>
  * A form field with its label, a hint and a validation error.
  * @param {string} name @param {string} label
  * @param {{ hint?: string, fault?: string | undefined, unit?: string, value?: string,
- *   [attribute: string]: string | number | boolean | undefined }} [how] `rows` makes it a text area
+ *   [attribute: string]: string | number | boolean | undefined }} [how] set `rows` to get a text area
  */
 export function field(name, label, { hint = '', fault = '', unit, value = '', ...others } = {}) {
   const id = `field-${name}`;
@@ -41,8 +41,8 @@ export function field(name, label, { hint = '', fault = '', unit, value = '', ..
 /** Values or validation errors by field name. @typedef {Record<string, string>} Values */
 
 /**
- * Opens a dialog with a form and closes it once the form is sent. Validation errors appear with the first attempt to send
- * and disappear as soon as they are fixed. If sending fails, everything that was typed stays.
+ * Opens a form in a dialog, which closes after a successful submit. Validation errors first appear when the user submits,
+ * and disappear as they are fixed. If the request fails, the user's input is kept.
  * @param {Pick<Page, 'text' | 'drawings'>} page
  * @param {Omit<DialogOptions, 'view' | 'foot'> & {
  *   view: (faults: Values) => unknown,
@@ -52,8 +52,8 @@ export function field(name, label, { hint = '', fault = '', unit, value = '', ..
  *   send: (values: Values) => Promise<void> | void,
  *   explain?: (error: unknown) => { failure?: unknown, faults?: Values },
  *   cancel?: string,
- * }} options `submit` is the submit button. `isInvalid` returns the browser's own validation. `explain` translates an error
- *   of `send`. `cancel` labels the button that closes the form; an empty label omits it
+ * }} options `submit` renders the submit button. `isInvalid` reports the browser's validation result. `explain` turns a failed
+ *   request into error messages. `cancel` is the cancel button's label, or '' for no button
  */
 export function openForm(
   page,
@@ -106,7 +106,7 @@ export function openForm(
   form.addEventListener('input', ({ target }) => {
     const { name, value } = /** @type {HTMLInputElement} */ (target);
     onInput?.(name, value);
-    // Keeps the server's errors for the other fields.
+    // Revalidating replaces all errors. Keep those that the server reported for fields other than the edited one.
     const before = faults;
     if (wasTried) validate();
     faults = { ...before, [name]: '', ...faults };

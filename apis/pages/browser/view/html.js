@@ -1,14 +1,14 @@
 import { html, nothing, render } from 'lit-html';
 
-// Templates escape all text, so data never becomes markup. Set inline styles with the property `.style=${...}`: the content
-// security policy forbids the attribute, and therefore `styleMap`.
+// Templates escape all text, so data never becomes markup. Set inline styles with `.style=${...}`, because our content security policy
+// blocks the style attribute, which `styleMap` relies on.
 
 /** Elements that `draw` has rendered into. @type {WeakSet<HTMLElement>} */
 const drawn = new WeakSet();
 
 /**
- * Renders into an element. The first call replaces the placeholder in the page's markup. If the focused element disappears,
- * `otherwise` gets the focus.
+ * Renders into an element. The first call replaces the static placeholder. If rendering removes the focused element, the focus
+ * moves to the fallback element in the third argument.
  * @param {HTMLElement} parent @param {unknown} content @param {HTMLElement | null} [otherwise]
  */
 export function draw(parent, content, otherwise) {
@@ -25,7 +25,7 @@ export function draw(parent, content, otherwise) {
 /** An icon from `icons.svg`, hidden from screen readers. @param {string} name */
 export const icon = (name) => html`<svg class="icon" aria-hidden="true"><use href=${`icons.svg#${name}`}></use></svg>`;
 
-/** Isolates user-provided text, so that its direction cannot affect surrounding text. @param {string} text @param {string} [className] */
+/** Wraps user-provided text, so that right-to-left characters cannot reorder the text around it. @param {string} text @param {string} [className] */
 export const foreignText = (text, className) => html`<bdi dir="auto" class=${className ?? nothing}>${text}</bdi>`;
 
 /** Like `getElementById`, but throws if the element is missing. @param {string} id */

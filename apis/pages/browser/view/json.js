@@ -7,7 +7,7 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Returns undefined for invalid JSON. @param {string} text @returns {unknown} */
 export function parseJson(text) {
   try {
-    // Validate the original text first, because marking could hide an invalid number.
+    // Validate the original text first, because the next step turns some numbers into strings, which would hide malformed ones.
     JSON.parse(text);
     const marked = text.replace(STRING_OR_NUMBER, (token) =>
       token.startsWith('"') || String(Number(token)) === token ? token : `"${MARK}${token}"`,

@@ -4,7 +4,7 @@ import { mayPass, whyItFailed } from './request.js';
 /** Parameters for one page of a list. @typedef {{ after: string | undefined, limit: string }} Asked */
 
 const PAGE = 50;
-/** Longer lists are not reloaded automatically when something changes. */
+/** Lists with more items than this are not reloaded automatically when the data changes. */
 export const MAX = 200;
 
 /**
@@ -12,7 +12,7 @@ export const MAX = 200;
  * @template Item
  * @param {Pick<Page, 'text' | 'draw'>} page @param {(item: Item) => string} keyOf
  * @param {(asked: Asked, signal: AbortSignal) => Promise<{ items: readonly Item[], next: string | null }>} read
- * @param {'failed' | 'search.failed'} [failed] the text for an error
+ * @param {'failed' | 'search.failed'} [failed] the translation key of the error message
  */
 export function createList(page, keyOf, read, failed = 'failed') {
   let asking = new AbortController();
@@ -26,7 +26,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
     isBusy: true,
     failure: '',
     /**
-     * Reloads the items shown so far, or appends the page after `after`.
+     * Reloads the items shown so far. If a cursor is given, appends the next page instead.
      * @param {{ after?: string | null, isOther?: boolean }} [how] `isOther`: the filter or order has changed
      */
     async load({ after = null, isOther = false } = {}) {

@@ -10,8 +10,8 @@ const NEW_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 const SHORTEST_PASSWORD = 12;
 
 /**
- * Returns a function that opens the login dialog and resolves with whether the user logged in. It opens above any other
- * dialog, which keeps what was typed.
+ * Returns a function that opens the login dialog and resolves with true if the user logs in. Any other dialog stays open
+ * underneath, so its input is not lost.
  * @param {Page} page @param {{ begin: (session: Session) => void }} session @param {{ why: string, canSignUp?: boolean }} login
  */
 export function createLogin(page, session, { why: usually, canSignUp = false }) {

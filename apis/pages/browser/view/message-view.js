@@ -7,10 +7,10 @@ import { factList, hint, messageState, messageTitle, relatives, stackOf, STATE_S
 /** @import { Page } from './page.js' */
 
 /**
- * The content of the dialog of a message in any state.
+ * Renders the body of the message dialog, for a message in any state.
  * @param {Page} page @param {MessageDetails} details
- * @param {{ facts?: [name: string, value: unknown][] | undefined, notes: unknown, desk: string }} how `facts` replace the source. `notes`
- *   say why the message waits, and what can be done. `desk` is the URL of the desk, and empty at the desk itself
+ * @param {{ facts?: [name: string, value: unknown][] | undefined, notes: unknown, desk: string }} how `facts` replaces the "Source" row.
+ *   `notes` explains why the message is waiting and offers actions. `desk` is the desk's URL, or '' on the desk itself
  */
 export function messageView(page, details, { facts, notes, desk }) {
   const { text: texts, formats } = page;

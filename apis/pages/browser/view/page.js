@@ -7,7 +7,7 @@ import { startTheme } from './theme.js';
 /** @import { Text, TextKey } from '../text/language.js' */
 /** @typedef {typeof import('../text/texts.js').texts} SharedTexts */
 /**
- * Shared by all parts of a page.
+ * The context shared by all parts of a page.
  * @template {SharedTexts} [T=SharedTexts] @typedef {ReturnType<typeof startPage<T>>} Page
  */
 
@@ -68,7 +68,7 @@ function everySecond(callback) {
   document.addEventListener('visibilitychange', tick);
 }
 
-/** Estimates server time, since the local clock may be wrong. Uses the smallest observed offset, which includes the least latency. */
+/** Estimates the server's time, since the local clock may be wrong. The smallest observed offset is used, as latency distorts it least. */
 function createServerClock() {
   /** How far the server's clock lags behind the local clock, in milliseconds. @type {number | undefined} */
   let behind;
@@ -119,7 +119,9 @@ function startNotices({ text }) {
       ${canDismiss ? iconButton('close', text('dismiss'), () => hide(subject)) : nothing}
     </div>`;
 
-  /** Keyed by text, so that a change creates a new element for screen readers to announce. @param {[subject: string, notice: Notice]} entry */
+  /**
+   * The key includes the text, so that changed text creates a new element, which screen readers announce. @param {[subject: string, notice: Notice]} entry
+   */
   const keyOf = ([subject, notice]) => `${subject} ${notice.text}`;
   const show = () => draw(byId('notices'), repeat(shown, keyOf, row));
 

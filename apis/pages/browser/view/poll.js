@@ -3,8 +3,8 @@ import { RequestFailed, whyItFailed } from './request.js';
 /** @import { Page } from './page.js' */
 
 /**
- * Polls the API while the page is visible, with backoff after failures, and redraws the page each time. After a 401 it stops
- * until `now` is called. A new request aborts the previous one.
+ * Polls the API while the page is visible, and redraws after each request. Backs off after failures, but does not retry a 401.
+ * Call `poll.now()` to start or restart polling. A new request aborts the previous one.
  * @template Answer
  * @param {Pick<Page, 'text' | 'draw'>} page
  * @param {{ read: (signal: AbortSignal) => Promise<Answer>, every: () => number, onAnswer: (answer: Answer) => void,
@@ -57,7 +57,7 @@ export function createPoll(page, { read, every, onAnswer, onFailure }) {
       isOn = true;
       void run();
     },
-    /** Stops polling until `now` is called. */
+    /** Stops polling. Call `poll.now()` to restart it. */
     stop: () => {
       isOn = false;
       void run();
@@ -71,7 +71,7 @@ const FIRST_DELAY = 500;
 const LONGEST_DELAY = 20_000;
 
 /**
- * Exponential backoff in milliseconds. Half of the delay is random, so that a thousand pages do not reconnect to a restarted
+ * Returns an exponential backoff delay in milliseconds. Half of it is jitter, so that browsers do not all reconnect to a restarted
  * server at the same moment.
  * @param {number} failures since the last stable connection @param {number} random from 0 up to 1
  */

@@ -50,7 +50,7 @@ export async function saveFile(path, name) {
 /** @param {string} address @param {Options} options @returns {Promise<unknown>} */
 const answerOf = async (address, options) => (await answerTo(address, options)).json().catch(() => undefined);
 
-/** Makes the API path relative, because the pages may be mounted under a prefix. @param {string} address @param {Options} options */
+/** Sends an API request. The URL is made relative, because the pages may be served under a prefix. @param {string} address @param {Options} options */
 async function answerTo(address, options) {
   const token = recall(DESK_TOKEN);
   const headers = { ...options.headers, ...(token && { 'x-desk-token': token }) };
@@ -62,8 +62,8 @@ async function answerTo(address, options) {
 }
 
 /**
- * Explains a failed request to the user, in the page's language if it has a text for the error code. Otherwise the server's
- * message is shown for invalid requests, but not for internal errors.
+ * Returns a user-facing message for a failed request. Prefers our translation of the error code. Without one, it uses the server's
+ * message for a 4xx status, and a generic message for a 5xx status.
  * @param {unknown} error @param {Pick<import('../text/language.js').Text, 'text' | 'known'>} text
  */
 export function whyItFailed(error, { text, known }) {

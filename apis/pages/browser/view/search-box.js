@@ -5,7 +5,7 @@ import { icon } from './html.js';
 /** @import { SessionPage } from './session.js' */
 
 /**
- * The box that finds any message. The results open in a dialog, as they do for `?q=` in the URL. Returns its template.
+ * Returns the template for the message search box. Results open in a dialog. If the URL has `?q=`, that search runs immediately.
  * @param {SessionPage} page @param {(found: { message_id: string, state: string }) => string} linkOf
  */
 export function createSearchBox(page, linkOf) {

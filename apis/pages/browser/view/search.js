@@ -13,12 +13,12 @@ import { STATE_SYMBOLS } from './timeline.js';
 
 const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
 
-/** How many empty pages a search fetches before it waits for the user. Each request takes about a second. */
+/** After this many requests without a match, the search pauses until the user continues it. Each request takes about a second. */
 const MAX_REQUESTS = 20;
 
 const keyOf = (/** @type {Found} */ { message_id: id }) => id;
 
-/** Opens the search dialog, which covers all states. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
+/** Opens the dialog for finding messages in any state. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
 export function openSearch(page, typed, linkOf) {
   page.addTexts(searchTexts);
   const { formats } = page;

@@ -14,7 +14,7 @@ import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 export const isPrivate = () => document.body.dataset.reading === 'private';
 const hasOutsideLogin = () => document.body.dataset.login !== undefined;
 
-/** The minimum renewal interval in milliseconds. Prevents a renewal loop when a session nears its maximum age and cannot be extended. */
+/** The minimum time between renewals, in milliseconds. Without it, a session near its maximum age would be renewed in a tight loop. */
 const LEAST_PAUSE = 10_000;
 
 /** True if the session is over halfway to expiry and the user has been active. @param {Record<'madeAt' | 'endsAt' | 'usedAt' | 'now', number>} times milliseconds */
@@ -23,7 +23,7 @@ export const isTimeToRenew = ({ madeAt, endsAt, usedAt, now }) =>
 
 /**
  * Tracks who is logged in. Only the API knows whether a token is still valid, because the browser's clock may be wrong.
- * @param {Page} page @param {() => void} onAnonymous called when `look` finds that nobody is logged in
+ * @param {Page} page @param {() => void} onAnonymous called when a session check finds that nobody is logged in
  */
 function createSession({ clock, everySecond }, onAnonymous) {
   /** @type {Session | undefined} */
@@ -43,7 +43,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
     current = next;
     if (next) isFromOutside = next.via === 'sso' || next.via === 'host';
     madeAt = performance.now();
-    // A login and each renewal return a new token; `GET /v0/session` does not.
+    // Clear the saved token on logout, and replace it after a login or renewal. `GET /v0/session` returns no token, so keep the old one.
     if (!next || next.token) remember(DESK_TOKEN, next?.token ?? '');
     if (isOther) for (const listener of listeners) listener(how);
   }
@@ -77,13 +77,13 @@ function createSession({ clock, everySecond }, onAnonymous) {
     if (key === storageKey(DESK_TOKEN)) void look();
   });
   everySecond(() => {
-    // The expiry can only be checked against the server's time.
+    // The local clock may be wrong, so do not check for expiry until we know the server's time.
     if (!current?.expires_at || !clock.isKnown()) return;
     const now = performance.now();
     const endsAt = now + Date.parse(current.expires_at) - clock.now();
     if (now >= endsAt) set(undefined, 'ended');
     else if (isTimeToRenew({ madeAt, endsAt, usedAt, now })) {
-      // Delays the next renewal if this one fails.
+      // Reset the timestamp before the request, so that a failed renewal is not retried every second.
       madeAt = now;
       void take(post('/v0/session/renew'));
     }
@@ -112,7 +112,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
 }
 
 /**
- * Adds a login to a page. `why` explains to the user what the login is for; `canSignUp` offers to create an account.
+ * Adds login support to a page. `why` is the explanation shown in the login dialog. `canSignUp` lets users create an account.
  * @template {Page} P
  * @param {P} page @param {{ why: string, canSignUp?: boolean }} login
  */
@@ -160,7 +160,7 @@ export function withSession(page, login) {
     askLogin,
     withLogin,
     /**
-     * Runs an action. If it fails, a notice under the given subject says why.
+     * Runs an action, and shows an error notice if it fails. The notice replaces any earlier one with the same subject.
      * @param {string} subject @param {() => Promise<unknown>} work @param {(why: string) => string} [explain]
      */
     attempt: async (subject, work, explain = (why) => why) => {
@@ -176,7 +176,7 @@ export function withSession(page, login) {
 }
 
 /**
- * Draws `main` and, in the header, who is logged in. Announces each login and logout.
+ * Renders the main content and the header's login status on each redraw. Announces logins and logouts to screen readers.
  * @param {SessionPage} page
  * @param {() => unknown} [main]
  */

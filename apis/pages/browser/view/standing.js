@@ -14,7 +14,7 @@ export const groupKey = (key, className) =>
   key === null ? html`<span class="quiet">${text('line.group.hidden')}</span>` : foreignText(key, className);
 
 /**
- * Says why a message waits in the scheduler, or what it blocks. Without `more`, it links to the desk, where operators can change that.
+ * Explains why a message is waiting in the scheduler, or that it blocks its group. Links to the desk, unless other content is passed.
  * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {QueuePosition} position
  * @param {unknown} [more]
  */

@@ -4,7 +4,7 @@ import { recall, remember } from './remembered.js';
 /** @import { Text } from '../text/language.js' */
 
 /**
- * Makes a button cycle through its states. The state is saved under `name`.
+ * Makes a button cycle through its states on each click. The state is saved in local storage under the given name.
  * @template {string} State
  * @param {HTMLElement} button @param {string} name @param {Record<State, string>} icons by state; the first is the default
  * @param {(state: State) => void} use called immediately and after each click

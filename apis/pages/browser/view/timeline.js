@@ -12,7 +12,7 @@ import { ask } from './request.js';
 /** @import { SessionPage } from './session.js' */
 
 /**
- * `max_attempts` is the limit per cycle, if known.
+ * The message fields that the timeline needs. `max_attempts` is the limit per cycle, if known.
  * @typedef {{ message_id: string, state: string, timeline: TimelineAttempt[], max_attempts?: number,
  *   next_attempt_at?: string | null, position?: { cycle: number, attempt: number } | null,
  *   line?: { behind: string | null } }} MessageDetails
@@ -30,17 +30,17 @@ export const STATE_SYMBOLS = {
 /** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */
 const SOON = 1_500;
 const LATER = 10_000;
-/** How long to poll rapidly after `hurry`, in milliseconds. An operation normally reaches the message within this time. */
+/** After `hurry()`, we poll faster for this many milliseconds, which is normally enough for a redrive or discard to take effect. */
 const BEGINS_WITHIN = 20_000;
 
 /**
- * A dialog that shows one message and keeps it up to date. The URL fragment contains the message's ID, so that it can be
- * linked to, and the browser's back button closes the dialog.
+ * A dialog that shows one message and keeps it up to date. The message ID is in the URL fragment, so users can share a link
+ * to the dialog and close it with the back button.
  * @template {MessageDetails} Details
  * @param {SessionPage} page
  * @param {{ kind: 'message' | 'letter', link: typeof import('./hash-link.js').messageLink, path: string, title: string,
  *   className?: string, refusals: Record<number, string>, logOf: (details: Details) => string,
- *   view: (details: Details) => unknown }} how `path` of the API, without the ID. `refusals`: texts for error responses, by status
+ *   view: (details: Details) => unknown }} how `path` is the API path without the ID. `refusals` maps HTTP statuses to error messages
  */
 export function createMessageDialog(page, { kind, link, path, title, className = '', refusals, logOf, view }) {
   const { text } = page.text;
@@ -132,17 +132,17 @@ export function createMessageDialog(page, { kind, link, path, title, className =
 }
 
 /**
- * Returns the outcome to show. A message that ended before its last step was stored, but its sender did not get what they wanted.
+ * Returns the outcome to display. A message that stopped before its last step is stored as a success, but shown as not completed.
  * @template {string} Outcome @param {{ outcome: Outcome, step_number?: number, steps?: number }} attempt
  */
 export const shownOutcome = ({ outcome, step_number: at = 0, steps = 0 }) =>
   outcome === 'succeeded' && at < steps ? 'ended' : outcome;
 
-/** Returns the label for an `ended` outcome, using the stored status if available. @param {Text} texts @param {string | undefined} result */
+/** Returns the label for a message that ended before its last step, based on its result. @param {Text} texts @param {string | undefined} result */
 export const endedBecause = ({ text, known }, result) => known(`status.${result}`, text('outcome.ended'));
 
 /**
- * Names the step of an attempt, with the number of the attempt if it is not the first or has failed.
+ * Returns the name of an attempt's step. For a retry or a failure, also includes the attempt number.
  * @param {Text} texts @param {{ outcome: string | null, step?: string, step_attempt?: number }} attempt
  */
 export function stepOf({ text, known }, { outcome, step = '', step_attempt: attempt }) {
@@ -221,7 +221,7 @@ export function timeline({ text: texts, formats, clock }, message) {
 }
 
 /**
- * Links to the message that has sent this one, and to its follow-ups. `livePage` is the path of the live page, unless that is the current one.
+ * Renders links to a message's parent and follow-ups. `livePage` is the live page's path, or '' if we are already on that page.
  * @param {Page} page @param {Relatives} message
  */
 export function relatives({ text: { text }, formats }, message, livePage = '') {
@@ -252,7 +252,7 @@ export function relatives({ text: { text }, formats }, message, livePage = '') {
 }
 
 /**
- * The state of a message. If it ended early, that is shown instead of "stored".
+ * Renders a message's state. If the message ended before its last step, shows the reason instead of "Stored".
  * @param {Text} texts @param {MessageDetails & { reason: string | null }} message @param {string} symbol @param {string} said
  */
 export function messageState(texts, { state, reason, timeline }, symbol, said) {

@@ -24,7 +24,7 @@ class LentPool {
     this.#lender = lender;
   }
 
-  /** node-postgres reads this if the client is passed as a connection config. Throw, or it would connect to the default database. */
+  /** node-postgres reads `password` if given this client as a connection config. Throwing stops it from connecting to the default database. */
   get password(): never {
     return this.#lender.refuse(
       "the client of store was used as a connection configuration, as Prisma's adapter does. Another connection would write outside the transaction of the message. Use client.query, Drizzle or Kysely in store",
@@ -129,7 +129,7 @@ export function lend(connection: pg.ClientBase): Loan {
   const send: Lender['send'] = (sender, query, values) => {
     if (typeof query === 'object' && query.submit) refuse('store cannot use cursors or streams. Send ordinary queries');
     pending += 1;
-    // A late statement never runs. Don't attach a `catch`, which would mark the rejection as handled and hide the lost write.
+    // `store` has ended, so `run` will reject. Don't attach a `catch`, which would mark the rejection as handled and hide the lost write.
     if (isRevoked) return run(sender, query, values);
     const result = pending === 1 ? run(sender, query, values) : last.then(() => run(sender, query, values, true));
     last = result.catch(() => undefined);
@@ -168,7 +168,7 @@ function trackSavepoints() {
   let hasLostWork = false;
   return {
     hasLostWork: () => hasLostWork,
-    /** `isAmbiguous` means that several tasks use `sender` at once. */
+    /** Records a statement before it runs. `isAmbiguous` means that concurrent callers share the client, so any of them may have sent it. */
     note(text: string, sender: LentPool, isAmbiguous: boolean, isAborted: boolean): void {
       for (const one of open) one.isShared ||= isAmbiguous || one.owner !== sender;
       const steps = savepointsIn(text);

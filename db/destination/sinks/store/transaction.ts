@@ -36,8 +36,8 @@ const MAX_JOBS = 50;
 const TIME_FOR_JOBS = 100;
 const MAX_SETBACKS = 3;
 /**
- * Transactions that accumulate locks for many messages would deadlock constantly, so every job after the first gets a short lock timeout.
- * On timeout, the earlier jobs are committed and the blocked job is retried at the start of a new transaction.
+ * A transaction that waits while holding the locks of many messages would often deadlock, so every job after the first gets a short lock
+ * timeout. On timeout, the earlier jobs are committed and the blocked job is retried at the start of a new transaction.
  */
 const SHORT_WAIT = `set local lock_timeout to '10ms'`;
 /** Session settings, such as the tenant for row-level security, must not leak into the next message. */
@@ -82,7 +82,7 @@ async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], opti
     await client.query('rollback to ingestion_store');
     const full = run.errors.find((error) => isDatabaseError(error, 'disk_full'));
     if (full) throw full;
-    // The probe throws if the server has become read-only, which counts as an outage.
+    // Check whether the server has become read-only. If so, the probe throws, and we treat the error as an outage instead of a failed attempt.
     if (!hadToWait && run.errors.some(isTemporary)) await probeDestination(client);
     const hasConflict = run.errors.some(isConflict);
     if (hadToWait || options.cutOff.aborted || (hasConflict && (job.setbacks += 1) < MAX_SETBACKS)) {
@@ -181,7 +181,7 @@ async function sessionOf(client: pg.ClientBase): Promise<Session> {
   // Query the backend PID, because the driver does not know it when connected through a pooler.
   const [own] = await rowsOf<{ pid: number }>(client, 'select pg_backend_pid() as pid');
   const settings = await readSessionSettings(client);
-  // TCP settings are slow to apply, so restore them only at commit. Until then, the idle transaction timeout detects a dead client.
+  // Reapplying TCP settings after each job is slow, so that waits until commit. Meanwhile, the idle transaction timeout detects a dead client.
   const needed = settings.filter((statement) => !/^set (tcp_|lock_timeout)/.test(statement));
   const between = ['release ingestion_store', RESET, ...needed, SHORT_WAIT, 'savepoint ingestion_store'].join('; ');
   const session = { pid: own?.pid, between, restore: ['reset session authorization', ...settings].join('; ') };

@@ -18,11 +18,11 @@ const READINGS = {
   encoding: ['utf-8', 'windows-1252', 'iso-8859-2', 'windows-1251', 'utf-16le', 'utf-16be'],
 };
 
-/** Names for delimiters that cannot appear in a translation key. @type {Record<string, string>} */
+/** Translation keys use these words in place of the delimiter characters. @type {Record<string, string>} */
 const SIGNS = { ',': 'comma', ';': 'semicolon', '|': 'bar' };
 
 /**
- * The forms that correct how a file is read. `choose` sets a query parameter of the import, or removes it if the value is empty.
+ * Forms that let the user correct how a file is parsed. The callback sets an import query parameter, or removes it if the value is ''.
  * @param {ImportPage} page @param {(parameter: string, value: string) => void} choose
  */
 export function createCorrections(page, choose) {
@@ -30,7 +30,7 @@ export function createCorrections(page, choose) {
 
   /**
    * @param {string} name @param {string} label @param {string} value
-   * @param {[value: string, label: string][]} options @param {boolean} isOpen whether the import needs an answer
+   * @param {[value: string, label: string][]} options @param {boolean} isOpen whether the user must still choose a value
    */
   const select = (name, label, value, options, isOpen) => html`
     <label class="field stack note firm">

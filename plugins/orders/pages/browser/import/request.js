@@ -13,8 +13,8 @@ import { RequestFailed } from '../../../../../apis/pages/browser/view/request.js
 export const IMPORTS = '/v0/orders/import';
 
 /**
- * Uploads a file. Resolves with the response to a file that was accepted or refused as a whole, and throws `RequestFailed`
- * otherwise. `fetch` does not report the progress of an upload, so this uses XMLHttpRequest.
+ * Uploads a file. Resolves if the server accepts it or reports it as unreadable, and rejects with `RequestFailed` on any other
+ * error. Uses XMLHttpRequest, because `fetch` does not report upload progress.
  * @param {File} file @param {Record<string, string>} parameters
  * @param {{ key?: string, signal?: AbortSignal, onProgress: (share: number) => void }} options `share` goes from 0 to 1
  * @returns {Promise<{ accepted: unknown, refused?: undefined } | { accepted?: undefined, refused: Refusal }>}

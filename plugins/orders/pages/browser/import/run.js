@@ -83,7 +83,7 @@ export function createRun(page) {
       publishFailure = '';
       try {
         await post('/v0/process/run').catch((/** @type {unknown} */ error) => {
-          // If a run is already in progress, it will publish these orders too.
+          // If the source is already publishing, it will pick up these orders too.
           if (!(error instanceof RequestFailed) || error.code !== 'RUN_IN_PROGRESS') throw error;
         });
         do {

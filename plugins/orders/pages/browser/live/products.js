@@ -10,7 +10,7 @@ import { createSearch } from './search-box.js';
 /** @import { Product, ProductPage } from '../../../web/products.ts' */
 /** @import { Storefront } from './search-box.js' */
 
-/** `FEW` and `FEW_ON_A_PHONE` limit the cards shown before "Show all". `FOUND` limits the search results. */
+/** How many product cards appear before the user clicks "Show all". Phones and search results have their own limits below. */
 const FEW = 20;
 const FEW_ON_A_PHONE = 6;
 const FOUND = '48';
@@ -109,7 +109,7 @@ export function startProducts(page, showOrders) {
     draw(cards, repeat(products, keyOf, card));
     shown = products;
     if (noMotion.matches) return;
-    // Skip the highlight when sales are constant, because it would just be noise.
+    // Don't highlight sold products while orders are pouring in, because the cards would flash constantly.
     const isBusy = byId('main').dataset.pace === 'busy';
     for (const [index, { key, orders }] of products.entries()) {
       const known = before.get(key);

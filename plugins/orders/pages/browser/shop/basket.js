@@ -27,7 +27,7 @@ const path = document.body.dataset.path ?? '';
 const POLL_INTERVAL = 3_000;
 
 /**
- * The products for sale.
+ * Creates the product catalog, and keeps it up to date by polling.
  * @param {Shop} page @param {(product: ForSale) => void} add adds one unit to the cart
  * @param {(id: number) => number} inCart number of units in the cart
  */

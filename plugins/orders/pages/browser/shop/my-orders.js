@@ -11,7 +11,7 @@ import { ask, post, saveFile } from '../../../../../apis/pages/browser/view/requ
 const BUSY = 500;
 const QUIET = 10_000;
 
-/** Returns the order's result status, falling back to its state. @param {MyOrder} order */
+/** Returns the status to display: that of a stored order's result, such as `paid`, or else the message state. @param {MyOrder} order */
 const statusOf = ({ state, result }) => {
   if (state !== 'stored') return state;
   return typeof result?.status === 'string' ? result.status : state;

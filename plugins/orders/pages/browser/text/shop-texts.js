@@ -1,4 +1,7 @@
-/** Also used by the live page and the desk to label purchase steps and results. @satisfies {import('../../../../../apis/pages/browser/text/texts.js').Texts} */
+/**
+ * The shop's translations. The live page and the desk also use them for purchase steps and results. @satisfies
+ * {import('../../../../../apis/pages/browser/text/texts.js').Texts}
+ */
 export const shopTexts = {
   'error.code.TOO_LATE': [
     'This order is finished or paid, so it can no longer be canceled.',

@@ -5,7 +5,7 @@ const SIDE = 5;
 
 /** Renders an identicon from a product's key, to make the product easy to recognize. @param {string} key */
 export function mark(key) {
-  // FNV-1a, 32 bits.
+  // Hash the key with 32-bit FNV-1a to seed the color and pattern.
   let bits = 0x811c9dc5;
   for (const character of key) bits = Math.imul(bits ^ character.charCodeAt(0), 0x01000193) >>> 0;
   const hue = bits % 360;
