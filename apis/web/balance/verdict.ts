@@ -1,4 +1,5 @@
 // Turns the balance's counts into a status and an explanation, which the desk, the CLI and the list of problems show.
+import { counted } from '../../../runtime/progress.ts';
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 
@@ -74,7 +75,7 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
     ...(queues.held ?? []).map(
       ({ lane, service }) => `lane ${lane} is waiting for ${service}, and doctor or the log of the consumer says why`,
     ),
-    queues.retries && `${queues.retries} messages are waiting for a retry`,
+    queues.retries && `${queues.retries} messages are waiting for a retry, a slot or a held group`,
   ].filter((reason) => typeof reason === 'string');
   const why = reasons.join('; ') || 'the numbers are still changing';
   return { state: 'in_progress', text: `Unknown until the system is quiet: ${why}. Try again later.` };
@@ -100,7 +101,7 @@ export function explainDifference({ source, difference, changed, sent, verified:
     'The outbox keeps no copy once the broker has confirmed a message, so your application has to send them again. ' +
     `Then correct the count in the source database: update ingestion.outbox_sent set messages = messages - ${count}. ` +
     'docs/operations.md#backup says how to find them.';
-  if (!sent) return `${difference} rows are unaccounted for. ${ofRows}`;
+  if (!sent) return `${counted(difference, 'row is', 'rows are')} unaccounted for. ${ofRows}`;
   if (!tables) return `${difference} messages of ingestion.send are unaccounted for. ${ofSent(difference)}`;
   return `${difference} rows or messages are unaccounted for. ${ofRows} Any that remain are messages of ingestion.send. ${ofSent('<their number>')}`;
 }

@@ -123,6 +123,7 @@ function trackFound(
 function trackAbsent(tracked: Tracked, absence: Absence, now: number, timing: Timing): Tracked | undefined {
   if (absence === 'unwatched') return undefined;
   if (absence === 'unknown') return { ...tracked, goneSince: null };
+  if (absence === 'unchecked' && tracked.goneSince === null) return tracked;
   // Keep tracking a resolved problem until its cooldown ends, so that flapping cannot flood the channel.
   if (!tracked.isOpen && mayReport(tracked, now, timing)) return undefined;
   return { ...tracked, pending: null, goneSince: tracked.goneSince ?? now };

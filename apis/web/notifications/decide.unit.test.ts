@@ -97,3 +97,10 @@ test('a problem is not over while its state is unknown, or because it has left t
   const { log, tracked } = simulate(600, (s) => (s < 60 ? [held] : 'unwatched'));
   expect([log.length, tracked.size]).toEqual([1, 0]);
 });
+
+test('a problem that can rarely be checked is over after one check without it', () => {
+  expect(simulate(600, (s) => (s < 60 ? [held] : s === 500 ? 'over' : 'unchecked')).log).toEqual([
+    [30, 'open', 0],
+    [530, 'over', 0],
+  ]);
+});

@@ -96,8 +96,9 @@ export const RULES: Record<ProblemType, Rule> = {
     summary: ({ source }) => `Source ${source} is not balanced`,
     absence({ source }, { balance }) {
       const one = balance?.sources.find((other) => other.source === source);
+      if (balance && !one?.has_api) return 'unwatched';
       // Table rows can only be compared while idle, so wait for a difference of 0. Counts of received messages are always conclusive.
-      return balance && !one?.has_api ? 'unwatched' : overIf(one?.received ?? one?.difference === 0);
+      return (one?.received ?? one?.difference === 0) ? 'over' : 'unchecked';
     },
     over: ({ source }) => `source ${source} is balanced again`,
   }),
@@ -290,7 +291,7 @@ export const RULES: Record<ProblemType, Rule> = {
     summary: () => `The oldest message has waited for more than ${LATE / 60} minutes`,
     absence: () => 'over',
     over: () => 'no message is late',
-    causes: [...STANDSTILL, 'groups_held', 'not_configured'],
+    causes: [...STANDSTILL, 'not_configured'],
   }),
   not_configured: rule({
     severity: 'warning',

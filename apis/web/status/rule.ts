@@ -20,8 +20,11 @@ export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   };
 export type Finding = Fields & { type: ProblemType };
 
-/** Why a problem is no longer detected: it is resolved, the facts are inconclusive, or its subject was removed from the config. */
-export type Absence = 'over' | 'unknown' | 'unwatched';
+/**
+ * Why a problem is no longer detected: it is resolved, the facts are inconclusive, or its subject was removed from the config. `unchecked`
+ * is for problems that can only be checked now and then. It keeps the result of the previous check.
+ */
+export type Absence = 'over' | 'unknown' | 'unwatched' | 'unchecked';
 
 interface Notifying<Stored> {
   absence(stored: Stored, facts: Facts): Absence;
