@@ -20,14 +20,14 @@ export const deadLetters = refusingMistakes(
   new Command('dead-letters').description('lists, shows, exports, redrives and discards dead letters'),
 ).addHelpText('afterAll', EXIT_CODES);
 
-/** Rejects empty or repeated filters, which would select the wrong dead letters. An unset shell variable is a typical cause. */
+/** Rejects a filter option that is repeated or empty (often an unset shell variable), because it would select the wrong dead letters. */
 function readFilter(text: string, earlier: string | undefined): string {
   if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
   if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
   return text;
 }
 
-/** Dates are passed through for the API to validate. A duration is subtracted from the current time on this machine. */
+/** Parses a time option. A duration means that long ago, by this machine's clock. A date is passed through for the API to validate. */
 const readTime = (text: string, earlier: string | undefined): string =>
   /^\d{4}-/.test(readFilter(text, earlier))
     ? text

@@ -77,7 +77,7 @@ async function isCurrent(program: string, inputs: string): Promise<boolean> {
   }
 }
 
-/** Hash this package's path too, because compiled output embeds that path and an upgrade can change it (for example, with pnpm). */
+/** The folder for compiled output. The hash covers this package's path, which the output embeds and an upgrade can change (as with pnpm). */
 const folderOf = (file: string): string =>
   join(COMPILED, createHash('sha256').update(`${file}\n${ownIndex()}`).digest('hex').slice(0, 12));
 

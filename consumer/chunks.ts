@@ -17,7 +17,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   if (!chunk) return;
   const member = { messageId: chunk.messageId, cycle: 0, attempt: 0, mayHaveRun: redelivered };
   if (!(await hold(() => keepChunk(pool, chunk)))) {
-    // A previous consumer may have reassembled the row and then crashed. In that case, this delivery is the row's ticket.
+    // A previous consumer may have joined the chunks, stored the message and then crashed. So treat a redelivered chunk as a ticket for that message.
     if (redelivered) delivery.members.push(member);
     return;
   }

@@ -1,5 +1,5 @@
-// A redelivery or an overdue message doesn't prove that a consumer has died. Consumers therefore write claims to the destination, to
-// announce their running attempts and any disconnects they survived. Fast attempts finish without ever being claimed.
+// A redelivered or overdue message doesn't prove that its consumer has died. So each consumer records in the destination which attempts it
+// is running (its claims), and whether it lost the broker without crashing. Fast attempts finish before a claim is written.
 import { randomUUID } from 'node:crypto';
 import pLimit from 'p-limit';
 import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/messages/claims.ts';
@@ -13,7 +13,7 @@ import type { Task } from '../runtime/tasks.ts';
 export const CLAIM_INTERVAL = 500;
 /** Redeliveries are delayed by this many milliseconds, so that a consumer that merely lost its connection has time to claim its running attempts. */
 export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
-/** After a reconnect, the broker (even a cluster) requeues the lost connection's deliveries within this many ms plus three heartbeats. */
+/** After we reconnect, we assume that the broker requeues the old connection's deliveries within this many ms plus three heartbeat intervals. */
 const TIME_TO_RETURN = 120_000;
 
 interface ClaimsContext {
@@ -81,13 +81,16 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
       if (returnedAt === Infinity)
         returnedAt = performance.now() + TIME_TO_RETURN + 3_000 * configuration.rabbitmq.heartbeat;
     },
-    /** Called for a delivery that is not a redelivery. Redeliveries come first, so once all have been requeued, this means that none are left. */
+    /**
+     * Called for each fresh delivery. By `returnedAt`, the broker has requeued our lost connection's deliveries. It sends those first, so a
+     * fresh delivery after that time means that none are left.
+     */
     onFirstDelivery(lane: string): void {
       if (performance.now() > returnedAt) disconnected.delete(lane);
     },
     /**
-     * Whether a lane's redeliveries can be attributed to a live consumer that lost its connection. This cannot mask a poison message,
-     * because such a message would crash that consumer too.
+     * Whether a lane's redeliveries are explained by a consumer that lost its connection but is still alive. This cannot hide a poison
+     * message, because a consumer that had run one would no longer be alive.
      */
     explainsRedeliveries: async (lane: string): Promise<boolean> =>
       disconnected.has(lane) || (await read()).lanes.includes(lane),

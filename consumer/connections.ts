@@ -123,7 +123,7 @@ async function subscribe(
   closers.push(`connection of lane ${lane.name}`, () => connection.close());
   watch(connection);
   const onlyAccepts = hasTotal(lane) || lanes.kindsIn(lane.name).every((kind) => kinds.get(kind)?.group !== undefined);
-  // If the lane only forwards its deliveries to the scheduler, they run no handlers, so its limits shouldn't reduce the prefetch.
+  // If the lane only forwards its deliveries to the scheduler, ignore its concurrency and rate when sizing the prefetch. Forwarding runs no handlers.
   const prefetch = prefetchOf(onlyAccepts ? laneOf(lane.name) : lane, configuration.batchSize);
   const subscription = await createSubscription(connection, laneQueue(lane.name), prefetch, {
     weigh: messagesOf,
@@ -140,7 +140,7 @@ export function messagesOf({ content, properties }: ConsumeMessage): number {
   return Math.min(MAX_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MAX_IN_LIST : 1));
 }
 
-/** Whether this delivery is a source's last for now. A source fills each message list while it has changes, so a partial list means it caught up. */
+/** Whether the source has caught up as of this delivery. While it has more changes, it fills every delivery, so a partly filled one is the last. */
 function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
   const members = readCount(headers, HEADERS.members);
   return members > 1 && members < MAX_IN_LIST && readCount(headers, HEADERS.version) > 0;

@@ -41,7 +41,7 @@ export interface Member extends Position {
   messageId: string;
   /** Only set if the delivery contains the message itself. */
   message?: Message;
-  /** When the publisher was called, in Unix microseconds, or 0 if the header is absent. Only set for single-message deliveries. */
+  /** When the application sent the message, in Unix microseconds, or 0 if the header is missing. Only set for single-message deliveries. */
   issued?: number;
   /** True if the ticket came from an untrusted user, in which case the last attempt may not have been recorded yet. */
   isForeign?: boolean;
@@ -64,8 +64,8 @@ export interface Delivery<Raw = ConsumeMessage> {
 
 /**
  * Parses a delivery as a ticket, a message, or a list of messages. Never throws. An unreadable delivery becomes one message whose ID is a
- * hash of its content, so that it cannot affect another message. The exception is a kind left to other consumers (`isForOthers`), whose
- * messages keep their IDs. `sources` lists the RabbitMQ users, as verified by the broker, that may publish new versions.
+ * hash of its content, so that it cannot affect another message. But messages keep their IDs if `isForOthers` says that other consumers
+ * handle their kind. Only the RabbitMQ users in `sources` may publish new versions. The broker verifies the user.
  */
 export function readDelivery(
   raw: ConsumeMessage,

@@ -26,7 +26,7 @@ import { PROBES } from './limiter.ts';
 
 /** In milliseconds. */
 const TIMES = {
-  /** How long a lane waits for a description. Waiting pays off, because postponing rows costs several times as much as storing them. */
+  /** How long a lane waits for a table's description before postponing its rows. Postponing costs several times as much as storing them. */
   wait: 3_000,
   /** Report a schema change that takes this long, even if nothing has failed. */
   longChange: 30_000,
@@ -85,7 +85,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   /** How many kinds existed when we last registered the lanes. If table patterns add more, we register the lanes again. */
   let registered = kinds.size;
 
-  /** Caches the latest `checkSource` call (is the table being copied onto itself?) for each kind name used in messages. */
+  /** The latest check, by kind name, that a table is not being copied onto itself. Cached so that concurrent batches can share it. */
   const checks = new Map<string, { at: number; done: Promise<void> }>();
   const ownSources = new Map<string, [TableKind, string]>();
 
@@ -172,7 +172,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     learnFrom(all, kinds);
     kept = new Map(all.map((one) => [one.id, one]));
     rekeyed = all.filter(({ keySince }) => keySince > 0);
-    // Forget which descriptions were applied, in case the destination was restored from a backup. Keep only those applied during the query.
+    // Rebuild this set from the query result, since the destination may have been restored from a backup. Keep IDs that were added during the query.
     applied = new Set([...applied].filter((id) => !before.has(id)));
     for (const one of all) {
       const kind = creatorOf(one, kinds);
@@ -212,7 +212,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       );
       registered = size;
     },
-    /** Waits briefly for the descriptions that these messages need. As a side effect, parsing the bodies registers kinds for pattern-matched tables. */
+    /** Waits briefly for the table descriptions that these messages need. Also registers kinds for their tables, if those match a config pattern. */
     prepare: async (messages: readonly Message[]): Promise<void> => {
       const needed = new Set<string>();
       for (const message of messages) {

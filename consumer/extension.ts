@@ -7,7 +7,7 @@ export type RunHandler = (message: Message) => End | Promise<End>;
 
 /** Hooks into the steps in `attempt.ts`, for features that only some messages need. Hooks are called in the order listed. */
 export interface Extension {
-  /** May update messages in the destination. The rows passed in then become stale, just as they would if another process updated them. */
+  /** This hook may update messages in the destination. The rows passed in are not refreshed, just as if another process had made the update. */
   beforeJudging?(messages: readonly Named[], rows: ReadonlyMap<string, KeptMessage>): Promise<void> | undefined;
   /** May move messages out of `verdicts.run`. */
   beforeRunning?(verdicts: Verdicts, messages: readonly Named[]): Promise<void>;

@@ -193,7 +193,7 @@ function leave(run: Run): void {
   run.deadline.leave();
 }
 
-/** If the error asks to hold the message's group, returns that hold. Without a group, the error affects the lane or the message instead. */
+/** Returns the hold that a handler's error requests for the message's group. Returns undefined if it requests none or the message has no group. */
 export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
   const hold = placement?.group ? groupHoldOf(error) : undefined;
   const mask = content && 'kind' in content ? content.mask : undefined;

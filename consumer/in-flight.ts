@@ -109,7 +109,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
       const entry = inProgress.get(messageId);
       if (entry) entry.hasRow = true;
     },
-    /** For each delivery, counts the unfinished messages that have no waiting row in the destination. Duplicates count toward the first delivery only. */
+    /** Counts each delivery's unfinished messages that have no waiting row in the destination. A message in several deliveries counts in the first. */
     countWithoutRows: (): Map<Raw, number> => {
       const counts = new Map<Raw, number>();
       for (const { deliveries, next, hasRow } of inProgress.values())

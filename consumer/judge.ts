@@ -30,7 +30,10 @@ export interface Verdicts {
   stale: string[];
   /** Message IDs that appear in a ticket but no longer have a row in the destination. */
   unknown: string[];
-  /** Messages whose last attempt may still need recording, because they came from an untrusted ticket or an expired lease. Each has another verdict too. */
+  /**
+   * Messages that came from an untrusted ticket or an expired lease, so their last attempt may be missing from the attempt log. Each is
+   * also in one of the other lists.
+   */
   unrecorded: KeptMessage[];
 }
 
@@ -112,9 +115,9 @@ export function judge(
 }
 
 /**
- * Whether a copied row's new version can run immediately, replacing the finished previous version when it settles. Storing it as waiting
- * first would cost an extra transaction, a stored body and a second read. After a concurrent update, the message is judged again as a
- * redelivery. Redeliveries never take this shortcut, so that the quarantine counts crashes against the right version.
+ * Whether a copied row's new version can run without first being stored as waiting, which saves a transaction, a stored body and a read. If
+ * another consumer updates the message in the meantime, it is judged again as a redelivery. Redeliveries never take this shortcut, because
+ * the quarantine needs the new version stored in order to count crashes against it.
  */
 const replacesAtOnce = (row: KeptMessage, arrived: Message): boolean =>
   (row.state === 'stored' || row.state === 'deleted') && isOfCopy(arrived) && !isSameVersion(row, arrived);
@@ -142,13 +145,13 @@ export const isSameVersion = ({ version, kind }: KeptMessage, arrived: Message):
     : arrived.version?.isWalk !== false);
 
 /**
- * Whether this newer version is for a copy that creates its own table. If the row's kind has changed (say, after a table rename), that
- * table starts out empty, so even an unchanged row must be written.
+ * Whether the message is a newer version of a row, and its kind is a copy that creates its own destination table. If the row has moved to
+ * this kind (say, after a rename in the source), the destination table starts out empty, so even an unchanged row must be written.
  */
 const mayHaveNewTable = ({ content, version }: Message, known: number): boolean =>
   content !== undefined && 'kind' in content && content.description !== undefined && (version?.number ?? 0) > known;
 
-/** Falls back to the delivered body. The attempt record needs a body, but the destination doesn't keep it if the first attempt succeeded. */
+/** Fills in a missing body from the delivery, for the attempt record. The destination keeps no body if a message succeeds on its first attempt. */
 const withBody = (row: KeptMessage, arrived: Message | undefined): KeptMessage =>
   arrived && row.body() === undefined && isSameVersion(row, arrived)
     ? { ...row, body: arrived.body, content: arrived.content }

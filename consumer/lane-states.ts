@@ -18,7 +18,8 @@ const HOLD_REPORT_INTERVAL = 20_000;
 const BACKLOG_AFTER = 3_000;
 
 /**
- * A lane's latest checkpoint: a request from `verify` to report when the deliveries received so far are done. `isReached` is cleared once we have reported.
+ * A checkpoint is a request from `verify` to report when a lane has finished the deliveries received so far. This tracks the latest
+ * request. Once we have reported, we unset `isReached`.
  */
 interface Checkpoint {
   subscription: Pick<Subscription, 'checkpoint'>;
@@ -37,8 +38,8 @@ interface LaneStatesContext {
 }
 
 /**
- * Syncs this consumer's lane state with the desk and `verify`. Applies pauses, and reports holds, backlogs and reached checkpoints. The
- * same poll also finds lanes with work in the scheduler, in case a wake-up was missed.
+ * Syncs this consumer's lane state with the desk and `verify`. Applies pauses, reports held lanes and backlogs, and tells `verify` when a
+ * lane has caught up. The same poll also finds lanes with work in the scheduler, in case a wake-up was missed.
  */
 export async function openLaneStates(
   served: readonly string[],

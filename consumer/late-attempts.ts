@@ -31,7 +31,7 @@ const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
 
 const startedAt = new WeakMap<Message, number>();
 
-/** Tracks a lane's attempts for mirrored rows, from handler start until each attempt is settled or checked for staleness. */
+/** Reruns a message if an attempt with outdated content may have overwritten newer data in an external service. Only for `onDelete` kinds. */
 export function repeatAfterLateAttempts(
   context: RepeatContext & { strays?: Strays | undefined; cutOff: AbortSignal },
 ): Extension {
@@ -48,7 +48,7 @@ export function repeatAfterLateAttempts(
     const running = next(message);
     if (running instanceof Promise) strays?.track(message, running);
     const end = await running;
-    // Attempts that hit an unavailable service or lose their lease are never settled, but may already have had side effects, so check them here.
+    // An attempt that finds its service unavailable or loses its lease is never settled. It may still have sent outdated data, so check for that now.
     if (end ? 'unavailable' in end : !cutOff.aborted) await check([message.messageId]);
     return end;
   }
@@ -70,13 +70,15 @@ export function repeatAfterLateAttempts(
 /** Call this for attempts that ended without being settled. Reruns any message whose content has changed since it was read. */
 async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
   const { pool, hold, kinds } = context;
-  // Skip attempts that outlasted the retention period. The row's deletion record may have been purged, so an insert could resurrect the row.
+  // Skip attempts that started longer ago than the retention period. If the source row was deleted since, retention may have purged the
+  // message that says so, and inserting our old content would resurrect the row.
   const isRecent = (one: Message) =>
     Date.now() - (startedAt.get(one) ?? Infinity) < retentionOf(kinds, kinds.get(one.kind)).stored;
   const fresh = new Map(
     attempted.filter((one) => one.state === 'new' && isRecent(one)).map((one) => [one.messageId, one]),
   );
-  // Create the missing message rows. If another version is also on its first attempt, it then hits a conflict when it settles, and runs again.
+  // Insert a waiting row for each message that has no row yet. If another version of the message is running its first attempt, this row
+  // makes it fail to settle, so it runs again after our possibly stale attempt.
   if (fresh.size > 0) await hold(() => insertAllWaiting(pool, [...fresh.values()]));
   const rows = await read(attempted, context);
   const outdated = attempted.flatMap(({ messageId, version }) => {
@@ -87,8 +89,8 @@ async function checkUnsettled(attempted: readonly Message[], context: RepeatCont
 }
 
 /**
- * Reruns messages that were redelivered with a stale version or cycle, because the previous consumer may have called the service just
- * before crashing. Returns undefined if there is nothing to rerun.
+ * If a redelivery is outdated, the previous consumer may have sent its stale content to the external service before crashing. Reruns such
+ * messages with their current content to correct that. Returns undefined if there is nothing to rerun.
  */
 function checkRedeliveries(
   messages: readonly Named[],
@@ -106,7 +108,10 @@ function checkRedeliveries(
   return outdated.length > 0 ? repeat(outdated, context) : undefined;
 }
 
-/** Whether a delivery is older than the stored message. Ignores content, because the delivery may have run a newer version than it carries. */
+/**
+ * Whether a delivery's version or cycle is older than the destination's. Equal content is no exception, because the delivery may have
+ * triggered an attempt for a version in between.
+ */
 const isBehind = ({ message, cycle }: Member, row: KeptMessage): boolean =>
   message ? (message.version?.number ?? Infinity) < (row.version?.number ?? 0) : cycle < row.cycle;
 
@@ -181,8 +186,8 @@ export function createStrays() {
     track,
     add: (message: Message): void => void ended.push(message),
     /**
-     * Queues a message for checking once its handler ends. A failed handler has probably aborted a request that the service may still be
-     * processing, so in that case the message is checked again after `timeout` ms.
+     * Once the handler ends, queues a check of whether it ran with outdated content. If the handler failed, the external service may still
+     * be processing its aborted request, so the check is repeated after `timeout` ms.
      */
     watch(message: Message, working: Promise<unknown>, timeout: number): void {
       track(message, working);

@@ -3,7 +3,7 @@ import { backoffDelay, MAX_TIMER } from '../runtime/abort.ts';
 
 /** Backoff range for probing an unavailable service, in milliseconds. */
 export const PROBES = { shortest: 1_000, longest: 30_000 };
-/** End a hold if no message is available as a probe for this many milliseconds. That happens when other consumers take all the messages. */
+/** A held lane retries one message at a time. If it has none for this many ms, e.g. because other consumers took them all, the hold ends. */
 const UNPROBED_TIMEOUT = 5_000;
 /** After a hold, concurrency ramps up one slot at a time until it reaches this value, then jumps to the lane's limit. */
 const RAMP_UP_LIMIT = 1_000;
@@ -40,9 +40,9 @@ interface Held<Item> {
 export function createLimiter<Item>(options: {
   lane: Pick<Lane, 'concurrency' | 'rate'>;
   start: (item: Item) => void;
-  /** Identifies the handler or step that an item runs. Only a handler that failed to reach the service can prove that the service has recovered. */
+  /** Identifies the handler or step that an item runs. When a service is down, only a success of a handler that hit the outage proves it is back. */
   handlerOf?: (item: Item) => string;
-  /** An item's memory usage once started. These bytes still count after `ended`, until the caller passes them to `free`. */
+  /** The memory that a started item uses. It counts toward the limit until the caller releases it with `free()`, even after the handler ends. */
   bytesOf?: (item: Item) => number;
   /** Whether an item is leased from the scheduler. Such items shouldn't wait here long, because they already count against shared limits. */
   isLeased?: (item: Item) => boolean;
@@ -142,7 +142,7 @@ export function createLimiter<Item>(options: {
   };
 
   return {
-    /** Interleaves leased items with other waiting items, so that the scheduler and the broker can't starve each other. */
+    /** Queues items. Those leased from the scheduler are interleaved with those from the broker, so that neither can starve the other. */
     add(items: readonly Item[]): void {
       const leased = items.filter(isLeased);
       if (leased.length === 0) waiting.push(...items);
@@ -153,7 +153,7 @@ export function createLimiter<Item>(options: {
       }
       startNext();
     },
-    /** Returns how many messages to lease from the scheduler: as many as could start now, or a fair share if broker messages are also waiting. */
+    /** How many messages to lease from the scheduler: as many as could start now. If broker messages are waiting, leases must not outnumber them. */
     room(most: number): number {
       if (isPaused || isSuspended || isClosed) return 0;
       const leased = waiting.filter(isLeased).length;
@@ -179,9 +179,9 @@ export function createLimiter<Item>(options: {
       startNext();
     },
     /**
-     * Call this when an item's service is unavailable. The item goes to the back of the line, in case the service fails only for this item.
-     * If it fails again, it is released for the caller to requeue, so that failing items can't fill the limiter. The last failing item is
-     * kept to probe the service. Leased items are always released, so that every start counts toward the shared limits.
+     * Call this when an item's service is unavailable. The item moves to the back of the queue, in case only this item is affected. After a second
+     * failure, it is released for the caller to requeue, so that failing items can't fill the limiter. However, we keep one failing item to probe the
+     * service. Items leased from the scheduler are always released, because each start needs a new lease to count toward shared limits.
      */
     unavailable(item: Item, service: string): 'kept' | 'released' {
       running -= 1;

@@ -80,8 +80,8 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
     let delayed = new WeakSet<ConsumeMessage>();
 
     /**
-     * Delays redeliveries, so that a consumer that merely lost its connection can claim the attempts it is still running. One pause covers
-     * all redeliveries received so far. Newer deliveries wait too, to keep their order.
+     * Pauses before processing redeliveries. Their previous consumer may only have lost its connection, and needs time to claim the
+     * attempts that it is still running. One pause covers all redeliveries received so far. Newer deliveries wait too, to keep their order.
      */
     async function waitForClaims(deliveries: readonly ConsumeMessage[]): Promise<void> {
       const redeliveries = deliveries.filter(({ fields }) => fields.redelivered);

@@ -20,7 +20,7 @@ import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
-/** How long until a forwarded message returns to this lane, in ms. The shorter delay applies if a running consumer supports its kind. */
+/** How long to delay a message whose kind we don't know, in ms. The shorter delay applies if another running consumer knows the kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
 interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
@@ -75,12 +75,13 @@ export function createOtherKinds(context: Context, ownLane?: string) {
       if (arrived.some((one) => isUnknown('kind' in one ? one.kind : one.properties.type))) await refresh();
     },
     sendTickets,
-    /** Stores due messages and sends their tickets. Resolves with any messages that another process inserted first, which must be judged again. */
+    /** Hands messages over to consumers that know their kind. Resolves with those that another process inserted first, to be judged again. */
     async passOn(messages: readonly Message[], isRedelivered: (message: Message) => boolean): Promise<Message[]> {
       const fresh = messages.flatMap((one) => (one.state === 'new' ? { ...one, placement: placeUnread(one) } : []));
       const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
       const isMissed = ({ state, messageId }: Message) => state === 'new' && !inserted.has(messageId);
-      // Reset the due time, so that the sweeper doesn't send a second ticket. Scheduler messages wait longer, so that another consumer wakes up first.
+      // Reset the due time, so that the sweeper doesn't send a second ticket. Messages in the scheduler are postponed by twice the ticket's
+      // delay, so that the ticket can wake another consumer before we lease them again.
       const dueIn = (message: Message) => (message.placement ? 2 * delayOf(message) : 0);
       const kept = messages.filter(({ state }) => state !== 'new');
       for (const delay of new Set(kept.map(dueIn))) {

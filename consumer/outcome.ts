@@ -13,7 +13,7 @@ import { nextAttempt } from '../messages/steps.ts';
  */
 export type Decide = (message: Message, error: Failure, delay?: number, idleFor?: number) => Outcome;
 
-/** Only transient failures are retried, up to the kind's limit. A row that depends on other rows gets extra attempts while rows keep arriving. */
+/** Retries only transient failures, up to the kind's limit. A copied row that waits for other rows gets extra attempts while copying progresses. */
 export const createDecide =
   (kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide =>
   (message, failure, delay, idleFor = Infinity) => {
@@ -29,8 +29,8 @@ export const createDecide =
   };
 
 /**
- * How long a copied row may wait for other rows while no copy makes progress, in ms. This is the sum of the retry delays, except for the
- * first, because the row's own first attempt counts as progress.
+ * A copied row that needs other rows keeps being retried while copying makes progress. Returns how long it may wait without progress, in
+ * ms: the sum of the retry delays. The first delay is left out, because the row's own first attempt counts as progress.
  */
 function idleLimitOf(policy: RetryPolicy): number {
   let limit = 0;

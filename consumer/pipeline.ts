@@ -33,7 +33,7 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   /** Receives the lane's limiter, so that the caller can pause the lane. */
   onLimiter: (limiter: Limiter<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
-  /** Receives a function that counts, for each open delivery, the unfinished messages that have no waiting row in the destination. */
+  /** Called at startup with a function that counts each delivery's unfinished messages, except those already stored as waiting in the destination. */
   onBacklog?: (count: () => ReadonlyMap<unknown, number>) => void;
   /** Called once a batch has been settled, published and acknowledged. */
   onSettled: () => void;
@@ -200,7 +200,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   function onEnd(message: Message, end: End): void {
     if (end === undefined || ('unavailable' in end && end.holdsGroup)) {
-      // A broker message only gets here when the lane is shutting down. The broker will requeue it, so there is nothing to do.
+      // A message without a lease came from the broker, and only gets here when the lane shuts down. The broker will requeue it, so there is nothing to do.
       if (!isLeased(message)) return;
       if (end) done([message.messageId]);
       else pump.giveBack([message]);
@@ -232,7 +232,10 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     });
   }
 
-  /** The count checked against the prefetch limit. Excludes leased and deferred messages, and also running handlers if the lane has free slots. */
+  /**
+   * Counts messages toward the prefetch limit. Omits leased messages and those that another consumer is running. While the lane has free
+   * slots, also omits those whose handlers are running.
+   */
   const inProgress = () =>
     inFlight.size() - pump.size() - deferred.length - (limiter.running() < lane.concurrency ? limiter.running() : 0);
 
@@ -279,5 +282,5 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
 const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
-/** Only scheduler messages have a placement, and they only run under a lease, so a runnable message with a placement is leased. */
+/** Whether a message that is ready to run has a lease. Only the scheduler's messages have a placement, and they never run without a lease. */
 const isLeased = ({ placement }: Message) => placement !== undefined;

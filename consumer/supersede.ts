@@ -26,7 +26,7 @@ export async function supersede(
   context: CycleContext & { pool: Pool; hold: OutageHold; lanes: Lanes },
 ): Promise<Named[]> {
   const { pool, hold, kinds, lanes } = context;
-  /** Recomputes the group from the new content if the message is already in the scheduler. Other messages are placed when judged again. */
+  /** For a message in the scheduler, recomputes its lane and group from the new content. Other messages get theirs when they are judged again. */
   const withPlacement = ({ row, arrived }: NewerVersion) => {
     if (!row.placement) return { row, arrived };
     // A discarded row's deletion never runs, so it must not retain a group key derived from the deleted data.

@@ -20,15 +20,15 @@ interface Blocked {
   /** The error message in parentheses, followed by the suggested fix. */
   explanation: string;
   since: Date;
-  /** The statement that fails even with no rows. Undefined if reproducing the error takes a real row, as with a failing trigger. */
+  /** The type of write that fails even with zero rows. Undefined if the error only occurs with a real row, as with a failing trigger. */
   how: How | undefined;
-  /** When to let the next message through to test the table. Applies only if it takes a real row to reproduce the error. */
+  /** When to let a message through to test whether the table accepts rows again. Only used if a statement without rows cannot test that. */
   triesAt: number;
 }
 
 type Stopped = Pick<Blocked, 'kind' | 'explanation' | 'since'>;
 
-/** If no message arrives to test a blocked table for this many milliseconds, unblock it: other consumers have presumably stored them. */
+/** A table is unblocked if no message retries it for this long (ms). By then, other consumers have presumably stored the waiting messages. */
 const BLOCK_TTL = 3 * PROBES.longest;
 
 /**
@@ -176,7 +176,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
         }
     },
     isBlocked: (kind: string): boolean => blocked.has(kind),
-    /** Whether the message's handler may run. If a blocked table can only be probed with a real row, admits one message at a time. */
+    /** Whether the message's handler may run. If its table is failing and only a real write can show recovery, lets an occasional message through. */
     admits(message: Message): boolean {
       if (!descriptions.admits(message)) return false;
       const one = blockOf(message.kind);

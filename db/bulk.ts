@@ -17,7 +17,7 @@ export function bulkOf<Item>(described: Columns<Item>) {
     unnest: (first = 1): string =>
       `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,
     values: (items: readonly Item[]): Buffer[] => columns.map((column) => encodeArray(column, items)),
-    /** About half the server cost of an INSERT, but fails with a unique violation if a key already exists. The table's column types must match exactly. */
+    /** Builds a COPY, which costs the server about half as much as an INSERT. It fails if a key exists, and the column types must match exactly. */
     copy: (table: string, items: readonly Item[]): Statement => ({
       text: `copy ${table} (${names}) from stdin (format binary)`,
       data: () => encodeRows(columns, items),

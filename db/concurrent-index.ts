@@ -37,7 +37,7 @@ export async function buildIndex(client: pg.Client, index: ConcurrentIndex, sear
     await dropIfInvalid(client, index);
     await client.query(index.sql);
   } catch (error) {
-    // An invalid index can still slow down writes, or reject them if it is unique. If the connection is lost, the next run drops the index.
+    // A failed build leaves an invalid index, which can slow down or even reject writes. If we cannot drop it now, the next run will.
     await dropIfInvalid(client, index).catch(() => undefined);
     await changeSettings(client, previous).catch(() => undefined);
     throw error;

@@ -30,7 +30,7 @@ export interface Step {
   isConcurrent?: boolean;
 }
 
-/** A database's pending steps, in order. Each inner list runs in one transaction, unless it has to be split around a concurrent step. */
+/** A database's pending migration steps, in order. Each inner list runs in one transaction, unless it is split around a concurrent index build. */
 export type Steps = readonly (readonly Step[])[];
 
 /** One of our databases, or our schema in another application's database. */

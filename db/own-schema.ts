@@ -22,11 +22,11 @@ interface Released {
   /** Listed in the order that consumers lock them. */
   tables: readonly [string, ...string[]];
   functions?: readonly string[];
-  /** Returns DDL for anything else that older releases need in the schema that our tables moved out of. Views of the tables are already provided. */
+  /** When our tables move, we leave views in the `previous` schema for older releases. Returns DDL for any other objects they need there. */
   compatible?: (previous: string) => string;
 }
 
-/** Lists the pending steps for our tables. All steps before the first concurrent step must run in one transaction. */
+/** Lists the pending migration steps for our tables. The caller must run all steps before the first concurrent index build in one transaction. */
 export async function findOwnSteps(
   client: pg.Client,
   { schema, folder, shownAs, released }: OwnTables,

@@ -77,7 +77,7 @@ export const hasRow = async (client: Database, text: string, values?: unknown[])
 export const relationExists = (client: Database, name: string): Promise<boolean> =>
   hasRow(client, 'select where to_regclass($1) is not null', [name]);
 
-/** Runs a callback on a dedicated connection. If it rejects without calling `keep()`, we close the connection, which may still be busy. */
+/** Runs a callback on a pooled connection. If the callback rejects, the connection may still be busy, so we close it unless `keep()` was called. */
 export async function withClient<T>(
   pool: pg.Pool,
   use: (client: pg.PoolClient, keep: () => void) => Promise<T>,

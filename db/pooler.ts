@@ -12,7 +12,7 @@ const LOCK = `hashtextextended('ingestion.session', 0)`;
 
 /** How many times to test whether a pooler shares sessions. A single test could miss it because of the pooler's other clients. */
 const ROUNDS = 20;
-/** The timeout in milliseconds for closing a connection. Also applies to connecting and querying on the extra connection that tests a pooler. */
+/** The timeout in milliseconds for closing a connection. The pooler test also uses it to open and query its second connection. */
 const TIMEOUT = 5_000;
 
 /**
@@ -34,7 +34,7 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
   try {
     await other.connect();
     for (let round = 0; round < ROUNDS; round += 1) {
-      // A pooler that shares sessions either moves us to a different one (round-robin) or hands ours to the other connection (LIFO).
+      // Detect a pooler that shares server sessions. It either gives us a different session (round-robin) or gives ours to the second client (LIFO).
       const isShared = (await sessionOf(client)) !== own || (await sessionOf(other)) === own;
       if (isShared) throw new CodedError('POOLER_SHARES_SESSIONS', REFUSED);
     }

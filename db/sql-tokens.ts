@@ -1,6 +1,6 @@
 // Tokenizes user-supplied SQL just enough to tell keywords from comments and quoted text.
 
-/** Matches one token, but only the opening of a block comment or a dollar-quoted string. Names may contain dollar signs. */
+/** Matches one SQL token. For block comments and dollar-quoted strings, it matches only the opening delimiter. Names may contain dollar signs. */
 const TOKEN =
   /--[^\n\r]*|\/\*|e'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|"[^"]*"|\$(?:[a-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/gis;
 

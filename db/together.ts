@@ -6,7 +6,7 @@ export interface Statement {
   name?: string;
   text: string;
   values?: (string | Buffer)[];
-  /** Returns the input for `copy ... from stdin`. A function, because a buffer stored on the statement would live longer and cause full GCs. */
+  /** Returns the input for `copy ... from stdin`. Built on demand, because a buffer kept on the statement would live long and cause full GCs. */
   data?: () => Buffer;
   /** Called with each chunk of `copy ... to stdout` output. The driver reuses the buffer afterward. */
   onData?: (data: Buffer) => void;

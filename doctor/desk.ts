@@ -10,7 +10,7 @@ const OR_SET_THEM =
   'set DESK_SIGNING_SECRET (openssl rand -base64 48 prints one) and DESK_OPERATOR_PASSWORD, or DESK_SECRETS_FOLDER to a folder that ' +
   'the web process may write';
 
-/** Checks that web processes are not exposed to the network, and that the login signing secret exists or can be created. */
+/** Checks that messages cannot be read over the network without a login, and that the login signing secret exists or can be created. */
 export async function checkDesk(
   report: Report,
   { signingSecret, secretsFolder, http, login }: WebConfiguration,

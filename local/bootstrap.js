@@ -64,7 +64,10 @@ function installPackages() {
   if (status !== 0) fail('npm ci failed, see above.');
 }
 
-/** Whether the system is running from this checkout. If so, the `requirements` command exits here, since tests must not use stale packages. */
+/**
+ * Whether the system is running from this checkout, in which case we must not update its outdated npm packages. For the `requirements`
+ * command, exits with an error instead of returning true, because tests need current packages.
+ */
 function isRunning() {
   try {
     const file = resolve(root, env.LOCAL_DIR || '.local', 'launcher.json');

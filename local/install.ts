@@ -57,7 +57,7 @@ export async function installForProject(
     await installRequirements(more, installer);
     return env;
   }
-  // Search the original PATH, so that programs we unpacked earlier count as missing. Unpacking replaces their folder, so we need them again.
+  // Unpacking replaces the whole folder, so programs unpacked earlier must be downloaded again. Search the original PATH, which excludes them.
   const missing = missingRequirements(more, env.PATH);
   const packages = [...new Set(missing.map((requirement) => PACKAGES['apt-get'][requirement]))];
   installer.say(`Downloading ${packages.join(', ')} to ${folder} with apt-get, which takes about a minute ...`);

@@ -13,7 +13,7 @@ const ROW_VALUES = [
   /(?<=\bERROR: {2}.*(?::|value)) ".*/,
 ];
 
-/** Redacts row values from a server log line. Erasing a message finds log lines by message ID, so it would miss these. The desk keeps the full error. */
+/** Redacts row values from a server log line. Such lines have no message ID, so a later erasure could not find them. The desk keeps the full error. */
 export const withoutRowValues = (line: string): string =>
   ROW_VALUES.reduce((rest, pattern) => rest.replace(pattern, ' …'), line);
 
@@ -33,7 +33,7 @@ export async function eraseFromLogs(folder: string, messageIds: ReadonlySet<stri
   return entries;
 }
 
-/** Overwrites entries in place, so that the launcher's concurrent appends are not lost. Latin-1 keeps string offsets equal to byte offsets. */
+/** Blanks the messages' log entries in place, so that concurrent appends are not lost. Reads as Latin-1 so that string offsets are byte offsets. */
 async function eraseFromFile(file: FileHandle, messageIds: ReadonlySet<string>): Promise<number> {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   let [entries, start, text] = [0, 0, ''];

@@ -83,7 +83,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
     say,
     /** A progress line that stays below the log output. */
     progress,
-    /** Hides info-level logs on a terminal, so that the addresses do not scroll out of view. Log files are unaffected. */
+    /** Hides info-level logs on a terminal, so that the URLs printed at startup do not scroll out of view. Log files are unaffected. */
     hideRoutine: (hides: boolean): void => {
       hidesRoutine = hides && isTerminal;
     },

@@ -130,8 +130,8 @@ function listenForStop(onSecondSignal: () => void): AbortController {
 }
 
 /**
- * Stops the system in either mode, along with any processes orphaned by a killed launcher. Keeps the data. The config is only needed for
- * Docker, and is loaded lazily through `load` so that a broken config cannot prevent shutdown.
+ * Stops the system, with or without Docker, along with any processes orphaned by a killed launcher. Keeps the data. The config is only
+ * needed for Docker. It is loaded after the launcher has stopped, so that a broken config cannot prevent that.
  */
 export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>): Promise<void> {
   const wasRunning = await stopLauncher(dataFolder(env));

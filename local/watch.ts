@@ -1,4 +1,4 @@
-// Implements `order-ingestion start --watch`. Imported modules are cached, so a child process reloads the config after each change.
+// Implements `order-ingestion start --watch`. Node caches imported modules, so after each change we load the config in a new child process.
 import { readdir, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -5,7 +5,7 @@ import { DEEPEST_NESTING, noteOnDigits, parseJson } from './json.ts';
 
 export { DEEPEST_NESTING };
 
-/** We reject larger bodies, because a message over the broker's own limit (16 MiB on RabbitMQ 4.3) would block its publisher forever. */
+/** The maximum size of a message body. Without one, a message could exceed the broker's limit (16 MiB on 4.3) and block its publisher forever. */
 export const MAX_BODY_BYTES = 256 * 1024;
 /** The maximum payload size for received messages, such as webhooks. These payloads bypass our queues. */
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
@@ -54,8 +54,8 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
 }
 
 /**
- * Returns the size limit for a stored body. Received messages and source rows get a higher limit, and we recognize them because their body
- * starts with their message ID. A delivery rejected as oversized cannot pass this test, because its ID is a hash of its body.
+ * Returns the size limit for a stored body. Received messages and source rows get a higher limit, and are recognized by the message ID at the start
+ * of their body. A delivery that we rejected as oversized cannot fake this: its ID is a hash of its body, so the body cannot contain it.
  */
 export function limitOfKept(messageId: string, body: Buffer | string): number {
   if (body.length <= MAX_BODY_BYTES) return MAX_BODY_BYTES;

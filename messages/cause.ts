@@ -61,7 +61,7 @@ const VALUES_OF_ROW =
 /** Matches a year or ID embedded in an identifier, such as a partition name. */
 const ID_IN_NAME =
   /(?<![\p{L}\p{N}])(?:\d{3,}|(?<=\s)\d+|(?=(?:\p{L}*\d){2})(?!\p{L}+\d{1,3}(?![\p{L}\p{N}]))[\p{L}\p{N}]{7,})(?![\p{L}\p{N}])/gu;
-/** These 32 code points, which Unicode reserves for internal use, temporarily replace identifiers while values are stripped. */
+/** While we strip values from an error message, these 32 reserved Unicode code points stand in for the names that we want to keep. */
 const PLACEHOLDERS = /[\ufdd0-\ufdef]/g;
 const FIRST_PLACEHOLDER = 0xfdd0;
 const MAX_NAMES = 32;
@@ -149,7 +149,7 @@ const withoutCutItem = (text: string): string => text.replace(/, ?[\w@.$-]*$/, '
 function causeOfOne(error: string): string {
   const parts = applied(UNWRAPPING, `${error}\n`.endsWith(OMISSION) ? withoutCutItem(error) : error).split(OMISSION);
   const complete = parts.map((part, n) => (n < parts.length - 1 ? withoutCutItem(part) : part));
-  // If truncation removed a closing quote, the parts are processed separately, so that the open quote does not swallow the rest.
+  // If truncation removed a closing quote, process the text on each side of the cut separately. Otherwise, all the rest would count as quoted.
   const isBalanced = error.split(/(?<!\\)"/).length % 2 === 1;
   const causes = (isBalanced ? [complete.join(': ')] : complete).map((part) =>
     keepingNames(part, ALL_NAMES, (rest) => applied(PARAMETERS, withoutIds(rest).replace(PATH, routeOf))),

@@ -56,7 +56,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   try {
     const message = kind.read(parsed);
     if (description) return { kind, message, description };
-    // Prefer the metadata that `kind.read` returned, because decoding the payload again may reveal a message type that the stored body lacks.
+    // `kind.read` decodes a received payload again, and may find a message type that was not detected on arrival. So prefer its metadata.
     const received = receivedOf(parsed) && (receivedOf(message) ?? receivedOf(parsed));
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
@@ -98,7 +98,7 @@ function kindOfBody(
   return typeof target === 'object' ? target.kind : (target ?? unknown);
 }
 
-/** Whether an unreadable message might be readable by a consumer with more kinds. False for table changes from an untrusted sender. */
+/** Whether a message is unreadable here, but a consumer with other kinds might read it. No consumer reads table changes from untrusted senders. */
 export const mayNeedOtherKind = (content: Content): boolean =>
   'unreadable' in content && content.unreadable !== UNTRUSTED;
 
@@ -116,7 +116,8 @@ function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }:
     if (claimed === undefined) return { unreadable: 'message_id is missing or not a UUID in lower case' };
     const content = readContent(kind, parsed, kinds, version !== undefined);
     if (claimed === messageId || 'unreadable' in content) return content;
-    // The message was unreadable on arrival, so its ID is a hash of its body. Processing it could duplicate one sent under its real ID.
+    // The IDs differ because the message was unreadable on arrival and got a hash as its ID. Don't process it, because its source may also
+    // have sent it under the real ID.
     return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
   } catch (error) {
     return { unreadable: textOf(error) };
@@ -134,8 +135,8 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
 }
 
 /**
- * Recovers the sender's ID for messages that were unreadable on arrival, and so got a hash as their ID, but are readable now. Returns a map from hash to
- * original ID. Skips kinds with `identify`: their row may already exist under a third ID, which is only checked when an operator edits the message.
+ * A message that is unreadable on arrival gets a hash as its ID. For such messages that are now readable, maps the hash to the ID in the body. Skips kinds that
+ * define `identify`, because their result may already be stored under yet another ID, and we only check for that when an operator edits the message.
  */
 export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string, string> {
   const ownIds = new Map<string, string>();

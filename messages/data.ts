@@ -81,7 +81,7 @@ function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
 const keysOf = (path: StandardSchemaV1.Issue['path'] = []): string[] =>
   Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
 
-/** Builds non-throwing functions that test data against a schema. The `convert` argument is needed only for kinds with an `upgrade` option. */
+/** Builds non-throwing functions that test data against a schema. Pass `convert` if the kind upgrades older data, so that this can be tested too. */
 export function checkerOf(schema: DataSchema, convert?: Read): Checker {
   const checker = isStandard(schema) ? checkerOfStandard(schema) : checkerOfTypeBox(schema);
   return {

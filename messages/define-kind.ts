@@ -119,8 +119,8 @@ export interface KindDefinition<
   store?: Store<ResultOf<Result, Results>>;
   /**
    * Runs instead of `handle` when a source row is deleted. `key` contains only the row's key columns, in the same form the handler
-   * receives. Reading any other field throws. With this option, if an attempt for an older version of a row finishes late, the current
-   * version is processed again so that its effects come last.
+   * receives. Reading any other field throws. Setting this option also guards against races: if an attempt for an older version of a row
+   * finishes late, the current version is processed again, so that its effects come last.
    */
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
   /** Runs instead of `store` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
@@ -222,7 +222,8 @@ export function defineKind(given: object): AnyKind {
       try {
         return titleOf(convert(unchecked), body);
       } catch {
-        // The data may be invalid. Use it raw for the title only with TypeBox, because with other schemas the callback may expect a transformed shape.
+        // The data is probably invalid. With TypeBox, we can still pass it to the title callback. With other schema libraries, the callback
+        // may expect transformed data, so use the default title.
         return isStandard(data) ? defaultTitle(receivedOf(body)) : titleOf(unchecked, body);
       }
     },
@@ -255,7 +256,7 @@ export function defineKind(given: object): AnyKind {
 const answerOf = (http: Pick<HttpRoute, 'answer'>) =>
   fieldsOf(http).webhook === undefined && { answer: http.answer ?? DEFAULT_ANSWER };
 
-/** Wraps a data callback to accept a whole message. Async functions and non-functions are returned as is, for config validation to report. */
+/** Adapts a user callback that takes a message's data to take the whole message. Invalid callbacks are returned as is, for validation to report. */
 const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result) =>
   isSynchronous(given)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))

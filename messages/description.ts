@@ -67,7 +67,7 @@ const isName = (name: unknown): name is string => isText(name) && name !== '';
 const isNamed = (given: unknown): boolean => isName(fieldsOf(given).schema) && isName(fieldsOf(given).name);
 const isField = (given: unknown): boolean => isName(fieldsOf(given).name) && isType(fieldsOf(given).type);
 
-/** Validate modifiers strictly, because they are the only part of a description that is interpolated into SQL unquoted. */
+/** Validates a type modifier, such as the 20 in `varchar(20)`. Strict, because no other part of a description is put into SQL unquoted. */
 const isModifier = (given: unknown): boolean => typeof given === 'string' && /^(-?\d+|[a-z]\w*)$/i.test(given);
 
 function isType(given: unknown): boolean {

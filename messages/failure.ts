@@ -209,7 +209,7 @@ const textsAmong = (...values: unknown[]): string[] =>
 
 const FRAME = /^ +at .*/gm;
 
-/** Formats the name, code, message and stack frames of each error in the cause chain. Returns undefined if there are only messages. */
+/** Formats the name, code, message and stack of each error in the cause chain. Returns undefined if this adds nothing to the error messages. */
 function stackOf(thrown: unknown): string | undefined {
   if (thrown instanceof StacklessError && thrown.cause === undefined) return undefined;
   try {

@@ -159,7 +159,7 @@ function layersOf(text: string, layers = MAX_LAYERS): string[] {
   return decoded === text ? [text] : [text, ...layersOf(decoded, layers - 1)];
 }
 
-/** Decodes hex and Base64. A match may start with unrelated text, such as a path, so every possible alignment is tried. */
+/** Decodes hex and Base64. Unrelated text, such as a path, may run into the start of the encoded part, so we try every possible alignment. */
 const BINARY: Rewrite = [
   /\b[\da-f]{2}(?: [\da-f]{2}\b){3,999}|(?:[\w+/-]{60,76}\r?\n){1,999}[\w+/-]*=*|[\w+/-]{6}[\w+/-]*=*/gi,
   (run) => {

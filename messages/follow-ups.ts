@@ -120,8 +120,8 @@ function checkOptions(options: unknown): void {
 }
 
 /**
- * Derives a follow-up's ID. With a key, it is the ID that any message from `FOLLOW_UP_SOURCE` with that kind and key would get. Without
- * one, it is a hash of the parent's ID, cycle and step, plus the follow-up's index. The source row's version is included too, because cycle
+ * Derives a follow-up's ID. If the follow-up has a key, the ID depends only on its kind and that key. Otherwise, it is a hash of the
+ * parent's ID, cycle and step, plus the follow-up's index. The hash also covers the version of the parent's source row, because cycle
  * numbers restart if a row reappears after retention has deleted its message.
  */
 function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {

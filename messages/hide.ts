@@ -53,7 +53,7 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
   const isForeign = hide.length > 0 && fieldsOf(received).death !== undefined;
   // An unnamed value, such as a positional task argument, could be any hidden field, so treat it as hidden.
   const isUnnamed = (path: string) => isForeign && /^\.data(.*\.args)?$/.test(path) && isObject(data);
-  // Besides metadata, mask the data of another program's dead letter, where some frameworks write errors that quote hidden values.
+  // Metadata may quote hidden values. So may the data of another program's dead letter, because some frameworks write their errors into it.
   const mayRepeat = (path: string) => REPEATING.test(path) || (isForeign && path.startsWith('.data'));
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
@@ -85,7 +85,8 @@ export const hideFields = (hide: Hide, data: unknown): unknown =>
 /** Redacts a parsed body. Drops a received message's raw payload, which holds the same data in a format we cannot redact. */
 export function hideInBody(hide: Hide, body: unknown): unknown {
   if (!isObject(body)) return HIDDEN;
-  // Another program's dead letter may quote its payload in the headers, so mask them even if the payload is unreadable.
+  // Another program's dead letter may quote hidden values in its headers. If its payload is unreadable, we don't know those values, so
+  // `maskOfBody` masks everything that looks like a value.
   const mask = fieldsOf(body.received).death ? maskOfBody(hide, body) : maskOf(hide, body);
   const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, mask));
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
@@ -126,7 +127,7 @@ export function restoreHidden(hide: Hide, edited: unknown, original: unknown): u
   return restore(edited, original, hideInBody(hide, original), '');
 }
 
-/** Whether an edit may have reordered an array. If two items differ from what was shown, they could have been swapped. */
+/** Whether an operator's edit may have reordered an array: its length changed, or at least two items changed and so may have been swapped. */
 const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
   !Array.isArray(shown) ||
   shown.length !== now.length ||

@@ -13,7 +13,7 @@ const PLAIN_NAME = /^(?:[A-Z]?[a-z]*\d*(?:[_-][A-Z]?[a-z]*\d*)*|[A-Z]*\d*(?:[_-]
 const PADDED_BASE64 = /(?<![\w+/])(?:[a-z\d+/]{4}){4,}[a-z\d+/]{2}[a-z\d+/=]=(?![^\s,;:)])/gi;
 const QUANTITY = /^-?\d+[a-zA-Z]{1,5}$/;
 
-/** Whether a token looks randomly generated, judging by its digits, case changes and unusual letter pairs. Longer tokens need more of these. */
+/** Whether a token looks randomly generated. Scores its digits, case changes and unusual letter pairs against a limit that grows with its length. */
 function isRandom(token: string, limit = 2 + token.length * 0.15): boolean {
   if (token.length < 6 || QUANTITY.test(token) || ((token.length < 14 || /[_-]/.test(token)) && PLAIN_NAME.test(token)))
     return false;

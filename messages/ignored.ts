@@ -6,7 +6,7 @@ import { maskOf } from './hide.ts';
 import type { AnyKind } from './message-kind.ts';
 import { fullTypeOf, type Metadata } from './received.ts';
 
-/** The number of types to track per source. It is capped because senders choose the types, and a routing key may contain an ID. */
+/** How many types of ignored events we track per source. Senders could produce any number of types, for example with an ID in the routing key. */
 export const MAX_IGNORED_TYPES = 100;
 const MAX_TYPE_LENGTH = 100;
 

@@ -41,7 +41,7 @@ export function parseJson(text: string): unknown {
 
 export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
 
-/** Finds long numbers by comparing the exact and the rounded parse of the same JSON, and records them in `marks`. Returns true if any exist. */
+/** Records in `marks` which strings stand for long numbers, by comparing a lossless parse with a plain one. Returns true if there are any. */
 function mark(exact: Fields, rounded: Fields, levels: number): boolean {
   let own: Map<string, string> | undefined;
   for (const key in exact) {
@@ -76,7 +76,7 @@ export function longNumbersIn(holder: unknown, key: string): readonly LongNumber
   return found;
 }
 
-/** Tells `writeJson` which strings of a shallow copy were long numbers in the original, so that it writes them as numbers. Returns the copy. */
+/** Long numbers are held as strings, and marked so that `writeJson` writes them as numbers. Passes those marks to a shallow copy, and returns it. */
 export function inheritLongNumbers<Copy extends object>(
   copy: Copy,
   original: unknown,
@@ -93,8 +93,8 @@ const RAW = randomUUID();
 const RAW_NUMBER = new RegExp(`"${RAW}([^"]+)"`, 'g');
 
 /**
- * Like `JSON.stringify`, but round-trips through `parseJson`. Large doubles use exponent notation. Numbers that were parsed into strings
- * are written as numbers again, but only if a replacer is given or the value came from `parseJson` or `inheritLongNumbers`.
+ * Like `JSON.stringify`, but round-trips through `parseJson`. Large doubles use exponent notation. Long numbers that `parseJson` turned
+ * into strings become numbers again, provided that the value came from `parseJson` or `inheritLongNumbers`, or that a replacer is given.
  */
 export function writeJson(value: unknown, replacer?: (name: string, value: unknown) => unknown): string {
   if (!replacer && !marksOf(value)) return replaceRounded(JSON.stringify(value), withExponent);

@@ -79,13 +79,13 @@ export function lanesOf(kinds: Kinds): Lanes {
   };
 }
 
-/** Returns a kind's lane name. Pass `isPrimary` if you have the config, whose first kind can be primary without `primary: true`. */
+/** Returns a kind's lane name. A kind can also be primary by being first in the config, so callers that know the config must pass `isPrimary`. */
 export const laneNameOf = (kind: AnyKind, isPrimary = kind.primary === true): string =>
   (typeof kind.lane === 'string' ? kind.lane : kind.lane?.name) ?? (isPrimary ? PRIMARY_LANE : kind.name);
 
 /**
- * Returns the primary kind's name to store, and a warning if another kind has become primary merely by being first in the config. If the
- * previous one is still configured, its name is returned, so the warning repeats until the user sets `primary: true`.
+ * Detects whether the primary kind has changed merely because another kind is now first in the config. Returns the name to store, and a warning if
+ * so. While the old primary kind is still configured, we keep storing its name, so that the warning repeats until the user sets `primary: true`.
  */
 export function comparePrimary(before: string | undefined, kinds: Kinds): { name: string; warning?: string } {
   const { name = '', primary } = primaryKindOf(kinds) ?? {};

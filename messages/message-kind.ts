@@ -151,7 +151,7 @@ export interface TableKind<Message = unknown> extends Kind<Message> {
   columns: readonly string[];
 }
 
-/** A `TableKind` whose HTTP route, if it has one, always has a response text. This does not apply to webhook routes. */
+/** A `TableKind` whose HTTP route, if it has one, is guaranteed to have a response text (`answer`). Webhook routes have no such text. */
 export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
 
 export const DEFAULT_ANSWER = 'The message was accepted.';

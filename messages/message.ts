@@ -13,8 +13,8 @@ export type DeadLetterReason =
   'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
 /**
- * A parsed body. A deletion is the final version of a deleted source row. `description` is the ID of the table description that a copy must
- * match before the row is written. `mask` is only set if the kind hides fields.
+ * A parsed body: normally a message's data, or a notice that its source row was deleted. The `description` field identifies the table
+ * description that a copy must match before the row is written. The `mask` field is only set if the kind hides fields.
  */
 export type Content =
   | {
@@ -39,7 +39,7 @@ export interface Deletion {
   key: Readonly<Record<string, string>>;
   /** Like `key`, but with the values in the form that handlers receive. Only sent for kinds that handle deletions. */
   keyData?: RowKey;
-  /** A source row with an equal key that is spelled differently, such as 1.00 for 1. The deletion must not remove that row. */
+  /** Set if the row still exists and only its key's spelling changed, such as from 1 to 1.00. Deleting the old key must not remove that row. */
   successor?: { messageId: string; key: Deletion['key'] };
 }
 
@@ -110,7 +110,7 @@ interface MessageBase extends Arrived, Position {
   followsFailure?: boolean | undefined;
   /** True if the current cycle's content was erased. */
   isErased?: boolean | undefined;
-  /** The older version, which stays in the destination until this one's first attempt is settled. Only set for copied rows in the state `new`. */
+  /** The stored message that this newer version will overwrite once its first attempt is settled. Only set for copied rows in the state `new`. */
   replaces?: KeptMessage | undefined;
 }
 

@@ -33,7 +33,7 @@ export interface Checker {
   acceptsUpgraded?: (data: unknown) => boolean;
 }
 
-/** Returns the body's `data`, with long fractions rounded where the schema requires a number. Does not mutate the body. */
+/** Decimals too precise for JavaScript are parsed as strings. Returns `data` with those rounded where the schema needs a number. Does not mutate. */
 export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgraded }: Checker): unknown {
   const { data } = fieldsOf(body);
   const numbers = longNumbersIn(body, 'data');
@@ -44,7 +44,7 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
   const rounded = (chosen: readonly LongNumber[]) => replaceNumbers(data, chosen, Number);
   const paths = new Set(refusalsOf(data).map(({ path }) => keyOf(path)));
   const refused = fractions.filter(({ path }) => paths.has(keyOf(path)));
-  // A union reports the violations of all its members, so a number rejected by one member may not need rounding for another.
+  // Check if a rejected number is inside a union. A union reports the errors of all its members, so another member may accept the number unrounded.
   const isInUnion = refused.some(({ path }) => path.some((_, n) => paths.has(keyOf(path.slice(0, n)))));
   const likely = rounded(refused);
   if (!isInUnion && accepts(likely)) return likely;
@@ -52,21 +52,24 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
   const fits = (chosen: readonly LongNumber[]) => accepts(rounded(chosen));
   const needed =
     (isInUnion ? fewestOf(refused, fits) : undefined) ??
-    // A transform or upgrade may move a field, so that its violation is reported under a different path. Try all the fractions.
+    // A transform or upgrade may move a field, so the error's path may not lead to the number at fault. Consider every long fraction for rounding.
     (refused.length < fractions.length ? fewestOf(fractions, fits) : undefined) ??
     (acceptsUpgraded &&
       (acceptsUpgraded(data) ? [] : fewestOf(fractions, (chosen) => acceptsUpgraded(rounded(chosen)))));
-  // If no rounding makes the data valid, still round the rejected fractions, so that the validation error points to the real problem.
+  // If rounding cannot make the data valid, round the numbers that the schema rejected anyway, so that they don't mask the real validation error.
   return needed ? rounded(needed) : likely;
 }
 
 const keyOf = (path: Path): string => path.join('/');
 
-/** These limits bound the search for numbers to round, which could otherwise validate a message thousands of times. */
+/** We find out which numbers need rounding by trial and error. Without these limits, one message could be validated thousands of times. */
 const MAX_COMBINED = 4;
 const MAX_RESTORED = 16;
 
-/** Finds a minimal set of numbers to round to make the data valid. Items in a long array are rounded all together or not at all. */
+/**
+ * Finds a minimal set of long numbers that must be rounded for the data to pass validation. If there are more than `MAX_COMBINED` long
+ * numbers, the items of an array are rounded all together or not at all, to limit the search.
+ */
 function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) => boolean): LongNumber[] | undefined {
   const byField = new Map<string, LongNumber[]>();
   for (const number of numbers) {

@@ -47,7 +47,7 @@ export const idOfReceived = (kind: string, key: string): string => idOfName(JSON
 /** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
 export const HTTP_SOURCE = 'storefront';
 
-/** Derives an HTTP message's ID from the user and the request's key, or its body if there is no key. A repeat after a failure gets another ID. */
+/** Derives an ID for an HTTP request, so that repeats can be detected. `name` holds the idempotency key, or the body if there is no key. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
   idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));
 

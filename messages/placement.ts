@@ -10,7 +10,7 @@ export const isScheduled = (placement: Placement | undefined): boolean => (place
 /** The group key for ungrouped messages. They are unordered and exempt from per-group limits. */
 export const NO_GROUP = '';
 
-/** A sentinel lane for placements that only set a new row's due time, without adding the message to the scheduler. */
+/** Use this as the lane in a `Placement` to give a new message a due time without adding it to the scheduler. */
 export const NO_LANE = '';
 
 /** In bytes. */
@@ -43,10 +43,10 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
-/** The fallback group for deletions when the row's group is unknown. If they were ungrouped, a group hold would pause the whole lane. */
+/** The group for deletions of rows whose group is unknown. Without a group, a deletion that should pause only its group would pause the lane. */
 const DELETED_ROWS = '(deleted rows)';
 
-/** Returns the message's group. Deletions and unreadable versions have no data to derive it from, so they keep the row's previous group. */
+/** Returns the message's group. A deletion or an unreadable message has no data to derive a group from, so it keeps its source row's previous group. */
 export function groupOfContent(content: Content, groupOfRow?: string): string {
   if ('message' in content) return content.group ?? NO_GROUP;
   if ('unreadable' in content) return groupOfRow ?? NO_GROUP;

@@ -21,7 +21,7 @@ export interface Plugin {
   routeOptions?: readonly string[];
   /** Set if the plugin serves its kinds' `http` routes itself. These routes are public and also available on the intake port. */
   servesRoutes?: true;
-  /** Set if the plugin needs each message for as long as its row exists. Retention then deletes only the message history. */
+  /** Set if retention must not delete stored messages, for example because the plugin joins its rows with them. Their history still expires. */
   keepsMessages?: true;
   /** Returns errors that are fatal only to the web process, such as a missing secret that no other process needs. */
   webFaults?: (kinds: Kinds) => string[];

@@ -59,7 +59,7 @@ export function routerOf<Handler>(kind: string, on: Readonly<Record<string, Hand
     types: Object.keys(on),
     handles: (received: Received): boolean =>
       find(received) !== undefined ||
-      // The event subtype (`action`) may be inside the undecodable payload, so accept the message if any subtype of its type has a handler.
+      // If the payload could not be decoded, we may not know the event's subtype. Accept the message if any subtype of its type has a handler.
       (received.error !== undefined && Object.keys(on).some((name) => name.startsWith(`${received.type}.`))),
     /** Throws a `BodyError` if there is no handler. The message has already been accepted, so it is too late to ignore it. */
     handlerOf(metadata: Metadata | undefined): Handler {

@@ -50,8 +50,8 @@ export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string 
   hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';
 
 /**
- * Returns the TTL in milliseconds for a dead letter's copy in the broker, or undefined for none. The copy must not outlive the message, which erasure needs to
- * find it. The TTL is capped at the project's retention, because RabbitMQ only expires the head of a queue, so one long-lived copy would hold up the rest.
+ * Returns the TTL in ms for a dead letter's copy in the broker, if any. The copy must expire before the message is deleted, or erasure could not find
+ * it. The project-wide retention also caps the TTL, because RabbitMQ only expires the head of a queue, so one long TTL would delay the rest.
  */
 export function expirationOf(kinds: Kinds, kind: string): number | undefined {
   const time = Math.min(...Object.values(retentionOf(kinds)), ...Object.values(retentionOf(kinds, kinds.get(kind))));

@@ -6,8 +6,8 @@ import { type DataSchema, isStandard, jsonSchemaOf } from './data.ts';
 export type RowKey = Readonly<Record<string, unknown>>;
 
 /**
- * Returns a function that parses each key value with its column's schema. The types cannot express which fields belong to the key, so
- * reading a non-key field throws. Otherwise, `onDelete` might ask a service to delete `undefined`.
+ * Returns a function that parses a row's key, using each column's schema. The result is typed as a whole row but has only the key fields,
+ * so reading any other field throws. Otherwise, `onDelete` might ask a service to delete `undefined`.
  */
 export function keyReaderOf(schema: DataSchema): (given: RowKey) => RowKey {
   const described = fieldsOf(jsonSchemaOf(schema).properties);
@@ -27,7 +27,7 @@ export function keyReaderOf(schema: DataSchema): (given: RowKey) => RowKey {
   };
 }
 
-/** Coerces a key value to its schema type. A source started before `onDelete` was added sends all key values as strings. */
+/** Converts a key value to its schema type. A source that has not been restarted since the kind gained `onDelete` sends keys as strings. */
 function fromText(value: unknown, type: unknown): unknown {
   if (typeof value !== 'string') return value;
   if (type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true';

@@ -36,7 +36,7 @@ export type SourceTables<OfKind extends AnyKind = AnyKind> = Readonly<
   Record<string, SourceTable<OfKind> | (readonly SourceTable<OfKind>[] & NoOptions)>
 >;
 
-/** Lets callers read an option without first checking for an array. Omits `kind`, so that `'kind' in table` still narrows the type. */
+/** Declares the table options as undefined on arrays, so callers need no array check. Omits `kind`, so that `'kind' in table` still narrows. */
 type NoOptions = Partial<Record<Exclude<keyof SourceTable, 'kind'>, undefined>>;
 
 export interface TablePattern {
@@ -128,7 +128,8 @@ export const copyOf =
   (source: string): TableKind => {
     const { columns, aliases, primary, lane = 'copies', retries, schema, table = source } = options;
     const { create = false, record = 'all', except, where } = options;
-    // The cast is safe, because the source converts the returned values to text. A wrapper would hide the user's code, which the source hashes.
+    // Cast `map` instead of wrapping it, because the source hashes the function's code to detect changes. The cast is safe, since the
+    // source converts whatever values it returns to text.
     const map = options.map as Copying['map'];
     const name = (options.name ?? '*').replace('*', () => nameOf(source, columns === undefined));
     const listed = columns ?? [];
@@ -164,8 +165,8 @@ const warningsOfCopy = ({ deletes, ...options }: Readonly<Record<string, unknown
 ];
 
 /**
- * Derives a kind name: `public."Line items"` becomes `Line_items`. A table named `ticket` keeps its schema prefix, because that kind name
- * is reserved. For backward compatibility, copies with a column list get ASCII-only names.
+ * Derives a kind name from a table name: `public."Line items"` becomes `Line_items`. The name `ticket` is reserved, so it keeps its schema
+ * prefix. For backward compatibility, copies with a column list pass false for `keepsLetters`, which makes the name ASCII-only.
  */
 function nameOf(table: string, keepsLetters: boolean): string {
   const name = table

@@ -93,7 +93,7 @@ export class Ended {
   }
 }
 
-/** Returns the reason a message ended early, taken from its row's `status` column. The reason appears in the last attempt record. */
+/** A step that ends a message early can give the reason in the `status` column of its result. Returns that reason for the attempt log. */
 export const endingOf = ({ status }: Row): string | undefined => (typeof status === 'string' ? status : undefined);
 
 /** One step. It may run more than once, so use `messageId` and the step's name as the idempotency key for side effects. */

@@ -114,7 +114,7 @@ export function learnKind(
   return undefined;
 }
 
-/** Returns a kind's hidden fields. A pattern's kind may not be registered yet, so this falls back to matching the source and table in `origin`. */
+/** Returns a kind's hidden fields. If the kind is not registered yet, finds it by matching the message's source and table against the patterns. */
 export function hideOf(kinds: Kinds, name: string, origin: unknown): Hide | undefined {
   const known = kinds.get(name);
   const { system, table } = fieldsOf(origin);

@@ -97,7 +97,7 @@ export function createPublisher(
     process.emitWarning(`publisher.send: ${warning}`),
   );
 
-  /** Resolves once the broker confirms. For a command, the result holds a promise of the reply, which yields undefined on disconnect or timeout. */
+  /** Resolves once the broker confirms. For a command such as cancel, also returns a promise of the reply (undefined on disconnect or timeout). */
   async function publish(publication: Omit<Publication, 'routingKey'>, route: Route, stop: AbortSignal) {
     const { use } = await (broker ??= connect(url, { name: system, prefix, timeout }));
     const { correlationId } = publication;

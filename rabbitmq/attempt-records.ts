@@ -64,7 +64,7 @@ const tallyValidator = Compile(Tally);
 /** Above this JSON length, we omit the sample record's title, which can contain a row's whole key. AMQP headers must fit in one frame. */
 const LONGEST_TALLY = 2_000;
 
-/** Announces the count of unrecorded attempts in a header. The body is an empty list, so subscribers that only read records are unaffected. */
+/** Announces how many attempts were not recorded. The count is in a header and the body is an empty list, so readers of records ignore it. */
 export function tallyAnnouncement(tally: Tally): Publication {
   const whole = JSON.stringify(tally);
   const text =

@@ -1,4 +1,4 @@
-// Commands for messages that were sent earlier. They pass through an intake queue, so they cannot overtake a scheduled message.
+// Commands that cancel a scheduled message or run it now. They go through the same intake queue as the message, so they cannot arrive before it.
 import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { MAX_SYSTEM_LENGTH, parsedOf, UUID_TEXT } from '../messages/body.ts';

@@ -120,7 +120,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
       throw lastError ?? error;
     });
   let pausedUntil = 0;
-  // Skip the periodic checks if the user lacks permission. They would reveal nothing about the cluster, and the broker would log an error each time.
+  // Monitor the node only if our RabbitMQ user may run the health check. Otherwise, each check would just add an error to the broker's log.
   if (!isForeign && (await check()) === 'answered')
     void watchNode({ model, prefix }, () => blocked || performance.now() < pausedUntil);
   const { version = '0' } = model.connection.serverProperties as unknown as { version?: string };
@@ -145,8 +145,8 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
 }
 
 /**
- * Detaches amqplib's socket listener so that the socket buffers fill up. Still reads a few kilobytes periodically, because amqplib closes a
- * connection that goes silent.
+ * Pauses deliveries by detaching amqplib's socket listener, so that the socket buffers fill up. Still reads a few kilobytes periodically,
+ * because amqplib closes a connection that goes silent. Returns a function that resumes reading.
  */
 function stopReading(model: ChannelModel): () => void {
   const stream = socketOf(model);
@@ -182,7 +182,7 @@ type Node = Pick<BrokerConnection, 'model' | 'prefix'>;
  */
 async function checkNode(node: Node, limit: number): Promise<Answer> {
   const asking = askForMajority(node);
-  // Use two timers. If the process was suspended, the first fires as soon as it resumes, and the second leaves time to read a waiting reply.
+  // Split the timeout in two. If our process was suspended, one timer fires as it resumes, and the other leaves time to read a waiting reply.
   const answer = (await inTime(asking, limit / 2)) ?? (await inTime(asking, limit / 2));
   if (answer) return answer;
   throw new Error(
@@ -218,7 +218,7 @@ function joinWrites(stream: Duplex): void {
 
 const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
 
-/** Tests whether the node can reach a cluster majority by redeclaring an existing binding, a harmless operation that needs one. */
+/** Tests whether the node can reach most of its cluster. Redeclares an existing binding, which changes nothing but requires a majority. */
 async function askForMajority(node: Node): Promise<Answer> {
   try {
     await onChannel(node, (channel) =>

@@ -95,7 +95,7 @@ interface Comparison {
   difference?: string;
 }
 
-/** Compares existing exchanges and queues with their declarations, without modifying them. Rejects like `onChannel`. */
+/** Compares existing exchanges and queues with their declarations, without modifying them. Rejects if the broker fails or is unavailable. */
 export const compareTopology = (connection: BrokerConnection, topology: Topology): Promise<Comparison[]> =>
   Promise.all(partsOf(topology).map((part) => compare(connection, part)));
 
@@ -125,8 +125,8 @@ const refusalOf = (connection: BrokerConnection, code: 404 | 406, request: Decla
   );
 
 /**
- * Checks whether the broker supports the delayed-message exchange by declaring `orders_delayed`. Rejects with a
- * `BrokerUnavailableError`.
+ * Checks whether the broker supports the delayed-message exchange by declaring `orders_delayed`. Rejects with a `BrokerUnavailableError` if
+ * the broker is unavailable.
  */
 export const offersDelayedExchange = async (access: BrokerAccess): Promise<boolean> =>
   (await refusalOfExchange(access, delayedExchange(access), [503, 406])) === undefined;

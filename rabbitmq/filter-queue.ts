@@ -104,7 +104,7 @@ function optionsOf({ properties }: ConsumeMessage): Options.Publish {
   } as Options.Publish;
   delete given.userId;
   if (given.expiration === undefined || given.timestamp === undefined) return given;
-  // Advance the timestamp (in seconds) by the age subtracted from the TTL, so that the next run does not subtract that age again.
+  // Subtract the message's age from its TTL. Also advance its timestamp (in seconds), so that republishing it again does not subtract that age twice.
   const age = Math.max(0, Math.floor(Date.now() / 1_000) - given.timestamp);
   return {
     ...given,

@@ -11,7 +11,7 @@ export const HEADERS = {
   walk: 'walk',
   /** The version at which an operator last requested a rerun of these rows. */
   rerun: 'rerun',
-  /** The time of the publisher call, in Unix microseconds. Distinguishes a new message or command from a retry with the same key. */
+  /** When the application called the publisher, in Unix microseconds. If a key is reused, this distinguishes a new call from a duplicate. */
   issued: 'issued',
   /** Marks a ticket or copy that replaces a redelivery, so that the replacement is also treated as redelivered. */
   redelivered: 'redelivered',
@@ -19,7 +19,7 @@ export const HEADERS = {
   suspect: 'suspect',
   /** The original properties of a quarantined delivery, as JSON. */
   original: 'original',
-  /** The lease number that authorizes a quarantined ticket's messages to run. Stored with the ticket's original headers. */
+  /** On a quarantined ticket, the number of the scheduler lease under which its messages run. Stored with the ticket's original headers. */
   lease: 'lease',
   /** The message's W3C Trace Context. */
   traceparent: 'traceparent',

@@ -13,7 +13,7 @@ export interface Sending {
   needsIntake: boolean;
 }
 
-/** Resolves with undefined if the message goes directly to its lane's queue. Rejects with a `BrokerUnavailableError`. */
+/** Resolves with a message's intake queue routing key, or undefined if it goes straight to its lane. May reject with a `BrokerUnavailableError`. */
 export type IntakeKeyOf = (sending: Sending) => Promise<string | undefined>;
 
 /** How long to remember that a kind is not ordered before probing the broker again, in milliseconds. */
@@ -53,7 +53,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   return async ({ kind, isOrdered, needsIntake }) => {
     const key = orderedKey(kind);
     if (isOrdered) return key;
-    // Ask the broker even for an unordered kind's commands and scheduled messages, so that all senders route them to the same intake queue.
+    // Consumers may treat a kind as ordered even if we don't. So if we need an intake queue, ask the broker, so that all senders pick the same one.
     const mayBeBound = (isOrdered === undefined || needsIntake) && Buffer.byteLength(key) <= LONGEST_KEY;
     if (mayBeBound && (await isBound(key))) return key;
     return needsIntake ? INTAKE_KEY : undefined;

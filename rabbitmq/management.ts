@@ -60,7 +60,7 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
         } catch (error) {
           if (!(error instanceof ManagementError)) throw error;
           failure = error;
-          // Stop on a client error, since every node would return it. The exception is 404, because a partitioned node is unaware of new queues.
+          // After a 4xx error, don't try other nodes, which would return it too. The exception is 404: a node cut off from the cluster misses new queues.
           const { status } = error;
           if (status !== undefined && status < 500 && status !== 404) break;
         }

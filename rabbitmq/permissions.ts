@@ -3,8 +3,9 @@ import { type BrokerConnection, onChannel, replyCodeOf } from './connection.ts';
 import { type Name, NOWHERE, ORDERS_EXCHANGE, realName, type Topology } from './topology.ts';
 
 /**
- * Returns the user's missing permissions for a topology, such as `configure queue primary_queue`. The exchanges and queues need not exist. The probes have no
- * side effects: the broker checks permissions first, then rejects an invalid argument or finds no binding to remove. Rejects with a `BrokerUnavailableError`.
+ * Returns the permissions that the user lacks for a topology, such as `configure queue primary_queue`. The exchanges and queues need not
+ * exist. We probe with requests that change nothing, such as invalid declarations, which works because the broker checks permissions first.
+ * Rejects with a `BrokerUnavailableError` if the broker is unavailable.
  */
 export async function findMissingPermissions(
   connection: BrokerConnection,

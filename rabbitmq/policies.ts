@@ -191,7 +191,8 @@ function replaces({ value, policy }: Setting, known: Setting): boolean {
   // A negative delivery limit means unlimited.
   if (typeof value === 'number' && typeof known.value === 'number')
     return value >= 0 && (known.value < 0 || value < known.value);
-  // An operator policy overrides a regular one. Between tied policies, assume the worst: any other value replaces the safe `reject-publish`.
+  // An operator policy overrides a regular one. If two policies have equal priority, the broker may pick either. Assume the worst: that the
+  // safe value, `reject-publish`, loses.
   return policy.isOperator !== known.policy.isOperator || known.value === 'reject-publish';
 }
 

@@ -10,11 +10,11 @@ import { ATTEMPTS_EXCHANGE, type Name, ownName, realName } from './topology.ts';
 const BATCH_BYTES = 8 * 1024 * 1024;
 /** Reading from the broker pauses while unacknowledged bodies exceed this many bytes. */
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
-/** How long a pause may last, in milliseconds. The broker closes a connection if it cannot finish writing a message within 30 s. */
+/** How long we may pause reading from the broker, in ms. The broker closes a connection if it cannot finish writing a message within 30 s. */
 const MAX_PAUSE = 10_000;
 /** The minimum prefetch limit, regardless of how many messages each delivery contains. */
 const MIN_PREFETCH = 3;
-/** If the prefetch limit is too high by this factor, lower it at once. Normally we wait until it is reached, but that would use too much memory. */
+/** We normally lower the prefetch limit only once it is reached. If it is this many times too high, we lower it immediately to save memory. */
 const FAR_TOO_HIGH = 16;
 /** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
@@ -50,8 +50,8 @@ export async function createSubscription(
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let unpause: (() => void) | undefined;
-  // Spilling to disk ends a long pause before the broker disconnects us. Our own queues don't need it: their messages are small enough to
-  // get through a paused connection in time.
+  // We stop reading when deliveries use too much memory, but the broker disconnects us if a message takes too long to get through. So for
+  // other programs' queues, we spill bodies to disk and resume reading. Messages in our own queues are small enough to get through in time.
   const overflow = typeof name === 'string' ? createOverflow() : undefined;
   let pauseTimer: NodeJS.Timeout | undefined;
   let noRoom = '';
@@ -99,7 +99,7 @@ export async function createSubscription(
   const take = (delivery: ConsumeMessage | null): void => {
     if (delivery === null) {
       endBecause(explainCancel(queue));
-      // Close the channel to requeue everything. On a timeout, RabbitMQ 4.3 requeues only the oldest deliveries, which would break the order.
+      // After an acknowledgment timeout, RabbitMQ 4.3 requeues only the oldest deliveries. To keep the order, close the channel, which requeues them all.
       if (keepsOrder) void closeQuietly(channel);
       return;
     }
@@ -130,7 +130,7 @@ export async function createSubscription(
    */
   const isAtLimit = () =>
     unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
-  /** Whether to fetch beyond the prefetch limit. True only if messages in progress fill less than half the window, so a busy consumer gets no more. */
+  /** Whether we are idle enough to fetch beyond the prefetch limit. A few slow messages can use up that limit by keeping their deliveries open. */
   const hasRoom = (inProgress: number): boolean => {
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);

@@ -37,7 +37,7 @@ export interface RetryTransport {
   readonly name: RetryTransportName;
   /** Delays in milliseconds that need their own queue. */
   readonly ttlDelays: readonly number[];
-  /** Rounds a delay up to a nearby supported value, or down if there is none. A ticket that arrives early is republished with the remaining delay. */
+  /** Picks a supported delay: a slightly longer one if possible, or else a shorter one. A ticket that arrives early waits again for the rest. */
   delayFor(milliseconds: number): number;
   /** Returns where to publish a ticket so that it arrives in the lane after `delay`, which must come from `delayFor`. */
   route(delay: number, lane: string): Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
@@ -130,8 +130,8 @@ export function ticketsFor(
 }
 
 /**
- * Creates tickets for messages that are due now. Set `redelivered` if the ticket replaces a redelivery. The previous consumer may still
- * commit its attempt without publishing the record and the next ticket or dead letter, so the flag tells the new consumer to publish them.
+ * Creates tickets for messages that are due now. Set `redelivered` if a ticket replaces a redelivery, because the previous consumer may
+ * commit its attempt but publish nothing. The flag tells the next consumer to publish that attempt's record and its ticket or dead letter.
  */
 export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], userId?: string): Publication[] =>
   shareTickets(

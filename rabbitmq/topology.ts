@@ -157,7 +157,7 @@ export const intakeTopology = (broker: Broker, lanes: Lanes, names = orderedLane
   ),
 });
 
-/** Adds intake queues to a topology. They are bound first, because senders fall back to the lane's queue if a kind has no intake binding. */
+/** Adds intake queues to a topology. Their bindings are declared first, because until those exist, senders publish straight to the lane's queue. */
 export const withIntake = (topology: Topology, { queues, bindings }: Topology): Topology => ({
   ...topology,
   queues: [...topology.queues, ...queues],

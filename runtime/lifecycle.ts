@@ -94,7 +94,8 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
     },
     async ({ signal, err }) => {
       if (err) {
-        // The process is in an unknown state, so exit without cleanup. A graceful shutdown would also hide that a message may have crashed us.
+        // The process is in an unknown state, so exit without cleanup. If a message caused the error, a graceful shutdown would also keep
+        // us from recognizing it as a poison message.
         logger.fatal({ err }, 'exiting because of an uncaught error');
         process.exit(1);
       }

@@ -13,7 +13,7 @@ const json = typeof EMBEDDED_SQL === 'string' ? EMBEDDED_SQL : undefined;
 const here = import.meta.url;
 const isBundled = json !== undefined && !(here && existsSync(new URL('../tables/capture/schema.sql', here)));
 
-/** The build resolves source file URLs against this base. Bundles use a dummy path, so that application files are never mistaken for ours. */
+/** The base URL for locating this package's files. Inside a bundle it is a dummy path, so that application files are never mistaken for ours. */
 export const PACKAGE_URL = isBundled ? pathToFileURL('/bundled/order-ingestion/') : new URL('..', here);
 
 const embedded = new Map(

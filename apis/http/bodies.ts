@@ -17,7 +17,7 @@ declare module 'fastify' {
 const MIB = 1024 * 1024;
 /** We read this many bytes before reserving memory, since Node buffers them anyway. A client that stalls this early blocks no other request. */
 const CHUNK = 64 * 1024;
-/** The minimum upload rate, in `bytes` per `interval` ms. A slower client loses its reservation if other requests are waiting. */
+/** The minimum upload rate (`interval` is in ms). A slower client loses the memory reserved for its body if other requests are waiting. */
 const MIN_PACE = { bytes: 256 * 1024, interval: 5_000 };
 /** Memory reserved for handling a body is released after at most this many milliseconds, so that a hung hook cannot block other requests. */
 const MAX_HANDLING = 60_000;

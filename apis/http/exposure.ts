@@ -2,7 +2,7 @@
 
 const isLoopback = (host: string): boolean => /^(localhost|(::ffff:)?127(\.\d+){3}|::1)$/i.test(host);
 
-/** The warning does not claim that the port is public, because in a container we always bind to a network interface and cannot tell. */
+/** Shared wording for the warnings below. It avoids calling the port public, because inside a container we cannot tell who can reach it. */
 const listensOn = (host: string): string => `listens on ${host}, so everyone who can reach its port`;
 
 export const exposureOfWeb = (host: string, reading: string): string | undefined =>

@@ -11,8 +11,8 @@ import type { Texts } from './browser/text/texts.js';
 const html = String.raw;
 
 /**
- * Resolves lit-html, and lets plugin scripts import core scripts by their relative paths in the repository. Such paths end up two levels
- * above the page root, because `plugins/orders/pages/browser/` is served as `plugins/orders/`, so we map them back.
+ * Tells the browser where to find lit-html and the core scripts. Plugin scripts import core scripts by their relative paths in the
+ * repository, but are served from a URL that is two levels shallower. The last entry corrects those paths.
  */
 export const IMPORT_MAP =
   '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../../apis/pages/browser/": "./" } }';

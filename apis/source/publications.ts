@@ -41,8 +41,8 @@ interface Properties {
 }
 
 /**
- * Creates one AMQP message for each message, or packs them into lists, which costs a third less. All messages must have the same kind,
- * source and `rerun` value.
+ * Converts our messages to AMQP messages, either one to one or packed into lists. Lists are a third cheaper. All messages must have the
+ * same kind, source and `rerun` value.
  */
 export function toPublications(
   messages: readonly Outgoing[],

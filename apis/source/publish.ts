@@ -23,8 +23,8 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   /** Publishing gives up after this many milliseconds without progress. */
   outageLimit: number;
   /**
-   * The shortest retention period, in milliseconds. A batch that has waited longer than this is read again instead of being sent, because
-   * another process may have published its messages, and retention may have purged them since.
+   * The shortest retention period, in milliseconds. A batch older than this is read again instead of being sent. Another process may have
+   * published its messages already, and once retention has purged them, consumers could not recognize ours as duplicates.
    */
   retention?: number;
   tracing?: Tracing | undefined;

@@ -97,7 +97,7 @@ export function createPublishing(
   const withoutRun: Reports = { waits: () => undefined, logger: options.logger };
   let reports = withoutRun;
   let latest: OwnRun | undefined;
-  /** Messages published before this time have been removed from the change list or outbox, so they will not repeat. Excludes stopped tables. */
+  /** Nothing published before this time will be resent, since it has left the change list or outbox. This does not hold for stopped tables. */
   let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
 

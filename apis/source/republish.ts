@@ -26,7 +26,7 @@ export async function republish(
     throw invalidRequest(
       `An earlier release has attached ${name}. Before a rerun, run: order-ingestion attach DATABASE_URL ${asArgument(name)}`,
     );
-  // Count first. If counting failed after the request was stored, the client would get an error for a request that still runs.
+  // Estimate the row count before storing the request. Otherwise, a failed count would return an error although the republish goes ahead.
   const estimate = from.length + to.length === 0 ? Math.round((await countRows(pool, table)).rows) : 0;
   const rows = await requestRepublish(pool, table, { from, to }, rerun ? type : undefined).catch((error: unknown) => {
     const refusal = refusalOf(error);

@@ -23,8 +23,9 @@ interface Retirement {
 }
 
 /**
- * Removes the messages of a source or table from the balance, and resolves with their count. Destination rows are kept. If a table is still in the
- * config, this affects only the kinds that it no longer feeds. Rejects with a `ConfigurationError` if the item to retire is still in the config.
+ * Removes a source's or table's messages from the balance, and resolves with their count. Destination rows are kept. If a table is still in
+ * the config with the same key, only the kinds that were removed from it are retired. Rejects with a `ConfigurationError` if the config
+ * still uses everything that would be retired.
  */
 export async function retire(retirement: Retirement): Promise<number> {
   const { source, tables, sources, destinationUrl, isDryRun, logger } = retirement;

@@ -19,7 +19,7 @@ export interface Reports {
   logger: Logger;
 }
 
-/** Connects to the broker, or rejects with a `BrokerUnavailableError`. Later runs reuse the session, so it gets their `Reports` from a callback. */
+/** Connects to the broker, or rejects with a `BrokerUnavailableError`. Publishing runs share the session, so a callback supplies their `Reports`. */
 export function openSession(
   { system, usedLanes, lanes, rabbitmq }: SessionOptions,
   current: () => Reports,

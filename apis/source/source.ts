@@ -29,7 +29,7 @@ export interface Source extends Polling {
   prepare: () => Promise<unknown>;
   /** Whether to publish continuously when `PUBLISH` is unset. */
   isContinuous: boolean;
-  /** Without a lease, several processes may publish at the same time. That only causes duplicates, which consumers ignore. */
+  /** Lets only one process publish at a time. It is optional, because concurrent publishing only causes duplicates, which consumers ignore. */
   lease?: Lease | undefined;
   api: OwnApi;
   /** Stops long-running work that open requests may be waiting for, so that the HTTP server can close. */

@@ -92,7 +92,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
     return { target, side: { ...side, columns: [] }, digestsOf };
   }
 
-  /** Looks up how the database spells each key. Plugin sources format keys their own way, so for them we just adopt the database's spelling. */
+  /** Looks up each key's spelling in the database. A plugin formats its keys differently, so for its tables that spelling replaces the given key. */
   async function spell({ shape, given }: Target & OfTarget, keys: readonly Key[]) {
     const all = await spellKeys(pool, shape, keys);
     return given ? all : all.map(({ key, spelled }) => ({ key: spelled ?? key, spelled }));
@@ -201,7 +201,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   };
 }
 
-/** Returns the row's digests with its trailing null columns removed one by one, so that a newly added, empty column is not a difference. */
+/** Returns the digests that a row would have had before each of its trailing null columns was added. Verification accepts these as matches, too. */
 function earlierDigestsOf(body: Record<string, unknown>): string[] {
   const fields = Object.entries(fieldsOf(body.data));
   const digests: string[] = [];

@@ -35,7 +35,7 @@ const LONGEST_REST = 2_000;
 /** How long a comparison waits for a lane to process its queued messages, in milliseconds. */
 const TIMEOUT = 120_000;
 
-/** Returns the milliseconds until the next comparison. A bad result is rechecked early, but after at least ten times the last run's duration. */
+/** Returns the ms until the next comparison. After a bad result, recheck early, but pause ten times as long as the run took, up to `interval`. */
 export function pauseAfter(
   { result, seconds }: Pick<Verification<TableResult>, 'result' | 'seconds'>,
   interval: number,

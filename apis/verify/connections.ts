@@ -67,7 +67,7 @@ export async function openDestination(
   await prepareDestination(settings.DESTINATION_DATABASE_URL, new Map(), logger, settings.MIGRATE === 'on');
   const pool = createVerifyPool(settings.DESTINATION_DATABASE_URL, { name: 'verify', logger });
   closers.push('the destination', () => pool.end());
-  // Load which table owns each kind from the destination, because two tables that match a pattern may map to the same kind name.
+  // Two tables that match a pattern may map to the same kind name. The destination records which table got the name, so load that mapping.
   await learnTables(pool, kinds);
   let broker: Promise<BrokerConnection> | undefined;
   closers.push('the broker', async () => (await broker?.catch(() => undefined))?.close());

@@ -34,7 +34,7 @@ export interface RepublishReport {
   kinds: string[];
   /** The number of rows to republish. For a whole table, this is an estimate. */
   rows: number;
-  /** Only set with `wait`. Why the rows have not all been processed yet, or null if they have. The request stays in effect either way. */
+  /** Only set with the `wait` option. Null if all rows were processed, otherwise why they were not. Republishing continues after we stop waiting. */
   waited_for?: string | null;
   /** Only set with `wait`. The total number of dead letters for this source and these kinds, including those from before the request. */
   dead?: number;

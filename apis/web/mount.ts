@@ -118,7 +118,7 @@ const BODY_READ = new ApiError(
 
 const refuse = (reply: FastifyReply, error: ApiError) => reply.code(error.statusCode).send(errorAnswer(error));
 
-/** Rejects unknown users instead of returning undefined, so that a password login cannot bypass the host's authentication. */
+/** Wraps the host application's `authorize` hook. Throws for unknown users, as returning undefined would let them try our password login. */
 function authenticatorOf(
   authorize: MountOptions['authorize'],
   requests: WeakMap<IncomingMessage, FastifyRequest>,

@@ -58,7 +58,7 @@ export interface RouteContext extends Pick<
 > {
   registry: Registry;
   accept: Accept;
-  /** Queries the destination, using the same type of session as a handler. Rejects with an `ApiError` on database errors. */
+  /** Runs queries in the destination. They behave like those sent through a handler's `query`. Rejects with an `ApiError` on database errors. */
   query: <T>(work: (query: Query) => T | Promise<T>) => Promise<T>;
   signUp: SignUp;
 }

@@ -81,7 +81,7 @@ function selectionOf(ids: readonly string[], { kind, table, source, key, group }
   );
 }
 
-/** Waits for the attempt log and queues to be scrubbed. Resolves with undefined on success, or otherwise with the reason. */
+/** Waits until the messages are erased from the attempt log and the queues. Resolves with undefined on success, or with the reason it is unfinished. */
 async function waitForStores({ web, watch, progress }: Terminal, id: number): Promise<string | undefined> {
   const goesOn = 'The web processes keep at it. Repeat the command to check.';
   const last = await watch(

@@ -92,7 +92,7 @@ export interface Column<Row> {
 /** The minimum width of a wrapped column, in cells. */
 const NARROWEST = 40;
 
-/** Renders a table. If even the short columns don't fit in `width`, falls back to printing each row as a list of fields. */
+/** Renders a table, wrapping free-text columns if needed. If the other columns alone are too wide, prints each row as a list of fields instead. */
 export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], width: number): string[] {
   if (rows.length === 0) return [];
   const columns = all

@@ -20,7 +20,7 @@ import { createFirstCopy, type Reading } from './first-copy.ts';
 
 /** Polling intervals in milliseconds: `moving` while rows are arriving, and `idle` otherwise. */
 const INTERVALS = { moving: 500, idle: 2_000 };
-/** Counting rows slows down the copy, so pause between counts for this multiple of the last count's duration, within `INTERVALS`. */
+/** Counting rows slows down the copy, so after each count we pause for this many times as long as it took. `INTERVALS` bounds the pause. */
 const REST_FACTOR = 5;
 
 const SourceState = Type.Object({ tables: Type.Array(TableState), stopped: Type.Array(StoppedTable) });

@@ -25,7 +25,7 @@ interface Period {
   kinds: Map<string, Outcomes>;
 }
 
-/** An unacknowledged delivery. `messages` counts its unfinished messages that have no waiting row in the destination. */
+/** An unacknowledged delivery, with the number of its messages that are unfinished and not yet stored as waiting in the destination. */
 export interface Held {
   delivery: Pick<ConsumeMessage, 'properties'>;
   messages: number;

@@ -6,7 +6,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { RecordListener } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** How long to stop publishing attempts with a given outcome, in ms: `SILENCE` if no queue is bound, or `LONG_SILENCE` if a bound queue hangs. */
+/** How long to stop publishing an outcome's attempt events, in ms: `SILENCE` if nobody subscribes, `LONG_SILENCE` if a subscriber's queue hangs. */
 const SILENCE = 500;
 const LONG_SILENCE = 10_000;
 /** Minimum interval between warnings about missed attempts, in milliseconds. */
@@ -21,7 +21,7 @@ const CONFIRM_TIMEOUT = 2_000;
  */
 export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
   const { logger, metrics } = options;
-  /** The outcomes whose attempts we have temporarily stopped publishing. `isMissed` is true if a subscriber misses attempts as a result. */
+  /** Outcomes that we have briefly stopped publishing, because no queue is bound to them or a bound queue hangs. `isMissed` marks the latter case. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();
   let warnedAt = -Infinity;
 
@@ -54,7 +54,8 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
         },
       );
       if ((await inTime(announcing, CONFIRM_TIMEOUT)) !== undefined) return;
-      // To tell a hung broker from a hung listener queue, publish the records to our own queue, where duplicates are harmless.
+      // The publish was not confirmed in time, so either the broker or a subscriber's queue is hung. To find out which, also publish the
+      // records to the attempt log's queue, where duplicates are harmless. If that is confirmed first, the broker is fine.
       const ours = publish(logPublications(all, options.ttl)).then(() => 'hangs');
       if ((await Promise.race([announcing, ours])) !== 'hangs') return;
       silences.set(outcome, { until: Date.now() + LONG_SILENCE, isMissed: true });
@@ -63,7 +64,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     const announceOutcome = async ([outcome, texts]: [AttemptOutcome, string[]]): Promise<void> => {
       const silence = silences.get(outcome);
       if (silence && Date.now() >= silence.until) {
-        // Test whether a queue is bound by sending just one record, because the broker returns unroutable messages to us in full.
+        // This outcome may still have no subscriber, so try a single record first. The broker would send every unroutable record back to us in full.
         await Promise.all(announcements(outcome, texts.splice(0, 1)).map((one) => announce(outcome, one)));
         if (silences.get(outcome) === silence) silences.delete(outcome);
       }

@@ -73,7 +73,7 @@ function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'>
   return { ids: { traceId, spanId: attempt === 0 ? spanId : undefined } };
 }
 
-/** Like `placeOf`, but with deterministic IDs, so that follow-ups can refer to the attempt's span before it is recorded. */
+/** Returns an attempt's position in its trace, with deterministic IDs, so that follow-ups can refer to the attempt's span before it is recorded. */
 function fixedPlaceOf(message: Message): ReturnType<typeof placeOf> {
   const place = placeOf(message);
   const derived = hash('sha256', `${message.messageId} ${message.cycle} ${message.attempt}`, 'hex');

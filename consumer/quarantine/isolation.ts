@@ -1,5 +1,5 @@
-// In an embedded consumer, messages suspected of causing crashes run in the application's process, next to the lanes of all its consumers.
-// A crash takes them all down, so the state in this file is process-wide.
+// When consumers are embedded in an application, messages suspected of causing crashes run in the application's own process. A crash would
+// take down every lane of every consumer in that process, so they all share the state in this file.
 import { pause, unlessAborted } from '../../runtime/abort.ts';
 
 /** A lane's pipeline. */

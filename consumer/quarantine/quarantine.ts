@@ -128,8 +128,8 @@ const mayHaveCrashed = ({ fields, properties }: ConsumeMessage): boolean =>
 const endOf = (_message: Message, end: End): End => end;
 
 /**
- * Runs a quarantined delivery's messages in sequence without counting crashes, and settles them in one batch. Most are harmless, so this is
- * much faster than isolating each one. Resolves with the members that still need `processAlone`.
+ * Runs a quarantined delivery's messages in sequence, without counting crashes, and settles them together. Few messages cause a crash, so
+ * this is much faster than isolating each one. Resolves with the unfinished messages, which must go through `processAlone`.
  */
 async function clearInnocent(delivery: Delivery, sequence: Sequence, context: QuarantineContext): Promise<Member[]> {
   const { pool, hold, lanes, cutOff } = context;
@@ -181,7 +181,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   // Messages in the scheduler need no ticket, because releasing the lease requeues them.
   const due = message.placement ? [] : [{ id: messageId, cycle, attempt, lane, redelivered: true }];
   const returnToLane = () => context.publish(ticketsNow(due, context.trust.user));
-  // A paused lane holds unacknowledged messages, which end up here after two consumer crashes. Send them back without running them.
+  // Messages that merely waited in a paused lane are also quarantined after two consumer crashes. Respect the pause, and return them to the lane.
   if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;
     await returnToLane();
@@ -201,7 +201,8 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
     isSettled = (await sequence.conclude([end])).settled.length > 0;
     return isSettled;
   } finally {
-    // We counted a crash in advance, but survived. Undo that, unless settling has already reset the counter. During an outage, retry until shutdown.
+    // We raised the message's crash count before running it, but did not crash. Lower the count again, unless settling has already reset
+    // it. During an outage, keep trying until shutdown.
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }

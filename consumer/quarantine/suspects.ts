@@ -24,7 +24,7 @@ const SUSPICIOUS_DELIVERIES = 2;
 const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
-/** Clears a delivery of suspicion by capping its count one below the threshold. At that count, `spareFromSuspicion` still republishes it. */
+/** Caps the delivery count at one below the quarantine threshold. Not at 0, or `spareFromSuspicion` would miss that the broker's count is high. */
 function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
   headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
 }
@@ -115,7 +115,7 @@ function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quara
   return quarantined(original, content, quarantine);
 }
 
-/** Builds a quarantine ticket for members of one delivery. If `mayHaveCrashed` is set, the ticket is marked as a redelivery. */
+/** Builds a quarantine ticket for some of a delivery's messages. If they may have crashed a consumer, it is marked as a redelivery. */
 export function ticketInQuarantine(
   members: readonly Member[],
   quarantine: Quarantine,

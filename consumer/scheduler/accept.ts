@@ -39,7 +39,7 @@ export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): bo
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
 
-/** Always false for a large message: its send time is in its body, which is not loaded. A ticket brings it back when it is due. */
+/** Large messages are excluded, since we would have to load the body to read the send time. They wait for a ticket instead. */
 const isBeforeFirstAttempt = ({ attempt, largeBytes }: Message) => attempt === 0 && largeBytes === undefined;
 const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in content ? content.sendAt : undefined);
 

@@ -18,12 +18,12 @@ import { acceptDeliveries, type IntakeContext } from './intake-batch.ts';
 
 export type CommandsContext = IntakeContext & Omit<LaterContext, 'lanes'> & { reply: (reply: Publication) => void };
 
-/** Resolves once the deliveries are safe to acknowledge. Invalid or unauthorized commands are treated like any other unreadable message. */
+/** Stores messages and runs commands in order. Invalid or unauthorized commands count as unreadable messages. Acknowledge only afterward. */
 export async function acceptWithCommands(raws: readonly ConsumeMessage[], context: CommandsContext): Promise<void> {
   let next = 0;
   for (const [n, raw] of raws.entries()) {
     const command = raw.properties.type === COMMAND_TYPE ? readCommand(raw.content) : undefined;
-    // Only trusted users may name a message by ID, since that reaches any message. A key reaches only messages that were sent with it.
+    // A command that uses an ID could target any message, so it needs a trusted user. One that uses a key only affects messages sent with that key.
     if (!command || ('id' in command && !context.trust.sources.has(raw.properties.userId))) continue;
     await acceptMessages(raws.slice(next, n), context);
     await carryOut(command, raw, context);

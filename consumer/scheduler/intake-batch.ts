@@ -63,7 +63,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     }),
   );
   const inScheduler = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
-  // Wake-ups are not awaited: losing one only costs a second, and the intake queue has to keep draining during a memory alarm.
+  // Don't await the wake-ups: a broker memory alarm blocks publishing, and we must keep draining the intake queue. A lost one only costs a second.
   publish(wakeUpsFor(inScheduler, trust.user)).catch(() => undefined);
 }
 
@@ -92,7 +92,7 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
 const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
-/** Sets `message.placement` and returns true if the message can enter the scheduler. Table rows cannot, as the lane must compare versions first. */
+/** Returns true and sets `message.placement` if the message can enter the scheduler directly. Source rows need a version check in their lane first. */
 function place(
   message: Message,
   sentAt: number | undefined,
@@ -110,7 +110,7 @@ function place(
   return message.placement !== undefined;
 }
 
-/** Resolves with the messages now in the destination and the newly inserted IDs. A rejected message does not block later messages. */
+/** Inserts messages in order, skipping any that the destination refuses. Resolves with the accepted messages and the IDs of those that were new. */
 async function insertInOrder(messages: Message[], { pool, hold, logger }: IntakeContext) {
   const inserted = new Set<string>();
   const insert = async (some: readonly Message[]) => {

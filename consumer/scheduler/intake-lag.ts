@@ -21,14 +21,14 @@ export function sendTimesOf({ properties: { headers } }: ConsumeMessage): (numbe
   return Array.isArray(times) ? times.map(pastTimeOf) : [];
 }
 
-/** The fallback send time for other senders. AMQP timestamps have one-second resolution, so use the end of that second. */
+/** The send time for messages that lack our own time headers. AMQP timestamps have one-second resolution, so use the end of that second. */
 export const timestampOf = ({ properties: { timestamp } }: ConsumeMessage): number | undefined =>
   typeof timestamp === 'number' && timestamp > 0 ? pastTimeOf((timestamp + 1) * 1_000) : undefined;
 
 const pastTimeOf = (time: unknown): number | undefined =>
   typeof time === 'number' && time > 0 ? Math.min(Math.floor(time), Date.now()) : undefined;
 
-/** Must be called before the lane's first poll. Resolves with a wrapper that runs `accept` for a batch and reports any lag to the scheduler. */
+/** Resolves with a batch wrapper that tells the scheduler how far behind the lane's intake queue is. Call this before the lane's first poll. */
 export async function trackIntakeLag(
   lane: string,
   hasBacklog: boolean,

@@ -104,9 +104,9 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
 }
 
 /**
- * Resolves when the subscription stops or stalls (nothing arrives and the backlog does not shrink), so that the caller can resubscribe.
- * RabbitMQ 4.3 can leave a queue with no active consumer until then. Resubscribing needlessly is harmless. Also resolves if a message
- * arrives whose ordered kind only another consumer handles, so that it can take over the queue and preserve the order.
+ * Consumes an intake queue, and resolves when the caller should resubscribe, which is always harmless. That happens when the subscription stops or
+ * stalls (nothing arrives and the backlog does not shrink), since RabbitMQ 4.3 can leave a queue with no active consumer. It also happens when a
+ * message has an ordered kind that only another consumer handles: that consumer must take over the queue to preserve the order.
  */
 async function consumeUntilStalled(
   subscription: OrderedSubscription,

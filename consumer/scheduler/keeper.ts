@@ -17,14 +17,14 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
   let outageEnd = -Infinity;
   let answeredAt = Infinity;
   const noteOutage = () => (outageEnd = Math.max(outageEnd, performance.now()));
-  /** Treats a long gap between responses as an outage. The destination or this machine was frozen, so other consumers may have missed renewals. */
+  /** A long gap between the destination's responses counts as an outage, because the stall may have kept other consumers from renewing leases. */
   const noteSilence = (): void => {
     if (performance.now() - answeredAt > POLL_INTERVAL + leaseTime / 3) noteOutage();
   };
 
   return {
     leaseTime,
-    /** A lease is given back this many milliseconds after its handler starts. The attempt should have settled by then. */
+    /** If an attempt is still not settled this many milliseconds after its handler started, its lease is returned to the scheduler. */
     longestRun: times.handlerTimeout + times.outageHold,
     endedIn(lane: string): Ended {
       const known = ended.get(lane) ?? { release: [], giveBack: [] };
@@ -46,8 +46,9 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
       return result;
     },
     /**
-     * Decides how a poll treats expired leases. After an outage, consumers get a grace period to renew, and expired leases that predate the recovery do not
-     * count as crashes. `now` is the database time. If the poll executes long after `now`, the server was frozen, so no expiry counts as a crash.
+     * Decides how a poll treats expired leases. After an outage, consumers get a grace period to renew their leases, and leases from before
+     * the recovery do not count as crashes when they expire. `now` is the database time. If the poll runs much later than that, the
+     * database must have been frozen, so no expiry counts as a crash.
      */
     expiryRules(now: number): Pick<PollRequest, 'takesBack' | 'countsExpiriesUntil'> {
       noteSilence();

@@ -35,7 +35,7 @@ interface Pipeline {
 
 /** Maximum number of leased batches waiting to be handled or released. */
 const BATCHES_AHEAD = 5;
-/** Upper bound for the poll timer, in milliseconds. Work due later than this is picked up by the once-a-second check. */
+/** The longest delay for the poll timer, in milliseconds. Later work needs no timer, because consumers also check for due work every second. */
 const LONGEST_SLEEP = 60_000;
 /** Timeout for a lane's final poll at shutdown, in milliseconds. If that poll fails, the next session ends the leases. */
 const LAST_POLL_TIMEOUT = 1_500;
@@ -147,8 +147,8 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       wake();
     },
     /**
-     * Removes the messages that this lane has already leased, since the delivery would tie up a prefetch slot until their handlers finish.
-     * Versioned rows stay in the delivery, because they may carry newer content.
+     * Removes messages from a delivery if this lane already holds their leases. Otherwise, the delivery would tie up a prefetch slot until
+     * their handlers finish. Messages with a version are kept, because they may carry newer content of a source row.
      */
     withoutLeased(delivery: Delivery): Delivery {
       if (open === 0) return delivery;

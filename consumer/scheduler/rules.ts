@@ -21,9 +21,9 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { createWarningLimit } from './warnings.ts';
 
-/** How often a consumer confirms the stored lane rules that match its config, to show that they are still in use, in milliseconds. */
+/** How often, in ms, a consumer marks the lane rules stored in the destination as still in use. It only marks rules that match its own config. */
 const INTERVAL = 3_000;
-/** Stored rules may be replaced once no consumer has confirmed them for this many checks. Unlike a timeout, the count stops during an outage. */
+/** Stored rules may be replaced after this many checks in which no consumer confirmed them. A timeout would wrongly expire during an outage. */
 export const SILENT_ROUNDS = 4;
 
 interface Context {
@@ -51,7 +51,7 @@ export function createRuleKeeper(context: Context) {
     await registerRules(pool, changed);
     for (const lane of lanes.all.values())
       if (changed.includes(lane) || !hasRulesOf(lane, undefined)) watched.add(lane);
-    // Regroup waiting messages only at startup. By the time we reconnect, a process with a newer config may have grouped them.
+    // Recompute the groups of waiting messages only at startup. Doing so after a reconnect could undo the work of a process with a newer config.
     if (!hasStarted) await regroup(context, stored);
     hasStarted = true;
   }
@@ -102,7 +102,10 @@ const hasRulesOf = (lane: Lane, stored: StoredRules | undefined): boolean =>
   strictnessOf(lane) === (stored ? strictnessOf(stored) : 0) &&
   isDeepStrictEqual(limitsOf(lane), stored?.limits ?? limitsOf(laneOf(lane.name)));
 
-/** Returns a check for rules that no consumer confirms anymore. It is true after every `SILENT_ROUNDS` calls without a new confirmation. */
+/**
+ * Returns a function that detects lane rules that no consumer uses anymore. Consumers regularly confirm their rules, and the function
+ * returns true after every `SILENT_ROUNDS` calls with no new confirmation.
+ */
 function createSilence() {
   const seen = new Map<Lane, { confirmation: string | null; rounds: number }>();
   return (lane: Lane, confirmation: string | null): boolean => {

@@ -15,7 +15,7 @@ import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
 
 const SUSPICIOUS_EXPIRIES = 2;
-/** How long a lane renews a quarantined message's lease, in milliseconds. It then expires, so that a lost ticket gets replaced. */
+/** How long a lane keeps renewing a quarantined message's lease, in ms. If the quarantine ticket was lost, the lease's expiry leads to a new one. */
 const LONGEST_WAIT = 10 * 60_000;
 
 export const isSuspect = ({ expiries }: Held): boolean => expiries >= SUSPICIOUS_EXPIRIES;
@@ -63,7 +63,7 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
 
   return {
     leases,
-    /** Adopts the delivery's leases and drops messages whose lease was lost. Those are leased again and arrive in another ticket. */
+    /** Takes over the leases of a delivery's messages. Omits messages whose lease was lost, since they will get a new lease and a new ticket. */
     async takeOver(delivery: Delivery): Promise<Delivery> {
       const number = leaseIn(delivery.raw, trust);
       if (number === 0) return delivery;

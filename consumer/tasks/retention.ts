@@ -66,8 +66,8 @@ export function retentionTask(context: RetentionContext): Task | undefined {
 }
 
 /**
- * Returns a function that periodically advances the horizons: the times before which no message can be delivered again, so that deleting is
- * safe. When a lagging horizon catches up, deletion resumes at once.
+ * Returns a function that periodically advances retention's cutoff times. Messages that finished before their cutoff cannot be redelivered,
+ * so they are safe to delete. If a cutoff was holding up deletion and has caught up, deletion resumes at once.
  */
 function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promise<void> {
   const { pool, kinds, sources, logger } = context;
@@ -149,7 +149,7 @@ async function explain(cause: unknown, pool: Pool): Promise<never> {
   throw grant === undefined ? cause : new Error(`retention lacks a permission: ${grant}`, { cause });
 }
 
-/** Defines a retention pass. Its ID depends only on the config, so a config change starts a new pass, but a newly matched table does not. */
+/** Defines a retention pass. Its ID is a hash of the configured rules, so a config change restarts it, but a new table matching a pattern does not. */
 export function passOf(kinds: Kinds, attached: readonly AttachedTable[]): Pass {
   const configured = [...kinds.values()].filter(({ matched }) => !matched);
   let matched: AttachedTable[] | undefined;

@@ -74,8 +74,8 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
 }
 
 /**
- * Finds kinds that are legitimately late. Sweeping them would issue a second ticket and let two consumers run the same attempt. Resolves
- * with undefined if the primary lane has quarantined messages, since those could be of any kind.
+ * Finds kinds whose messages are overdue for a good reason, such as a backlog. Sweeping them would issue a second ticket and let two
+ * consumers run the same attempt. Resolves with undefined if the primary lane has quarantined messages, since those could be of any kind.
  */
 async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
   /** Kinds not to sweep: their lane is paused or held, has a long queue or quarantined messages, or belongs to another config. */

@@ -32,7 +32,10 @@ export function createCopyProgress() {
     },
     /** When a copy attempt was last settled, whether or not it succeeded. */
     settledAt: (): number => settledAt,
-    /** Milliseconds since copying made progress. After many attempts, only snapshot rows count, or a busy source would keep a row retrying forever. */
+    /**
+     * Milliseconds since copying last made progress. A row that waits for other rows is retried while there is progress, which on a busy
+     * source could be forever. So once it has had `MAX_ATTEMPTS` attempts, only rows from a snapshot count as progress.
+     */
     idleFor: (attempt: number): number => Date.now() - (attempt < MAX_ATTEMPTS ? movedAt : snapshotAt),
   };
 }
@@ -113,7 +116,7 @@ async function publishTickets(
   await publish(ticketsNow(due, trust.user));
 }
 
-/** Runs one search. `written` is the row count, `isAll` means every waiting message was read, and `areDead` means only dead letters were found. */
+/** Writes copied rows that were waiting for other rows. `isAll`: no waiting message was left unread. `areDead`: all those read were dead. */
 export async function writeWaitingCopies(
   context: WaitingCopiesContext,
   turn = 0,
@@ -150,7 +153,7 @@ export function successOf(message: Message, kinds: Kinds): Attempt | undefined {
   return attemptOf(message, { state: 'stored', kind, row });
 }
 
-/** Skips tables with a missing column or permission, so they cannot block other tables. Regular attempts report those errors. */
+/** Drops attempts whose table lacks a column or permission, so that they cannot block other tables. Their normal retries report the error. */
 async function inWorkingTables(pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const kindOf = ({ outcome }: Attempt) => ('kind' in outcome && usesCopySink(outcome.kind) ? outcome.kind : undefined);
   const broken = new Set<unknown>();

@@ -25,7 +25,8 @@ export const LOG_STORE: Store = { schemaFile: fileURLToPath(new URL('schema.sql'
 
 async function findSteps(client: pg.Client): Promise<Steps> {
   const listed = await listRun(client, 'public');
-  // Unfamiliar migrations mean that the database is shared. Then `0002_format` and table `store_format` are not the attempt log's.
+  // If `public` lists migrations that are not the attempt log's, the database is shared, for example with the destination. In that case,
+  // the migration `0002_format` and the table `store_format` do not belong to the attempt log either.
   const isShared = [...listed].some((name) => name !== '0001_attempts' && name !== '0002_format');
   const steps = await findOwnSteps(client, {
     schema: 'ingestion_log',
@@ -69,7 +70,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
       orUnavailable(async () => {
         const { entries, refused } = toEntries(
           records,
-          // JSON supplied by the caller needs no date conversion: it comes from the consumer's new records, whose dates are valid ISO strings.
+          // Use the caller's JSON as is, if given. Only the consumer passes it, for records it has just created, whose dates are already valid ISO strings.
           (record, index) =>
             texts?.[index] ?? JSON.stringify(withDates(record, (date) => instantOf(date).toISOString())),
         );
@@ -129,7 +130,7 @@ const ATTEMPTS = bulkOf<Row>({
   document: ['json', ({ document }) => document],
 });
 
-/** Returns the reason if the records themselves caused the error. Our encoder throws a `RangeError` if a value does not fit its column. */
+/** If a write failed because of a bad attempt record, returns the reason. Our encoder throws a `RangeError` if a value does not fit its column. */
 const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {

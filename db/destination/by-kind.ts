@@ -57,7 +57,7 @@ type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {
   letters: number;
 };
 
-/** Reads each kind's most common dead-letter cause, with an example. `kinds` maps stored kind names to the names to return. */
+/** Reads each kind's most common dead-letter cause, with an example. `kinds` maps each stored name, which may be an alias, to the current name. */
 export const readTopCauses = (pool: Pool, kinds: ReadonlyMap<string, string>): Promise<TopCause[]> =>
   rowsOf(pool, {
     name: 'read_top_causes',

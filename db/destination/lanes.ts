@@ -22,7 +22,10 @@ export interface LaneState {
   kinds: string[];
   /** Milliseconds since a consumer last reported a backlog. */
   sinceBacklog: number | null;
-  /** The number of the latest request for consumers to settle their current deliveries. The next field counts those that have done so. */
+  /**
+   * A checkpoint asks a lane's consumers to settle their current deliveries. This is the latest checkpoint's number. The next field counts
+   * the consumers that have completed it.
+   */
   checkpoint: number;
   reached: number;
   hasIntake: boolean;
@@ -50,7 +53,8 @@ export async function checkPrimaryKind(
 ): Promise<ReturnType<typeof comparePrimary>> {
   const text = 'select primary_kind as recorded, kinds[1] as first from ingestion.lanes where name = $1';
   const [lane] = (await client.query<Record<'recorded' | 'first', string | null>>(text, [PRIMARY_LANE])).rows;
-  // Earlier releases did not record the primary kind. Assume that it has changed if the lane's first kind now belongs to another lane.
+  // Earlier releases did not record the primary kind. If the first kind stored for the primary lane has since moved to another lane, assume
+  // that it was the primary kind.
   const left = lane?.first && lanesOf(kinds).of(lane.first) !== PRIMARY_LANE ? lane.first : undefined;
   return comparePrimary(lane?.recorded ?? left, kinds);
 }

@@ -7,7 +7,7 @@ const LASTING_TEXT =
 const SET_FOR_SESSION = /^set (?!(local|transaction|constraints) (?!\.))/;
 const SET_CONFIG = /\bset_config\b/i;
 
-/** Whether a statement may leave state on its connection, judging by its text and command tags. False positives only reduce concurrency. */
+/** Whether a statement may leave state, such as a setting, on its connection. A false positive only keeps the connection reserved for longer. */
 export const leavesState = (text: string, values: readonly unknown[], commands: readonly string[]): boolean =>
   LASTING_TEXT.test(text) ||
   commands.some((command) => LASTING_COMMANDS.has(command)) ||

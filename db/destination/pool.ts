@@ -7,7 +7,7 @@ const DEAD_CLIENT_TIMEOUTS =
   'set tcp_keepalives_idle to 10; set tcp_keepalives_interval to 5; set tcp_keepalives_count to 3; set tcp_user_timeout to 25000; ' +
   "set idle_in_transaction_session_timeout to '15s'; set lock_timeout to '20s'";
 
-/** Forces index scans. JIT is off because, before PostgreSQL 18, an unavoidable sequential scan gets a huge cost that triggers compilation on every run. */
+/** Forces index scans. Before PostgreSQL 18, this inflates the cost of unavoidable sequential scans enough to trigger JIT, so turn JIT off too. */
 const BY_INDEX = 'set enable_seqscan to off; set jit to off';
 
 /**

@@ -63,7 +63,7 @@ async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   if (await tableExists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);
   const own = ownTables(released);
   const steps: Step[][] = [await findOwnSteps(client, own)];
-  // After the upgrade, an older release may still migrate a kind's table, and it records the migration only in the `public` schema.
+  // Also count migrations recorded in the `public` schema. An older release that still uses this database records a kind's migrations only there.
   const run = new Set([...(await listRun(client, SCHEMA)), ...(released.has(own.released.first) ? released : [])]);
   for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run)));
   return steps.filter(({ length }) => length > 0);

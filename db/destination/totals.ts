@@ -27,7 +27,7 @@ export interface Total {
 /** The totals plus their pending changes. The sum is exact at every commit. */
 export const TOTALS_NOW = '(select * from ingestion.totals union all select * from ingestion.totals_changes)';
 
-/** Counts messages by source, state, attempt and reason. Kinds in `withSteps` are not split by attempt, since each step counts as one. */
+/** Counts messages by source, state, attempt and reason. For kinds with steps, the attempt number is ignored, because every step increases it. */
 export const readTotals = (
   pool: Pool,
   withSteps: readonly string[] = [],
@@ -143,8 +143,8 @@ export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []):
   });
 
 /**
- * Merges pending changes into the totals from a consumer, and resolves with true if more may be pending. Recent plugin changes are left to
- * the web processes, because merging them is how a web process learns that its live feed needs an update.
+ * Called by consumers to merge pending changes into the totals. Resolves with true if more may be pending. Plugin totals are only merged
+ * when overdue, because a web process must merge them itself to notice that its live feed needs an update.
  */
 export const foldUnattended = (pool: Pool, ofPlugins: readonly PluginTotals[]): Promise<boolean> =>
   inTransaction(pool, async (client) => {

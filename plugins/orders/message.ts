@@ -49,7 +49,7 @@ export function readOrderMessage(body: unknown): OrderMessage {
   return checkBody(validator, body);
 }
 
-/** Quotes a string's first 50 characters for an error. The closing quote must survive, so that `causeOf` can strip the value to group errors. */
+/** Quotes a value for an error. Shortens it first, because errors are grouped by stripping quoted values, which needs the closing quote intact. */
 export const quoted = (text: string): string => JSON.stringify(text.slice(0, 50));
 
 /** Derives a message ID that is always the same for the same order row. `createdAt` must include microseconds, as the database prints them. */

@@ -38,7 +38,7 @@ export const ORDER_SOURCE: PluginSource = {
 /** The order source is a separate plugin, because a project may store orders without tracking product sales. */
 export const orderSourcePlugin: Plugin = {
   name: 'source of orders',
-  // Retention must keep the messages: orders from before release 1.2.0 have no version, so it cannot tell whether their source rows still exist.
+  // Exempt these messages from retention. Orders from before release 1.2.0 have no version, so we cannot tell whether their source rows still exist.
   keepsMessages: true,
   settings: { ...orderSourceSettings, ...orderLauncherSettings },
   launcher: sourceLauncher,

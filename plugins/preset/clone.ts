@@ -30,7 +30,8 @@ export async function withEditsOfClone(given: Config): Promise<Config> {
   try {
     if (list !== undefined) {
       const { KINDS: listed } = (await importFile(list)) as { KINDS: Kinds };
-      // Kinds in the config override those in the legacy `kinds.ts`, unless they use the default order handler, which `kinds.ts` may have replaced.
+      // If both the config and the legacy `kinds.ts` define a kind, the config wins. The exception is a kind that still has the default
+      // order handler in the config, because the user may have customized that handler in `kinds.ts`.
       const newer = [...kinds].filter(([name, kind]) => !listed.has(name) || kind.handle !== order.handle);
       warnings.push(...[...listed.values()].filter(({ name }) => !kinds.has(name)).flatMap(warningsOfKind));
       ignored.push(...[...kinds.keys()].filter((name) => !listed.has(name)).map((name) => `kind "${name}"`));

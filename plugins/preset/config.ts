@@ -37,7 +37,7 @@ const adaptTable = ({ kind, ...table }: SourceTable): SourceTable => ({
   kind: typeof kind === 'function' ? (name) => adaptIfKind(kind(name)) : adaptIfKind(kind),
 });
 
-/** Sources with no `url` or `tables` publish orders, so they require the `order` kind. No other source may use that kind. */
+/** Validates the use of the built-in `order` kind. Sources with no `url` or `tables` require it, and all other sources must not use it. */
 function faultsOfOrders(kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>): string[] {
   const isOrder = (kind: AnyKind | undefined) => kind?.name === ORDER_TYPE;
   const faults = Object.entries(sources).flatMap(([name, { attached }]) =>

@@ -79,7 +79,7 @@ async function checkQueue(
     else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
-      // Subtract our consumers to count those of other programs. At most one of ours reads an ordered kind's queue, and it stops if others attach.
+      // Count other programs' consumers by subtracting ours. For an ordered kind, at most one of ours subscribes, and it stops if any other does.
       const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
       if (others > 0)
         report[kind.ordered ? 'problem' : 'warning'](

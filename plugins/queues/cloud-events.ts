@@ -14,7 +14,7 @@ export function attributesInHeaders({ headers }: QueueDelivery): Attributes | un
   return 'specversion' in attributes ? attributes : undefined;
 }
 
-/** Whether the content type says that the body is a whole CloudEvent. Senders that use an SDK's HTTP helpers put that type in the headers. */
+/** Whether the content type marks the body as a whole CloudEvent. Also checks the headers, where the SDKs' HTTP helpers put the content type. */
 export const isStructured = ({ properties, headers }: QueueDelivery): boolean =>
   [properties.contentType, headers['content-type'], headers['Content-Type']].some(
     (type) => typeof type === 'string' && /^application\/cloudevents\+json\b/i.test(type),

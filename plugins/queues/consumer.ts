@@ -94,7 +94,7 @@ async function consumeQueue(
     onProblem([...problems.values()].at(-1));
   };
   const fails = (step: Step, err: unknown): void => {
-    // RabbitMQ streams are not supported. Finding one is fatal only at startup, because later it must not take down the other kinds.
+    // RabbitMQ streams are not supported, so fail at startup if the queue is one. Once running, only report it, so that other kinds keep working.
     if (isStarting && err instanceof StreamError) throw err;
     const problem = `${step} failed: ${reasonOf(err)}`;
     if (problems.get(step) !== problem) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
@@ -157,7 +157,8 @@ async function consumeQueue(
       attemptLogTtl,
       logIgnored,
       retry: (work) => keepTrying('storing', work, batch.failure),
-      // Abort if the broker has requeued these deliveries. Check just before the commit, or we would keep refetching them during a database outage.
+      // Don't commit deliveries that the broker has requeued. We check only once the database has responded, because aborting earlier would
+      // make us fetch the same deliveries over and over during a database outage.
       beforeCommit: () => {
         const failure = batch.failure?.();
         if (failure) throw failure;
@@ -165,8 +166,8 @@ async function consumeQueue(
     });
     const tickets = ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: laneName })));
     const announce = () => keepTrying('publishing tickets', () => lane.publish(tickets));
-    // Tickets normally go out before the acknowledgment, because after a crash a redelivery restores a lost ticket sooner than the sweeper.
-    // Messages without a key are acknowledged first, because a redelivery would duplicate them.
+    // Publish the tickets before acknowledging, so that a crash leads to a redelivery instead of a wait for the sweeper. Messages without a
+    // key need the opposite order, because a redelivery would store them twice.
     const [first, second] = isRepeatable ? [announce, batch.confirm] : [batch.confirm, announce];
     try {
       await first();
@@ -186,7 +187,7 @@ async function consumeQueue(
         else if (!problems.has('reading') && !problems.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
       }
-      // It is safe to give up our role as the queue's only reader already, because the next reader waits until we have unsubscribed.
+      // Give up our exclusive right to read the queue. We may still be subscribed, but that is safe because the next reader waits for us to leave.
       await soleReader?.release();
     };
     const untilRoom = async () => {

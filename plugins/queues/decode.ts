@@ -24,8 +24,8 @@ export interface Decoded {
 }
 
 /**
- * Never throws: on failure, the payload holds the error, and any key and type found so far are kept. `exact` is the lossless view of the
- * delivery, used to derive the key. We use `Object.assign` because a spread with an added field costs several microseconds per message.
+ * Decodes a delivery, and never throws. On failure, returns the error in `payload`, with any key and type found so far. The key comes from `exact`, a
+ * lossless form of the same delivery. We use `Object.assign` because adding a field with a spread costs microseconds per message.
  */
 export function decodeDelivery(
   bytes: Buffer,
@@ -142,7 +142,7 @@ function call<Argument>(option: string, run: (argument: Argument) => unknown, ar
   throw new Error(`from.${option} returned a promise, but it has to be synchronous`);
 }
 
-/** Converts a key or type to a string. Rejects values that could collide when stringified, such as objects and rounded numbers. */
+/** Converts the result of `from.key` or `from.type` to a string. Throws for objects and rounded numbers, whose strings may not be unique. */
 function nameOf(option: string, value: unknown, bytes: Buffer): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
   if (typeof value === 'string') return value;

@@ -6,8 +6,8 @@ import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
 import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '../../rabbitmq/raw-properties.ts';
 
 /**
- * Returns two views of a delivery: `shown` for handlers and `exact` for deriving the key. We reparse values in which amqplib may have rounded a
- * 64-bit integer or replaced invalid UTF-8. The handlers' view still replaces invalid bytes, because the database cannot store them.
+ * Returns two views of a delivery. The `exact` view, used to derive the key, restores the 64-bit integers and invalid UTF-8 that amqplib
+ * alters when parsing. The `shown` view is for handlers. It still replaces invalid UTF-8, which the database cannot store.
  */
 export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
   const { exchange, routingKey } = delivery.fields;
@@ -77,7 +77,7 @@ function plain(value: unknown): unknown {
   return plainHeaders(value);
 }
 
-/** The year 9999, in seconds. Some clients send milliseconds instead of seconds, so larger values are left as numbers. */
+/** The end of the year 9999, in Unix seconds. Larger timestamps are probably in milliseconds, so we don't convert them to dates. */
 const LATEST = 253_402_300_799;
 
 const timeOf = (seconds: number): string | number =>

@@ -36,8 +36,8 @@ function faultOfFunctions(from: Decoding): string | undefined {
 }
 
 /**
- * Decodes the saved bytes again if the message has no data, so that a redrive succeeds once the kind's `from` option is fixed. If an
- * operator's edit has supplied the data, only derives the missing type.
+ * If a delivery could not be decoded on arrival, decodes its saved bytes again, so that a redrive succeeds once the kind's `from` option is
+ * fixed. If an operator has since supplied the data in an edit, only fills in the missing event type.
  */
 function decodedAgain(body: unknown, kind: AnyKind): unknown {
   const { bytes, queue, type, ...received } = receivedOf(body) ?? {};

@@ -22,7 +22,7 @@ export interface ForeignQueue {
   /** The source name shown in the balance. It is independent of the URL and our prefix. */
   source: string;
   name: Name;
-  /** Undefined means `RABBITMQ_URL`. Empty means the option was given without a value, which is an error only in processes that connect. */
+  /** The broker URL, or undefined to use `RABBITMQ_URL`. Empty if the option was given without a value, which only fails in processes that connect. */
   url: string | undefined;
   /** Set if we own the queue and bind it to another program's exchange. */
   binding?: { exchange: string; routingKeys: readonly string[] };
@@ -64,7 +64,7 @@ const isName = (value: unknown): value is string => isKey(value) && value !== ''
 
 const isBrokerUrl = (url: string): boolean => /^amqps?:\/\/[^/?#]/.test(url) && !faultOfUrl(url);
 
-/** Validates the queue options, throwing a `TypeError` if they are invalid. A queue that we create uses the kind's original name. */
+/** Validates the queue options, or throws a `TypeError`. If we create the queue, we name it after `firstName`, the kind's name before any rename. */
 export function foreignQueueOf(options: object, kindName: string, firstName = kindName): ForeignQueue {
   const { queue, exchange, routingKey, url: given = '', source } = fieldsOf(options);
   const refuse = (why: string) => new TypeError(`kind "${kindName}": ${why}`);
@@ -159,6 +159,6 @@ export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Ki
   return `${queue.source}: ${name} is one of our own ${queue.binding ? 'exchanges' : 'queues'}. ${advice}`;
 }
 
-/** Finds queue and exchange names that collide with ours. Skips queues with a missing URL, since only their consumers need it. */
+/** Reports configured queues and exchanges whose names collide with our own. An unset queue URL is not reported, because only consumers need it. */
 export const collisionsOf = (kinds: Kinds, rabbitmq: OwnBroker): string[] =>
   queuesOf(kinds).flatMap(({ queue }) => (queue.url === '' ? [] : (faultOfQueue(queue, rabbitmq, kinds) ?? [])));

@@ -4,7 +4,7 @@ import type { Bytes } from '../../messages/bytes.ts';
 
 declare module '../../messages/message-kind.ts' {
   interface HttpRoute {
-    /** Makes the route a webhook. Pass a sender from `order-ingestion/webhooks` or your own function to decide which requests are stored. */
+    /** Makes the route a webhook, and decides which requests are stored. Pass a built-in sender from `order-ingestion/webhooks`, or your own function. */
     webhook?: Webhook;
     /** The webhook's maximum body size, in bytes. Defaults to 5 MiB and cannot exceed 32 MiB. */
     bodyLimit?: number;

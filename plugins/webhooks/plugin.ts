@@ -16,7 +16,7 @@ export const webhooksPlugin: Plugin = {
   web: async () => (await import('./routes.ts')).webhooksPart,
 };
 
-/** True even for `webhook: undefined`, because falling back to an ordinary route would accept requests from anyone. */
+/** Whether a route is a webhook. Even `webhook: undefined` counts, because treating it as an ordinary route would accept requests from anyone. */
 export const isWebhook = (http: Partial<HttpRoute> | undefined): http is HttpRoute => 'webhook' in Object(http);
 
 function faultsOf(http: HttpRoute): string[] {

@@ -146,7 +146,7 @@ async function planUpdate(
   ];
 }
 
-/** Updates an attachment's existing objects, even if the table or its key has been dropped. Does not recreate dropped triggers. */
+/** Plans updates to an attached table's change list and trigger functions. If the table, key or a trigger is gone, only the list is updated. */
 export async function planRefresh(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
   const steps = await planList(client, attachment);
   if ((await findHolder(client, attachment))?.name !== attachment.name) return steps;
@@ -244,8 +244,8 @@ export const lacksAccess = (client: pg.ClientBase): Promise<boolean> =>
   );
 
 /**
- * Reassigns tables to `source`. The new source republishes all rows, which moves the messages to its balance. The outbox is also reassigned
- * if `names` is empty or the outbox's current source is losing its last table.
+ * Plans the handover of tables to a new source, which republishes all their rows and so moves their messages to its own balance. The outbox
+ * is handed over too if no tables are given, or if its current source is losing its last table.
  */
 export async function planHandover(client: pg.ClientBase, names: readonly string[], source: string): Promise<Step> {
   const tables = (await describeTables(client, names)).map(({ name }) => pg.escapeLiteral(name));

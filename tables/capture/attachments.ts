@@ -56,7 +56,7 @@ export async function readAttachments(client: Database): Promise<Attachment[]> {
       ...{ name, namespace, key, keyNumbers, source, hasColumns },
       ...(hasKeyShape && { keyShape: row.key_shape ?? null }),
       ...(row.key_since !== undefined && { keySince: row.key_since, formerNamespaces: row.former_namespaces ?? [] }),
-      // Release 1.2.0 stored neither the key nor the change list's base name (`stem`). For its rows, derive that name from the table name.
+      // Tables attached by release 1.2.0 have no recorded key or `stem` (the base name of the change list). Derive their stem from the table name.
       stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
     }),
   );
@@ -107,8 +107,8 @@ export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey
   `${name} was attached with ${key ? `the key (${key.join(', ')})` : 'a key'}, which is now gone, not unique, or allows nulls`;
 
 /**
- * SQL that records a table's new name. Any other attachment with that name gets a suffix. A rename can change a copy's default kind name,
- * so all rows are republished unless we have a record of the table's kinds.
+ * SQL that records an attached table's new name. If another attachment has that name, we add a suffix to free it up. A copy's kind is named after its
+ * table by default, so the kind may change too. If the table's kinds were never recorded, we cannot detect that, so we request a snapshot.
  */
 export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {
   const literal = (text: string | undefined) => (text === undefined ? 'null' : pg.escapeLiteral(text));

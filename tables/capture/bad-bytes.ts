@@ -75,7 +75,7 @@ export const keyText = (value: string | BadBytes): string =>
 /** Whether a string starts with the marker that `keyText` adds to invalid bytes. */
 export const isMarked = (text: string): boolean => text.startsWith(MARK);
 
-/** SQL that reverses `keyText`. UTF8 databases cannot contain invalid bytes, so they treat a marked string as a literal key. */
+/** SQL that restores the invalid bytes that `keyText` escaped. A UTF8 database cannot contain such bytes, so there the text is left unchanged. */
 export const unmarked = (text: string): string => `
   case when ${text} ~ $re$^${MARK}([ -[\\]-~]|\\\\\\\\|\\\\[0-3][0-7][0-7])*$$re$ and current_setting('server_encoding') <> 'UTF8'
        then convert_from(decode(substr(${text}, ${MARK.length + 1}), 'escape'), current_setting('server_encoding')::name) else ${text} end`;

@@ -32,8 +32,8 @@ export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Ste
   );
 
 /**
- * Attaches a table, unless it already has our triggers. If a source has published the table before, pass its name to keep the table in that
- * source's balance. If the table is busy, rejects with an error that matches `isLocked`.
+ * Attaches a table, unless it already has our triggers. If a source has published the table before, pass that source's name, so that the
+ * table stays in its balance. If the table is busy, rejects with an error that matches `isLocked`.
  */
 export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -69,8 +69,8 @@ const isUnchanged = async (client: Database, attachment: Attachment): Promise<bo
   (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
 
 /**
- * Removes an attachment. Does nothing if `attachment` is stale or its triggers are no longer on the `expected` table. A table that has
- * become a partition is treated as dropped.
+ * Detaches a table, unless its attachment has changed since the caller read it. `expected` names the table that must still have our
+ * triggers. Pass undefined if that table has been dropped or has become a partition.
  */
 export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {

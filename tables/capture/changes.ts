@@ -73,7 +73,8 @@ export async function confirmChanges(
     const [, here] = await askTogether(pool, statements);
     return here === 1;
   };
-  // Application transactions can hold locks on entries. Wait briefly first, and only then use `skip locked`, which costs an extra lock per entry.
+  // The application may have locked some change list entries. Try a plain delete with a short lock timeout first. Only fall back to `skip
+  // locked` if that times out, because it costs an extra lock per entry.
   return confirm('20ms', '').catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     return confirm('0', 'for update skip locked');
@@ -118,7 +119,7 @@ const estimateOf = (name: string): string => `
   (with recursive tree as (select to_regclass(${pg.escapeLiteral(name)})::oid as id union select inhrelid from tree join pg_inherits on inhparent = id)
    select coalesce(sum(greatest(reltuples, 0)), 0)::float8 from tree join pg_class on oid = id where relkind = 'r')`;
 
-/** Counts a table's rows. `slot` identifies one of the table's kinds. If it is given, snapshots that skipped that kind are ignored. */
+/** Counts a table's rows. Pass `slot` to select one of the table's kinds: the result then reports only snapshots that included that kind. */
 export async function countRows(pool: Pool, { shape }: Attached, slot?: string): Promise<RowCounts> {
   const [row] = await askBriefly<{
     published: number | null;

@@ -50,7 +50,7 @@ export async function claimTable(client: Database, table: TableShape, source: st
   return isClaimed ? attachment : checkAttachment(client, table, source);
 }
 
-/** Records a table rename and adapts the change list to a new key type. Until this runs, the triggers write incompatible changes to `unlisted_changes`. */
+/** Records a table's new name, and adapts its change list to a new key type. Until then, keys that don't fit go to `unlisted_changes`. */
 export async function catchUp(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   if (attachment.name !== table.name)
     await askSource(client, renameSql(await readAttachments(client), attachment, table.name));
@@ -81,8 +81,8 @@ export async function readOutboxSource(client: Database): Promise<string | null 
 }
 
 /**
- * Whether `source` owns the outbox. Several sources can share a database, but only one publishes the outbox. Rejects with a
- * `ConfigurationError` if another source owns the outbox and either source has no tables.
+ * Whether this source may publish the outbox. Sources can share a database if each has its own tables, but only one of them owns the
+ * outbox. If another source owns it and one of the two has no tables, rejects with a `ConfigurationError`.
  */
 export async function ownsOutbox(
   client: Database,

@@ -76,7 +76,7 @@ const familyOf = (type: string): Form | undefined =>
   FAMILIES.find(([, types]) => types.includes(type.replace('[]', '')))?.[0];
 const isArray = ({ type }: ColumnType): boolean => type.endsWith('[]');
 
-/** Chooses how to format a source column and its destination column for comparison. A mapped column may publish any string. */
+/** Chooses a common format for comparing a source column with its destination column. `isMapped` means that a `map` function may alter values. */
 export function formOf(source: ColumnType, destination: ColumnType, isMapped = false): Form {
   if (source.declared === destination.declared) return 'text';
   const plain = isMapped ? 'given' : 'text';

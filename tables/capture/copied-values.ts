@@ -12,7 +12,7 @@ const ORDINARY = String.raw`^([A-Z]?[a-z_]{1,20}|[A-Z_]{1,20}|\d{4}-\d\d-\d\d|[0
 const QUOTED = String.raw`("(?:[^"\\]|\\.)*")(\s*:)?`;
 /** Larger values are not compared, because the user may have excluded their column to avoid reading it. */
 const LARGEST_BYTES = 10_000;
-/** `sought` is the number of values to sample from a new column. `searched` is the number of rows to scan in another table. */
+/** Limits for detecting copied data: how many values of a new column to look for, and how many rows of another table to search for them. */
 export const SAMPLE = { sought: 200, searched: 20_000 };
 
 interface Column {

@@ -93,8 +93,8 @@ const differing = <Value>(
   );
 
 /**
- * Detects whether published columns may have changed without a change list entry. Returns the reason, or undefined. A rewrite counts only if both a
- * data file and a column definition changed: VACUUM FULL and CLUSTER only replace files, and `set not null` only alters the definition.
+ * Returns why published values may have changed without firing our triggers, or undefined. We assume that a column was rewritten only if both its
+ * definition and a data file changed. Either alone is harmless, as with `set not null` (definition) or VACUUM FULL and CLUSTER (files).
  */
 export function unlistedChange(before: Definition, now: Definition, published: readonly string[]): string | undefined {
   const firstOf = (names: readonly string[]) => published.find((name) => names.includes(name));

@@ -22,8 +22,8 @@ const useOf = (id: string, modifier: string): string =>
   `'id', ${id}::text, 'modified', case when ${modifier} <> -1 then format_type(${id}, ${modifier}) end`;
 
 /**
- * SQL that describes types and the types they contain. Unsupported types are classified as "other": custom base types outside extensions,
- * and table row types, whose names would clash with the copied tables.
+ * SQL that describes types and the types they contain. Two groups are unsupported and classified as "other". One is custom base types that
+ * belong to no extension. The other is the row types of tables, because their names would clash with the copied tables.
  */
 const TYPES = `
   with recursive parts as not materialized (
@@ -49,7 +49,7 @@ const TYPES = `
 
 export const TEXT: DataType = { is: 'base', schema: 'pg_catalog', name: 'text', modifiers: [] };
 
-/** Loads the given types and returns a function that maps a `Use` to its `DataType`. Unsupported types fall back to text. */
+/** Loads types from the catalog, and returns a function that resolves a type reference to its definition. Unsupported types become text. */
 async function readTypes(client: Database, uses: readonly Use[]): Promise<(use: Use) => DataType> {
   const rows = await rowsOf<CatalogType>(client, TYPES, [uses.map(({ id }) => id)]);
   const types = new Map(rows.map((type) => [type.id, type]));

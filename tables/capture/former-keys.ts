@@ -1,5 +1,5 @@
-// Message IDs are derived from the key's text form, or *spelling*. A type migration can invalidate or change a spelling, e.g. from 1 to
-// 1.00. The change list cannot store such a *former key*, so its deletion is queued in `ingestion.former_keys` instead.
+// Message IDs are derived from a key's text. A type migration can change that text (1 becomes 1.00) or make it invalid. The old text, or
+// *former key*, must be published as deleted. The change list cannot store it, so it is queued in `ingestion.former_keys` instead.
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { forKeys, type Key } from './compare.ts';
@@ -47,11 +47,11 @@ export async function publishAgain(pool: Pool, table: Publishable, keys: readonl
   });
 }
 
-/** SQL, to follow `from`, for a table's queued former keys. These are spellings that a type migration has changed or made invalid. */
+/** SQL fragment that goes after FROM. Selects a table's keys that are queued for deletion because a type migration made their text obsolete. */
 export const formerKeysOf = ({ stem }: Pick<TableShape, 'stem'>): string =>
   `ingestion.former_keys where stem = ${pg.escapeLiteral(stem)}`;
 
-/** Reads a page of keys whose spelling a migration has made obsolete, or resolves with undefined if none are queued. Calling `confirm` dequeues them. */
+/** Reads a page of old key spellings to publish as deletions after a type migration, or undefined if none are left. `confirm()` dequeues them. */
 export async function readFormerKeys(
   pool: Pool,
   table: Publishable,

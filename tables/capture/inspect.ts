@@ -35,8 +35,8 @@ export async function snapshotProgress(pool: Pool, { shape }: Publishable): Prom
 }
 
 /**
- * Resolves with each row's state, or null for rows the database refuses to read. Keys must match by exact text. Call this after reading the
- * rows, so that the returned `xmin` is never older than the values read.
+ * Resolves with each row's digests and change status, or null if the database refuses to read it. Keys must be spelled exactly as in the
+ * table. If you also read the rows' values, do that first, so that the row version (`xmin`) returned here is never older than those values.
  */
 export async function inspectRows(
   shape: TableShape,
@@ -69,7 +69,7 @@ const ABSENT: RowState = { stamp: null, isPending: false, digest: null, columns:
 /** Maximum bytes per comparison request. A single large row may exceed this. */
 const RANGE_BYTES = 32 * 1024 * 1024;
 
-/** Caps `limit` at the number of leading rows in the range that fit in one comparison. Only tables with TOAST data can have large rows. */
+/** Returns how many rows of the range to compare at once: at most `limit`, and about `RANGE_BYTES`. Tables without TOAST data have no large rows. */
 export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, limit: number): Promise<number> =>
   side.transact(async (client) => {
     const toasted = `
@@ -83,7 +83,7 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
     return (await rowsOf<{ n: number }>(client, text, [limit, ...values]))[0]?.n ?? limit;
   });
 
-/** Counts unpublished changes: change list entries numbered up to `last`, plus the table's entries in `ingestion.former_keys`. */
+/** Counts a table's unpublished changes: its change list entries up to the given entry number, plus the deletions queued in `former_keys`. */
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
   const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
   const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;

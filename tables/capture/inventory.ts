@@ -7,7 +7,7 @@ import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** A column in the same table that another column's values may have come from. If `how` is 'key' or 'filter', the column is its own origin. */
+/** Names a column that this column's values may have come from. For 'key' (joined the key) and 'filter' (reused a name), it names itself. */
 export interface ColumnOrigin {
   name: string;
   how: 'renamed' | 'computed' | 'similar' | 'replaced' | 'copied' | 'key' | 'filter';
@@ -35,7 +35,7 @@ export interface KnownColumn extends History<ColumnOrigin> {
   isKey?: boolean;
   /** This column's past and present names, except any that another column used first. Defaults to the current name. */
   ownNames?: string[] | undefined;
-  /** True if the column was added to a table with hidden columns, since a migration could backfill it with hidden values. */
+  /** True if we watch this column for leaks. It was added to a table with hidden columns, so a migration could backfill it with their values. */
   isWatched?: boolean | undefined;
   /** Another table that had a hidden column of the same name when this column appeared. */
   hiddenIn?: string | undefined;
@@ -43,7 +43,10 @@ export interface KnownColumn extends History<ColumnOrigin> {
   secretOf?: string | undefined;
   /** True if the column was added, or its type changed, after the table was created. */
   isAdded?: boolean | undefined;
-  /** Set until we have checked if the column holds values hidden in other tables. 'due' means check now, and 'awaited' means once it has values. */
+  /**
+   * Set while the column still needs a check for values copied from other tables' hidden columns. The value 'due' means check now, and
+   * 'awaited' means check once the column has data.
+   */
   sample?: 'due' | 'awaited' | undefined;
   /** Other tables whose withheld values were found in this column. */
   copiedFrom?: string[] | undefined;

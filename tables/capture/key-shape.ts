@@ -17,13 +17,13 @@ export const startOverSql = (table: string): string =>
   `update ingestion.attached_tables set key_shape = '{"isReleased": true}' where name = ${pg.escapeLiteral(table)}`;
 
 /**
- * SQL assignments that give a table a new message ID namespace and request a snapshot. `next_version` holds its lock until commit, so the
- * reader of any later page sees the change, and drops the page if it was read for the old namespace.
+ * SQL assignments that give a table a new message ID namespace and request a snapshot. `next_version` blocks page reads until we commit. A
+ * source that still uses the old namespace therefore notices the change on its next read, and discards that page.
  */
 const STARTS_OVER = `, key_since = ingestion.next_version(), namespace = gen_random_uuid(), former_namespaces = former_namespaces || namespace,
   published = null, walk_requested = true, walk = null, walked = null, walked_rows = 0, reruns = null`;
 
-/** Records the table's current key. Does nothing if another process has already restarted the table under a new message ID namespace. */
+/** Saves the table's current key definition. Does nothing if another process has meanwhile given the table a new namespace for its message IDs. */
 export async function saveKeyShape(
   client: Database,
   { namespace }: Attachment,

@@ -46,13 +46,13 @@ export interface KeyShape {
   columns?: readonly (Field & { id: string })[];
   /** The table may be republished under new message IDs without operator approval, for example because its old messages have been retired. */
   isReleased?: true;
-  /** A key column was renamed. If the table is later replaced, a copy that missed the rename can no longer apply it. */
+  /** A key column was once renamed. If the source table is later replaced, its key counts as new, because a copy may have missed the rename. */
   wasRenamed?: true;
   /** A key column's type changed. A copy may have kept a wider type that formats the key differently. */
   wasRetyped?: true;
 }
 
-/** Returns a function that finds a table's recorded key by the common part of its trigger names, or by table name if it has no triggers. */
+/** Returns a lookup for the key columns recorded for a table. It matches on `stem`, the suffix of the table's trigger functions, or else on name. */
 export async function readRecordedKeys(client: Database) {
   const isReadable = await sourceHas(
     client,
@@ -80,7 +80,7 @@ const columnsOfKey = <Column extends NumberedColumn>(
       columns.find(({ plainName }) => plainName === name) ?? columns.find(({ number }) => number === keyNumbers?.[n]),
   );
 
-/** Returns the recorded key if it is still unique, otherwise the best available key. Returns an empty array if the table has no key. */
+/** Returns the key columns chosen when the table was attached, if they are still unique. Otherwise returns the best available key, or an empty array. */
 export function chooseKey<Column extends NumberedColumn>(
   columns: readonly Column[],
   keys: readonly UniqueKey[],

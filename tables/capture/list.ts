@@ -9,7 +9,7 @@ type Stem = Pick<TableShape, 'stem'>;
 /** Entry numbers are microsecond timestamps, because a sequence would clobber the writer's `lastval()`. They are not unique. */
 const CLOCK = `(date_part('epoch', clock_timestamp()) * 1000000)::bigint`;
 
-/** DDL to index and configure a change list. Without a replica identity, a FOR ALL TABLES publication would make deletes from it fail. */
+/** DDL to index and configure a change list. It needs a replica identity, or deletes would fail in a database with a FOR ALL TABLES publication. */
 const indexSql = (list: string, keys: readonly string[]): string => `
 alter table ${list} alter n set default ${CLOCK}, replica identity full;
 create index on ${list} (${keys.join(', ')}, n);
@@ -59,7 +59,7 @@ truncate ${list};`;
 alter table ${list} ${changes.join(', ')};${indexSql(list, keys)}`;
 }
 
-/** SQL for an upper bound on the list's entry numbers, or null if the list is empty. Long lists use the clock to avoid a full scan. */
+/** SQL for an upper bound on a change list's entry numbers (null if empty). They are timestamps, so the clock saves us from scanning a long list. */
 export const lastEntryOf = (table: Stem): string =>
   `(select greatest(max(n), case when count(*) = 10000 then ${CLOCK} end) from (select n from ${changesOf(table)} limit 10000) e)`;
 

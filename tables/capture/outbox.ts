@@ -17,7 +17,7 @@ export interface Sent {
   cancels?: boolean;
 }
 
-/** Defaults for columns missing from a 1.2.0 outbox. If a subquery references a missing column, the name resolves to this outer row. */
+/** Defaults for columns that an outbox from release 1.2.0 lacks. If the outbox is read in a subquery, SQL looks up missing columns in this row. */
 const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
 
 export const hasOutbox = (client: Database): Promise<boolean> => onSource(() => relationExists(client, OUTBOX));

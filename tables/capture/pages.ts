@@ -69,7 +69,7 @@ export interface Page {
   isFull: boolean;
 }
 
-/** Maximum entries per page, since one row may change a million times during an outage. The next run picks up the remaining entries. */
+/** The most change list entries to read per page. A single row can collect a million during an outage. The next run reads the rest. */
 const MAX_ENTRIES = 50_000;
 
 interface Read {
@@ -89,7 +89,7 @@ const keyTexts = (values: readonly string[]) =>
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
   key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
-/** An extra selection of just the key columns, if any target needs them for deletions. Append it after the targets' own selections. */
+/** If any target needs the key values of deleted rows, returns one extra selection that reads them. Append it after the targets' selections. */
 const keySelectionOf = (targets: readonly Selection[]): Selection[] =>
   targets.flatMap(({ keyValues: values }) => (values ? { values } : [])).slice(0, 1);
 
@@ -102,7 +102,7 @@ export const probeOfRows = ({ shape, targets }: Publishable): string =>
     )
     .join('; ');
 
-/** Selects `RowColumns` for the keys in relation `c`. `values` has an expression per key column, cast to the table's type (null if invalid). */
+/** SQL that looks up the source row for each key in relation `c`. The `values` expressions give the typed key columns, or null if invalid. */
 function lookUp({ shape, targets }: Publishable, c: string, values: readonly string[], select: Select): string {
   const texts = keyNames(shape).map((key) => `c.${key}::text`);
   const names = shape.key.map(({ name }) => name).join(', ');
@@ -229,7 +229,10 @@ export const setLocally = (settings: Readonly<Record<string, string>>): string =
     .map(([name, value]) => `set_config('${name}', '${value}', true)`)
     .join(', ');
 
-/** Asynchronous commit is safe here: after a crash, versions resume from the server's clock, and a lost confirmation only republishes rows. */
+/**
+ * Skips waiting for the disk at commit. This is safe even if a database crash loses our last commits: version numbers resume from the
+ * server's clock, and change list entries that reappear only cause their rows to be published again.
+ */
 export const WITHOUT_SYNC = { synchronous_commit: 'off' };
 
 /**
@@ -249,7 +252,10 @@ export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promis
     return work(client);
   });
 
-/** Identifies the server instance and the change list's data file. After a failover or rewrite, a different entry may have the same number and ctid. */
+/**
+ * SQL for a value that changes after a restart, a failover or a rewrite of the change list. After any of these, the entry numbers and ctids
+ * that we read earlier may refer to different entries.
+ */
 export const serverOf = (shape: TableShape): string =>
   `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), pg_relation_filenode('${changesOf(shape)}'))`;
 
@@ -289,7 +295,8 @@ async function readPage(
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // This is a separate statement, so that it sees all rows that were committed before the version was assigned.
       queryOf(select),
-      // The read above holds a lock that blocks migrations, so `isCurrent` is reliable. `to_jsonb` handles release 1.2.0, which has no `reruns` column.
+      // Check that the table's definition is unchanged. The read above holds a lock that blocks migrations, so this check cannot race with
+      // one. We read `reruns` through `to_jsonb`, because databases attached by release 1.2.0 lack that column.
       `select ${isCurrent}, (select to_jsonb(a) -> 'reruns' from ingestion.attached_tables a where name = ${pg.escapeLiteral(shape.name)})`,
     ];
     const query = { text: statements.join(';'), rowMode: 'array' as const };

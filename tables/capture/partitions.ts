@@ -32,8 +32,8 @@ export async function partitionChange(
 }
 
 /**
- * Checks whether new partitions may contain rows missing from the change list. We publish nothing while a table has unknown partitions, so
- * a row without an entry must have been there before its partition was attached.
+ * Checks whether new partitions may have brought rows that the triggers never saw. Publishing pauses while a table has unknown partitions,
+ * so no change list entries have been removed. A row without an entry must therefore have existed before its partition was attached.
  */
 async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
   const list = changesOf(shape);
@@ -66,7 +66,7 @@ export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Defini
                        except select unnest('{${Object.keys(files).join()}}'::oid[]))`;
 }
 
-/** Detects a partition that was added and removed between our checks: the change list records an insert and no delete, yet the row is gone. */
+/** Whether a row is gone although the change list has its insert and no delete. This reveals a partition added and removed between our checks. */
 export async function hasVanishedRow(pool: Pool, shape: TableShape, { places }: Entries): Promise<boolean> {
   const list = changesOf(shape);
   const isSameEntry = keyNames(shape).map((name) => `e.${name} = c.${name}`);

@@ -7,8 +7,8 @@ import { isAttached } from './detach.ts';
 import { listTables } from './listing.ts';
 
 /**
- * Expands patterns to table names, skipping unusable tables with a reason. Tables that only lack permissions are kept, because the
- * `--dry-run` script grants those.
+ * Expands patterns to table names, and lists a reason for each unusable table that it skips. A table is not skipped just because we lack
+ * permissions on it, since the SQL script that `--dry-run` prints will grant them.
  */
 export async function tablesToAttach(
   client: pg.ClientBase,

@@ -1,6 +1,6 @@
-// Republish requests. They go through snapshots and the change list, so they survive crashes like any other change. A rerun must also force
-// consumers to reprocess rows. The source records the version at the time of the request and stamps it on every later version of the
-// affected rows, so delivery order and duplicates do not matter.
+// Handles requests to republish rows. They go through snapshots and the change list, so they survive crashes. A "rerun" request also makes
+// consumers reprocess unchanged rows. For that, the source records the current version number and includes it in every later message for
+// those rows. Consumers reprocess a row whose stored version is lower, so delivery order and duplicates do not matter.
 import { castOf, type Key } from './compare.ts';
 import { hasRow, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
@@ -78,8 +78,8 @@ async function listRange(client: PoolClient, shape: TableShape, bounds: Bounds):
 }
 
 /**
- * Records a rerun request. `next_version` holds its lock until commit, so all later pages see it. `isIdle` means that the change list was
- * empty, so old requests can safely expire.
+ * Records a request to reprocess rows. `nextVersion` holds a lock until we commit, so every page with a higher version sees the request.
+ * Old requests can only expire safely if the change list was empty, which the caller reports in `isIdle`.
  */
 async function addRerun(
   client: PoolClient,

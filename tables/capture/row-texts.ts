@@ -18,7 +18,7 @@ export interface Selection {
 export interface PublishableRow {
   /** The primary key values as text. */
   key: readonly string[];
-  /** The selection's serialized `values`. Undefined if the row is deleted, filtered out, too large, or not convertible to UTF-8. */
+  /** The row's selected column values, serialized. Undefined if the row is deleted, filtered out, too large, or not convertible to UTF-8. */
   text: string | undefined;
   /** If the row exceeds `MAX_ROW_BYTES` or `MAX_ROW_JSON`, its size and largest column. */
   tooLarge: { bytes: number; column: string } | undefined;
@@ -30,7 +30,7 @@ export interface PublishableRow {
   keyData?: string;
   /** The row exists but does not match the `where` filter. */
   isFiltered?: true;
-  /** Marks a deleted or filtered row that never reached the destination because its key cannot be converted to UTF-8. */
+  /** Set on a deleted or filtered row whose key cannot be converted to UTF-8. Such a row was never stored, so there is nothing to delete. */
   hasBadKey?: true;
 }
 
@@ -40,7 +40,7 @@ export type Select = (text: string) => string;
 /** One result row of a page query: entry numbers, ctids, one text column per target, then the key values. */
 export type RowColumns = [string | null, string | null, ...(string | BadBytes | null)[]];
 
-/** Markers that replace a row's text. `tooLarge` and `successor` are followed by the JSON for the matching `PublishableRow` field. */
+/** Markers that the query returns instead of a row's text. The last two are followed by JSON for the `PublishableRow` field of the same name. */
 const MARKS = { filtered: '', unread: '>', tooLarge: '!', successor: '=' };
 
 /**
@@ -55,7 +55,7 @@ const SMALL_ROW = 1_000;
 /** True for types whose length PostgreSQL can report without reading the value. */
 const hasLength = ({ baseType = '' }: Column): boolean => /^(text|bytea|character( varying)?)$/.test(baseType);
 
-/** SQL for a column's byte size in row `t`. To avoid reading the value, falls back to the stored size if `hasLength` is false. */
+/** SQL for a column's byte size in row `t`, without reading the value. For types other than strings and bytea, this is the size on disk. */
 export const sizeOf = (column: Column): string =>
   `coalesce(${hasLength(column) ? 'octet_length' : 'pg_column_size'}(t.${column.name}), 0)::int8`;
 
@@ -72,12 +72,12 @@ export function textOf({ values }: Selection): string {
 }
 
 /**
- * Selects the `text` of row `t`, or one of the `MARKS`. `spelling` contains SQL expressions for the expected key text. Without `offset 0`,
- * PostgreSQL may scan the whole table for each page.
+ * SQL that serializes row `t` into a column named `text`, or puts one of the `MARKS` there instead. The last argument is SQL for the
+ * expected key text, to detect a change such as 1 to 1.00. Without `offset 0`, PostgreSQL may scan the whole table for each page.
  */
 export function rowText(shape: TableShape, target: Selection, from: string, spelling?: readonly string[]): string {
   const { values, where = 'true' } = target;
-  // Evaluate the filter with the row as the innermost scope, to avoid name clashes. The newline terminates any trailing SQL comment.
+  // Use this filter only where the source row is the innermost scope, so our aliases can't shadow its columns. The newline ends any `--` comment.
   const isWanted = `(${where}\n)`;
   const key = shape.key.map(({ name }) => `t.${name}::text collate "C"`).join(', ');
   const successor = `case when ${isWanted} then '${MARKS.successor}' || json_build_array(${key})::text collate "default" end`;

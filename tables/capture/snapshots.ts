@@ -51,8 +51,8 @@ export async function advanceSnapshot(
 }
 
 /**
- * Sets the published row count to the table's size minus its net unpublished inserts. `condition` is an SQL guard on the `attached_tables`
- * row, and `changes` adds assignments.
+ * Recounts a table's published rows: its current rows, minus unpublished inserts, plus unpublished deletes. Does nothing unless its row in
+ * `attached_tables` meets the SQL condition. The last argument holds extra SQL assignments for that row.
  */
 const countPublished = (pool: Pool, { shape }: Publishable, condition: string, changes = ''): Promise<void> =>
   inSourceTransaction(pool, async (client) => {

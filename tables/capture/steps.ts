@@ -66,9 +66,9 @@ export function dollarQuoted(body: string): string {
 }
 
 /**
- * SQL that makes the step the victim of any deadlock. Place it after the step's first lock, when writers may start waiting on us. If we
- * then wait on such a writer, PostgreSQL aborts the writer after `deadlock_timeout`, so the step must fail first. Set `isExclusive` if the
- * step's later locks also conflict with readers.
+ * SQL that makes our transaction fail instead of deadlocking with the application. If we wait for a writer that is waiting for us,
+ * PostgreSQL aborts the writer after `deadlock_timeout`, so we must give up sooner. Place this SQL after the step's first lock. Set
+ * `isExclusive` if the step's later locks also block readers.
  */
 export function avoidDeadlock(table: string, isExclusive: boolean): string {
   const readers = isExclusive ? '' : ` and mode not in ('AccessShareLock', 'RowShareLock')`;

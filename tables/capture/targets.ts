@@ -16,13 +16,16 @@ export interface KeptTarget {
   columns?: readonly string[];
   /** The columns that are no longer published. The destination still has their last values. */
   former?: readonly string[];
-  /** A hash of the table's data files, used to detect rewrites. Only set if columns may be added without a snapshot. */
+  /** A hash that changes when PostgreSQL rewrites the table, which may fill a new column. Only set if empty new columns can skip the snapshot. */
   files?: string;
   /** The columns that are withheld until an operator allows or hides them. */
   waiting?: readonly string[];
-  /** The `RUNNING_DATABASE_ID` from when a source last opened the target. Lets a consumer detect that its destination is the source database. */
+  /** The source database's `RUNNING_DATABASE_ID` when this target was last opened. Lets a consumer detect that its destination is that database. */
   database?: string;
-  /** Snapshots that left this target out, by version. `lastWalk` is the last one that included it, and `until` is the inclusive end of the gap. */
+  /**
+   * Set if this target was left out of snapshots. `until` is the highest snapshot version that skipped it. `lastWalk` is the version of the
+   * last snapshot that included it.
+   */
   skipped?: { until: number; lastWalk: number | null };
 }
 
@@ -44,7 +47,7 @@ export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'fil
   filled?: readonly string[];
   aliases: readonly string[];
   digest: string;
-  /** True if the target only uses options that existed in 1.2.0, in which case 1.2.0 probably published identical messages. */
+  /** True if the target uses only options that release 1.2.0 had. Upgrading then needs no snapshot, as its messages are probably unchanged. */
   isPlain: boolean;
 }
 
@@ -159,7 +162,7 @@ export async function saveTargets(
   return changed.length > 0;
 }
 
-/** SQL that checks that the stored targets still match. Another source process with a different config may have overwritten them. */
+/** SQL that checks that the targets saved for a table are still the given ones. A source process with another config may have overwritten them. */
 export const hasTargets = (namespace: string, targets: readonly KeptTarget[]): string => `
   (select jsonb_path_query_array(targets, '$[*].digest') from ingestion.attached_tables where namespace = '${namespace}')
   = '${JSON.stringify(targets.map(({ digest }) => digest))}'::jsonb`;

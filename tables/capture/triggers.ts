@@ -51,7 +51,8 @@ export function functionsSql(table: TableShape): string {
         return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
       })
       .join(' and ');
-  // Reads the row's key into variables. COALESCE unwraps domains. Never insert inside this exception block: it would use up a transaction ID per row.
+  // Builds PL/pgSQL that reads a row's key into variables. COALESCE turns a domain into its base type for the type check. Never pass an
+  // INSERT as the statement: inside an exception block, it would use up one transaction ID per row.
   const read = (row: string, statement: string) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
@@ -189,8 +190,9 @@ const FIXED_PATH = '\n  set search_path = pg_catalog, pg_temp';
 const typeOf = (value: string): string => `pg_catalog.pg_typeof(${value})`;
 
 /**
- * DDL for a table's missing triggers. They are row-level, because statement-level triggers miss direct writes to partitions and logical replication.
- * They reference no columns, because that would block column type changes, and a restore would fail to find extension operators.
+ * DDL for a table's missing triggers. They are row-level, because statement-level triggers do not fire for logical replication or for
+ * direct writes to partitions. They have no conditions on columns: those would block column type changes, and would break restoring a dump
+ * if they used an extension's operators.
  */
 export function triggersSql(table: TableShape): string {
   const { name } = table;
@@ -215,7 +217,7 @@ ${others.join('\n')}
 ${ifPermitted(always)}`;
 }
 
-/** Inherited triggers get a suffix, because a table cannot be attached as a partition if one of its trigger names clashes with the parent's. */
+/** Adds a per-table suffix to triggers that partitions inherit. A table cannot become a partition if its trigger names clash with the parent's. */
 const triggerName = ({ isPartitioned, stem }: TableShape, trigger: string): string =>
   isPartitioned && trigger !== 'ingestion_truncate' ? `${trigger}_${digestOf(stem)}` : trigger;
 
@@ -224,7 +226,7 @@ export const unsuffixedTriggers = (table: TableShape): string => `
     select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
        and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
 
-/** SQL that recreates old triggers under their new names. A rename would require table ownership, and would miss partitions before PostgreSQL 15. */
+/** SQL that recreates triggers whose names lack a suffix. Renaming them would require ownership, and miss partitions before PostgreSQL 15. */
 export const replaceTriggersSql = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin
@@ -291,7 +293,7 @@ function dropSql(stem: Stem, functions: readonly string[], table: Holder | undef
   );
 }
 
-/** DROP looks up triggers before acquiring their locks. A partition created in between would keep orphaned triggers that fail every write, so abort in that case. */
+/** Aborts if a partition was created while our DROP was waiting for locks. Its triggers would outlive their function and make every write fail. */
 const REFUSE_ORPHANS = `do $$
 begin
   if exists (select from pg_trigger where tgname ~ '^ingestion_' and not exists (select from pg_proc where oid = tgfoid)

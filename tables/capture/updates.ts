@@ -1,4 +1,4 @@
-// Keeps a running source's objects in the application database up to date after an upgrade, a key rename or a new partition.
+// While a source runs, updates our triggers and other objects in the application's database after an upgrade, a key rename or a new partition.
 import type pg from 'pg';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
@@ -45,13 +45,13 @@ interface Options {
 }
 
 /**
- * Returns a function that updates our triggers and functions where it can, and resolves with true if required updates remain. Pass it the
- * names of the tables unchanged since the last call. It only rejects if the database is unavailable.
+ * Returns a function that tries to update our triggers and SQL functions, and resolves with true if required updates remain. Its argument
+ * lists the tables that have not changed since the last call. It only rejects if the database is unavailable.
  */
 export function createUpdater({ pool, system, migrates, logger }: Options) {
   /** The next retry time for each table or schema whose update is unfinished. */
   const pending = new Map<string, number>();
-  /** Shared objects are only updated once, so that sources on different releases do not keep overwriting each other's changes. */
+  /** Whether we have updated the objects that all tables share. We only do so once, or sources on different releases would keep overwriting them. */
   let hasShared = false;
 
   /** Tries to update one table or schema. Resolves with the steps that are still left to do. */

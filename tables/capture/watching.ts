@@ -13,7 +13,7 @@ export interface Work {
   changes: ReadonlyMap<string, string>;
   /** Tables with a running or pending snapshot. */
   snapshots: ReadonlySet<string>;
-  /** Tables with entries in `ingestion.former_keys`, which queues the deletion of keys whose spelling a migration has made obsolete. */
+  /** Tables with deletions queued in `ingestion.former_keys`. These are keys that the destination still has, but that a migration made obsolete. */
   former: ReadonlySet<string>;
 }
 

@@ -32,7 +32,7 @@ export async function joinChunks(pool: Pool, { messageId, version, size }: Chunk
   return body;
 }
 
-/** Deletes obsolete chunks. This also cleans up incomplete rows, because a source interrupted mid-row republishes with a newer version. */
+/** Deletes chunks once their message has reached their version. Partly sent rows are covered too, as the source resends them with a newer version. */
 export async function forgetChunks(pool: Pool): Promise<void> {
   await pool.query(`
     delete from ingestion.chunks where ctid = any (array(

@@ -28,7 +28,7 @@ export interface Need {
   other: Attempt | undefined;
   /** The error to report while the dependency is not met. */
   reason: string;
-  /** The column of the other row that can take a temporary value to clear a unique conflict. Only set if the constraint is not deferrable. */
+  /** If another row holds a unique value that we need, the column to change temporarily to free it. Only set for nondeferrable constraints. */
   spare: Spare | undefined;
 }
 
@@ -54,8 +54,9 @@ export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], k
 }
 
 /**
- * Rejects with a `StillReferencedError` if writing these changes in one statement would cascade to copied rows. The source never republishes unchanged rows, so
- * nothing would repair the damage. Pass 'before parking' if rows are about to get temporary values: the check then ignores children that this batch adds.
+ * Rejects with a `StillReferencedError` if a foreign key would cascade these changes to other copied rows. The source never republishes
+ * unchanged rows, so the damage would be permanent. Pass 'before parking' when rows are about to get temporary values to avoid unique
+ * conflicts. The check then ignores child rows that this batch adds.
  */
 export async function refuseCascades(
   client: pg.ClientBase,
@@ -88,7 +89,7 @@ export async function refuseCascades(
   if (unmet) throw new StillReferencedError(unmet.reason);
 }
 
-/** A foreign key action is `guarded` if it would modify a copied table. Guarded actions are treated like `restrict`. */
+/** A foreign key. Actions that would modify a copied table, such as a cascade, are marked as `guarded` and treated like `restrict`. */
 type Reference = Omit<ForeignKey, 'onDelete' | 'onUpdate'> &
   Record<'onDelete' | 'onUpdate', Action | 'guarded'> & {
     /** Whether the referenced columns are those we use to recognize a parent row whose primary key has changed. See `withNaturalKeys`. */
@@ -106,7 +107,8 @@ async function referencesOf(client: pg.ClientBase, parts: readonly Part[], kinds
           copying?.hasAllColumns === true || key.child.columns.some((name) => columns.includes(name)),
       );
       const guard = (action: Action, isHarmful: boolean) => (action === 'changes' && isHarmful ? 'guarded' : action);
-      // Treat every cascading update of a copy as harmful. It could hit key columns, which are always copied but which only the source knows.
+      // If the child table is a copy, treat any cascading update as harmful, even to columns that the config does not list. They may be
+      // part of the source table's key, which is always copied, and we cannot tell from here.
       return {
         ...key,
         onDelete: guard(key.onDelete, key.deletes ? children.length > 0 : isCopied),
@@ -186,7 +188,10 @@ function needsChildren(parts: readonly Part[], reference: Reference, actions: ty
   return [{ text, reason: stillReferenced(reference) }];
 }
 
-/** SQL for the parent values being removed. `successor` is the change, if any, that moves the value to another row and so keeps the children valid. */
+/**
+ * SQL for the referenced keys that this batch removes from a parent table. If another change gives the same key to a different row, and
+ * that keeps the child rows valid, the `successor` column identifies that change.
+ */
 function leavingParents(parts: readonly Part[], reference: Reference): string | undefined {
   const { parent, isNatural } = reference;
   const parents = leaving(parts, parent);
@@ -198,7 +203,7 @@ function leavingParents(parts: readonly Part[], reference: Reference): string | 
     : `(select a.*, case when ${succeeds} then b.n end as successor from ${outerJoin(parents, successors, valuesOf(parent))})`;
 }
 
-/** Finds parents that are removed while gaining a new child. Foreign key actions run at the end of the statement, so they would hit that child. */
+/** Finds parent rows that a batch removes while also adding a child row. A cascade runs at the end of the statement, so it would hit the new child. */
 function getsChildren(parts: readonly Part[], reference: Reference): Question[] {
   const [parents, children] = [leavingParents(parts, reference), arriving(parts, reference.child)];
   if (parents === undefined || children === undefined) return [];
@@ -249,8 +254,8 @@ const areEqual = (a: string, b: string, names: readonly string[]): string =>
 const listOf = (row: string, names: readonly string[]): string => names.map((name) => `${row}.${name}`).join(', ');
 
 /**
- * SQL for a left join, ending in an open WHERE clause. It is disguised as a full join filtered by `num_nulls`, because PostgreSQL has no
- * statistics on the changes and might run a real left join as a slow nested loop.
+ * SQL that acts as a left join. Callers can append to its WHERE clause. PostgreSQL has no statistics on the changes, and might run a real left join
+ * as a slow nested loop. So we use a full join, and filter it with `num_nulls` so that the planner cannot turn it back into a left join.
  */
 const outerJoin = (a: string, b: string | undefined, names: readonly string[]): string =>
   b === undefined
@@ -287,7 +292,7 @@ function changesOf(parts: readonly Part[], side: Side): { part: Part; put?: stri
 const unionOf = (selects: readonly string[]): string | undefined =>
   selects.length === 0 ? undefined : `(${selects.join(' union all ')})`;
 
-/** SQL for the changes that give a row a new value. Selects the value and `is_new`. Returns undefined if no such change is possible. */
+/** SQL that selects the changes that put a new value in a constraint's columns. `is_new` marks inserts. Undefined if there can be no such changes. */
 function arriving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(
@@ -302,7 +307,7 @@ function arriving(parts: readonly Part[], side: Side): string | undefined {
   );
 }
 
-/** SQL for the changes that remove a value from a row. Selects the value, table OID and ctid. Undefined if no such change is possible. */
+/** SQL for the changes that delete or overwrite a constrained value, with the old value and its row's location. Undefined if none can. */
 function leaving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(

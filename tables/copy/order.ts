@@ -7,7 +7,7 @@ import { partsOf } from './parts.ts';
 /** Attempts whose changes must be written in a single statement. */
 export interface Group {
   attempts: Attempt[];
-  /** Rows that must release a unique value before the statement runs, each with the column to set to a temporary value. */
+  /** Rows that hold a unique value that another row needs. Before the statement runs, we free that value by setting a column to a temporary one. */
   parked: ({ attempt: Attempt } & Spare)[];
 }
 

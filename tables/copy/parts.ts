@@ -114,7 +114,7 @@ export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): 
     return { ...emptyPart(kind, table, key, columns), put, gone };
   });
 
-/** Maps old key column names to new ones. With the `create` option we mirror the source's renames, but in-flight messages may predate them. */
+/** Maps old key column names to new ones. An auto-created copy follows the source's renames, but messages in flight may still use the old names. */
 function renamesOf({ columns, uniqueKeys }: Table, key: readonly string[]): Map<string, string> | undefined {
   if (uniqueKeys.some((names) => names.every((name) => key.includes(name)))) return undefined;
   const primary = columns.filter(({ isPrimary }) => isPrimary);
@@ -158,7 +158,7 @@ function spellAlike(columns: readonly Column[], a: string, b: string): string {
   return `${textOf(a)} = ${textOf(b)}`;
 }
 
-/** SQL condition that matches table row `t` to deletion `s`. A row with different key text belongs to another message and must not match. */
+/** SQL that matches table row `t` to deletion `s`. The key text must match too, because equal keys such as 1 and 1.00 are different messages. */
 export function isDeletedRow(part: Part): string {
   const loose = part.key.filter(({ hasSpellings }) => hasSpellings);
   return loose.length > 0 ? `${isSameRow(part)} and ${spellAlike(loose, 't', 's')}` : isSameRow(part);
@@ -166,7 +166,7 @@ export function isDeletedRow(part: Part): string {
 
 /** The name of the 1-based row number column in the CTEs that `withChanges` builds. */
 export const POSITION = '"ingestion.position"';
-/** The name of a helper column on incoming rows. If storing a money value would round it, the helper holds the affected column's name. */
+/** The name of an extra column that we add to incoming rows. It names the money column, if any, whose value would be rounded when stored. */
 export const ROUNDED = '"ingestion.rounded"';
 
 /**
@@ -186,7 +186,7 @@ export function withChanges(parts: readonly Part[]): { text: string; values: str
 export const rowsIn = (part: Part, attempts: readonly Attempt[]): Row[] =>
   attempts.map((attempt) => withNamesOf(part, rowOf(attempt) ?? {}));
 
-/** Applies the renames to a row. Any field that already has the new name comes from a since-dropped column, so it is overwritten. */
+/** Copies a row's values from old to new column names. If a new name is already in use, it belonged to a dropped column, so we overwrite it. */
 const withNamesOf = ({ renamed }: Part, row: Row): Row =>
   renamed ? { ...row, ...Object.fromEntries([...renamed].map(([from, to]) => [to, row[from] ?? null])) } : row;
 
@@ -200,8 +200,8 @@ const keysOfGone = (part: Part): Row[] =>
   });
 
 /**
- * SQL for the keys to delete. When a key is respelled (1 to 1.00), deleting the old key must not remove the new row. So we require matching
- * key text, and skip the deletion if the destination's type stores both spellings identically.
+ * SQL for the keys to delete. When only the text of a key changes (1 to 1.00), deleting the old key must not remove the updated row. So we
+ * only delete a row whose key text matches, and skip the deletion if the destination stores the old and new keys identically.
  */
 function goneFrom(part: Part, json: string): string {
   const { key, gone, kind } = part;
@@ -218,7 +218,7 @@ const rowOf = ({ outcome }: Attempt): Row | undefined =>
 
 export const isMoney = ({ baseType }: Column): boolean => baseType === 'money' || baseType === 'money[]';
 
-/** Values arrive as JSON strings and are parsed by each type's input function, which, unlike a cast, never truncates. */
+/** SQL that turns JSON into typed rows. Values are parsed by each type's input function, because a cast could silently truncate them. */
 function rowsFrom({ key }: Part, columns: readonly Column[], json: string): string {
   // Parsing `money` depends on `lc_monetary`, so amounts are sent as plain numbers.
   const amounts = columns.filter((column) => isMoney(column) && !key.includes(column));

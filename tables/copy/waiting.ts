@@ -13,7 +13,10 @@ import { writeCopies } from './write.ts';
 const MAX_MESSAGES = 50_000;
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** When too many messages are waiting for one read, each sort order picks a different subset. For integer keys, message ID order follows key order. */
+/**
+ * Sort orders for reading waiting messages. If there are too many to read at once, each order yields a different subset. For tables with
+ * integer keys, sorting by message ID also sorts by key.
+ */
 export const SELECTIONS = ['message_id desc', 'message_id', 'random()'] as const;
 
 /** Copies have no handler that could fail, so a transient error always means that the row is waiting for other rows. */
@@ -53,9 +56,9 @@ export async function readWaiting(
 }
 
 /**
- * Writes the waiting messages' changes in one statement and starts a new cycle for each, so its next attempt finds the row already written.
- * Skips messages that have finished or changed cycle. The rest are passed to `beforeCommit` and returned, in their pre-update state. We
- * leave settling to that attempt, because only a redelivery could recover the attempt record after a crash.
+ * Writes the copied rows of waiting or dead messages in one statement, and starts a new cycle for each message. Its next attempt then
+ * settles it. Settling here could lose the attempt record in a crash, since no redelivery would follow. Skips messages that have finished
+ * or changed cycle. The others are passed to `beforeCommit` and returned, as they were before the update.
  */
 export const writeAhead = (
   pool: Pool,
@@ -78,8 +81,8 @@ export const writeAhead = (
   });
 
 /**
- * Selects dead letters rejected before their table's last schema change. Some are marked dead just after the change, so after 30 s we also
- * include those that died in those 30 s.
+ * Selects dead letters that the destination rejected before their table's last schema change. Such a rejection may be committed just after
+ * the change. So once the change is 30 s old, we also select messages that died in the 30 s that followed it.
  */
 const REFUSED_BEFORE_CHANGE = `
   select message_id
@@ -89,7 +92,7 @@ const REFUSED_BEFORE_CHANGE = `
                      and died_at < case when now() > at + interval '30 s' then at + interval '30 s' else at end offset 0) m
    limit 200`;
 
-/** Retries dead letters that were rejected before their table's last schema change. Passes them to `beforeCommit`, and resolves with them. */
+/** Retries dead letters whose table's schema has changed since it rejected them. Passes them to `beforeCommit`, and resolves with them. */
 export async function retryRefused(
   pool: Pool,
   kinds: readonly string[],

@@ -138,7 +138,7 @@ export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promi
   }
 }
 
-/** Row-level security would make deletes silently miss their rows. Force PostgreSQL to raise a permission error instead. */
+/** If row-level security allows us no writes, deletes would silently match no rows. Make PostgreSQL raise a permission error instead. */
 async function refuseClosed(client: pg.ClientBase, kind: TableKind, { isClosed }: Table): Promise<void> {
   if (isClosed) await client.query(`set local row_security to off; select from ${tableOf(kind)} limit 0`);
 }
@@ -195,7 +195,7 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
   const table = tableOf(part.kind);
   const inserted = part.columns.flatMap((column) => (column.isGenerated ? [] : quoted(column))).join(', ');
   const set = updatedOf(part).map((name) => `${name} = s.${name}`);
-  // New messages almost always need an insert, and other messages an update. Run the likelier step first, and the second only if rows remain.
+  // New messages almost always need an INSERT, and others an UPDATE. Run the likelier statement first, and the other only if rows are left.
   const areNew = part.put.length > 0 && part.put.every(({ message }) => message.state === 'new' && !message.replaces);
   const ifLeftBy = (step: string) => `and (select count(*) from ${step}${n}) < (select count(*) from put${n})`;
   const update = `update ${table} t set ${set.join(', ')} from put${n} s
@@ -256,7 +256,7 @@ async function renumber(client: pg.ClientBase, part: Part, column: Column): Prom
     await setIdentity(client, { ...part, put: part.put.slice(n - 1, n), gone: [] }, column);
 }
 
-/** A `generated always` column can only be updated to its sequence's next value, so temporarily reposition the sequence. */
+/** Sets a `generated always` column to the source's value. PostgreSQL only allows the sequence's next value, so we briefly move the sequence. */
 async function setIdentity(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
   const { sequence } = column;
   const mayMove = `select pg_advisory_xact_lock(hashtextextended($1, 0))

@@ -13,7 +13,7 @@ import { attachedOf, ignoreTableProblem, lasting } from './problems.ts';
 
 /** Backlog polling interval in milliseconds. This is also the resolution of the lag metric. */
 const INTERVAL = 5_000;
-/** Counting a large backlog is slow, so we cache the result for the query's duration times this factor, up to a minute. */
+/** Counting a large backlog is slow, so we cache the count. Its lifetime is this factor times the query's duration, and at most a minute. */
 const RESTS = 20;
 /** How long a scrape waits for fresh values before falling back to the previous values, in milliseconds. */
 const SCRAPE_TIMEOUT = 1_000;

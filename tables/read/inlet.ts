@@ -8,7 +8,7 @@ import type { DroppedTable } from './matching.ts';
 import type { Addition, TableState } from './table-state.ts';
 import type { StoppedTable } from './problems.ts';
 
-/** A source's inlet. `publishInlet` publishes each batch, then confirms the batch once the broker has confirmed all its messages. */
+/** Supplies the messages that a source publishes. `publishInlet` calls each batch's `confirm()` once the broker has stored all its messages. */
 export interface SourceInlet extends Inlet<Outgoing> {
   /**
    * Yields the currently pending messages, then ends even if more keep arriving. The next call yields unconfirmed batches again, with the same

@@ -26,7 +26,7 @@ export interface Matching extends ConfiguredTables {
   attaching?: { pool: Pool; logger: Logger } | undefined;
 }
 
-/** A matched table that no longer exists. Its copies are left untouched, so the balance uses the destination's counts for these kinds. */
+/** A dropped source table that matched a pattern in the config. Its copies are kept, so the balance takes their row counts from the destination. */
 export interface DroppedTable {
   table: string;
   kinds: string[];
@@ -121,7 +121,7 @@ function isOverride(state: State, { name, stem }: ListedTable): boolean {
   return !holderOf(state, previous);
 }
 
-/** Detaches the matched tables that were dropped or renamed, and resolves with true if there were any. Failures are retried on the next call. */
+/** Detaches pattern-matched tables that were dropped or renamed, and resolves with true if it detached any. The next call retries any failures. */
 async function detachOutdated(state: State): Promise<boolean> {
   const { system, attaching, client } = state;
   if (!attaching) return false;
@@ -141,7 +141,7 @@ async function detachOutdated(state: State): Promise<boolean> {
   return isChanged;
 }
 
-/** Whether the balance can forget a dropped table. Even an empty table's copy may still have rows, e.g. from a dropped partition. */
+/** Whether the balance can forget a dropped table. False if its copy remains, since that may have rows even if the source table was empty. */
 async function leavesNothing(state: State, attachment: Attachment): Promise<boolean> {
   return !staysAsCopy(state, attachment.name) && hasPublishedNothing(state.client, attachment);
 }
@@ -149,13 +149,16 @@ async function leavesNothing(state: State, attachment: Attachment): Promise<bool
 const matchedKindsOf = (state: State, table: string) =>
   tablesOf(state, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
 
-/** Whether a dropped table's copies are kept. We append `~` and 8 hex digits to its recorded name if another table has taken over its name and kind. */
+/**
+ * Whether the destination keeps its copies of a dropped source table. They are not kept if another table has taken over the dropped table's
+ * name and kind. In that case, the name we have on record ends in `~` and 8 hex digits.
+ */
 const staysAsCopy = (state: State, table: string): boolean =>
   matchedKindsOf(state, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
 
 /**
- * Whether a table keeps its own message IDs after being renamed to a name in the config. If it replaces a table copied with `create`, it
- * takes over that table's IDs instead.
+ * Whether a table keeps its message IDs after being renamed to a name that the config lists. It does, unless it replaces a table whose copy
+ * has the `create` option. In that case, it takes over the replaced table's IDs.
  */
 function keepsAttachment(state: State, name: string): boolean {
   const entries = state.tables.filter(({ table }) => identityOf(table) === identityOf(name));

@@ -23,7 +23,7 @@ export const PROBLEMS = [
 ] as const;
 type Problem = (typeof PROBLEMS)[number];
 
-/** A table that has a change list, plus its message kinds. A kind's `slot` field may be missing while the table is stopped. */
+/** A table that has a change list, plus its kinds. `slot` identifies a target in the source database, and may be missing if the table is stopped. */
 export interface Attached {
   shape: TableShape;
   targets: readonly { type: string; slot?: string }[];
@@ -39,7 +39,7 @@ export interface StoppedTable {
   attached?: Attached;
   /** True if the table is locked, but not yet for long enough to report. */
   isBrief?: boolean;
-  /** True if a retry is due. The table is then also listed as open, because only publishing can show whether it has recovered. */
+  /** True if this stopped table is due for a retry. It is then also listed among the open tables, since only publishing can show if it has recovered. */
   isRetried?: boolean;
 }
 

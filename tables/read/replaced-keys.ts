@@ -48,7 +48,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
 }
 
-/** Whether a table still has the same key. With `isStrict`, a different column under the old name counts as a new key, as its values may differ. */
+/** Whether a table still has the same key. In strict mode, replacing a key column with another of the same name counts as a change: values may differ. */
 function isSameKey(
   { columns: before = [], wasRenamed, wasRetyped }: KeyShape,
   now: KeyColumns,
@@ -57,7 +57,8 @@ function isSameKey(
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
-    // These type changes could give the key different text in the copy than in the source, so later deletes would miss their rows.
+    // If a key column becomes a string, or its composite type gains or loses fields, the copy and the source may spell the same key
+    // differently. Later deletes would then miss their rows.
     const becomesString = !isString(old.type) && isString(column.type);
     if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
     if (old.id === column.id) return true;
@@ -87,8 +88,8 @@ function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, c
 }
 
 /**
- * Restarts a table whose key was replaced, and attaches any table that has replaced a copied table. Resolves with true if the table has new
- * triggers and must be described again. Rejects with a `TableProblem` if operator action is required.
+ * If a table's key was replaced, has all its rows republished. If a copied table was itself replaced, attaches the new table. Resolves with
+ * true if that created triggers, so the caller must describe the table again. Rejects with a `TableProblem` if an operator has to act.
  */
 export async function followKey(
   client: Database,
@@ -118,7 +119,7 @@ export async function followKey(
     );
   const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
   if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
-  // Rebuilding the copy retires the messages of the table that used to have this name, so that table must be republished, too.
+  // If another table used to have this name, mark it for republishing too, because rebuilding the copy takes its messages out of the balance.
   if (isReplaced && displaced) await saveKeyShape(client, displaced, {}, false);
   await saveKeyShape(client, attachment, now, isReplaced);
   if (isReplaced)
@@ -138,7 +139,7 @@ async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment
       `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
     );
   if (!attaching) throw problem(', which a running source does unless MIGRATE is off');
-  // The guard must see a replacement table before it is attached. Otherwise the table would never be checked for hidden values.
+  // If the table has changed since we checked it for hidden values, start over. Once attached, a replacement table would never be checked.
   if (!(await sourceHas(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`))) throw hasChanged(name);
   try {
     if (await attachAgainBriefly(attaching.pool, attachment, startsOver))

@@ -67,8 +67,8 @@ export function createTableReader(
   }
 
   /**
-   * Yields all rows if a snapshot is running or requested. This can take hours, so `current()` refreshes the table's shape before each
-   * page, and we end if the table has stopped. After each page, `between()` lets other batches through.
+   * Yields all rows if a snapshot is running or requested. This can take hours, so we call `current()` before each page to pick up schema
+   * changes, and return if the table is no longer being published. After each page, we also yield the batches from `between()`.
    */
   async function* snapshot(
     table: PublishedTable,
@@ -84,8 +84,8 @@ export function createTableReader(
       if (!now) return;
       const targets = now.targets.filter(({ slot }) => !begun.skips.includes(slot));
       if (targets.length === 0) {
-        // None of this snapshot's kinds are in our config, so end it. Another process with a different config may still need it, in which
-        // case this empty read throws.
+        // This snapshot is only for kinds that our config lacks, so we end it. First, read zero rows as a check: the read throws if a
+        // process with another config has changed the table's kinds, and so may still need the snapshot.
         await retry(() => readRows(pool, now, { after, limit: 0 }));
         break;
       }
@@ -145,12 +145,12 @@ const batchOf = (
   version,
   lastKey: rows.at(-1)?.key,
   isSnapshot,
-  // Copied rows are batched into lists. Other kinds get one delivery and one trace per message, unless the page is full.
+  // Send many messages per delivery if the page is full or all its kinds are copies. Otherwise, each message gets its own delivery and trace.
   inLists: isFull || (rows.length > 1 && targets.every(({ given }) => given?.kind.copying)),
   descriptions: descriptionsOf(targets),
 });
 
-/** Adds the version of any rerun request, which makes consumers reprocess an unchanged row. Deletions and unsendable rows are never rerun. */
+/** Tags rows for which a rerun was requested, so that consumers process them even if unchanged. Skips deletions and unsendable rows. */
 const withReruns = (messages: Outgoing[], versions: readonly number[] | undefined): Outgoing[] =>
   versions
     ? messages.map((message, n) => (versions[n] && !message.notice ? { ...message, rerun: versions[n] } : message))

@@ -27,7 +27,7 @@ export interface PublishedTable extends Publishable {
   published: readonly string[];
   /** The catalog state used to detect migrations. We read it before the `shape` field, so that a migration between the two reads is not missed. */
   definition: Definition;
-  /** The result of the hidden-data check and the database ID, as of when the table was opened. Undefined for plugin tables. */
+  /** The checks that protect hidden data, and the source database's ID. Both date from when the table was opened. Undefined for plugin tables. */
   terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
 }
 

@@ -178,7 +178,8 @@ function wantedOf(given: AttachedTable, { shape, definition, permit, database }:
     isPlain: where === undefined && !map && except.length === 0 && (!kind.verbatim || columns !== undefined),
     // Track columns for copies only. A handler that receives all columns should not rerun just because a column was added.
     ...(kind.verbatim && !columns && { columns: names }),
-    // A new column needs no snapshot if it starts out null in the copy. That is only certain with the `create` option and without a `map` function.
+    // Record what we need to skip the snapshot when an empty column is added. Skipping is only safe if the column should be null in the
+    // copy, too, which we only know if we create the table and no `map` function changes the rows.
     ...(kind.copying?.create &&
       !columns &&
       !map && {

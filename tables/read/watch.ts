@@ -76,7 +76,7 @@ export function watchTables(options: Options) {
   const failures = new Map<string, { stopped: StoppedTable; step: Step; retryAt: number }>();
   let logged = new Map<string, string>();
 
-  /** Compares the open tables with the catalog. On error, treats every table as changed, so that reopening reveals the cause. */
+  /** Finds the open tables whose catalog entries are unchanged. If a table causes an error, returns none, so that reopening all reveals which. */
   async function findUnchanged() {
     const stamp = await readCatalogStamp(pool);
     try {
@@ -107,7 +107,7 @@ export function watchTables(options: Options) {
     }
     const isSame = checking !== undefined || (await readCatalogStamp(pool)) === before.stamp;
     before.pollAt = restedAt(began, TIMES.poll);
-    // Publishing can continue in the meantime, because each page read verifies that the table has not changed since it was opened.
+    // Reopen the tables in the background. Publishing can go on, because each page read verifies that its table is unchanged since it was opened.
     if (!isSame || began >= before.checkAt)
       checking ??= reopen()
         // Force another check, so that the next caller sees the error if it persists.
@@ -174,7 +174,7 @@ export function watchTables(options: Options) {
       requests.made += 1;
       for (const failure of failures.values()) failure.retryAt = 0;
     },
-    /** Stops a table after a table-specific error (see `concernsTable`). `used` is the table that was being read, or undefined for the outbox. */
+    /** Stops publishing a table after an error that affects only that table. The last argument is the table as it was opened. Omit it for the outbox. */
     async failed(table: string, step: Step, error: unknown, used?: PublishedTable): Promise<void> {
       // Wait for any in-flight poll, which may have a stale view of the table.
       await polling;

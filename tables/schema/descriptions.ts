@@ -145,15 +145,16 @@ export async function applyKept(
     if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
     const history = await readHistory(client, found, kind, recreates);
     if ('refusal' in history) return { state: 'refused', reason: history.refusal };
-    // Rows with a new key wait until we mark the description as applied, which happens last. So every step is safe to retry after a crash.
+    // If the table's key was replaced, its new rows wait until the last step marks the description as applied. Until then, no new row is
+    // written, so all steps are safe to repeat after a crash.
     const replacement = { ...found, kinds: namesOf(kind), version: found.keySince };
     if (history.startsOver && !isDryRun) await fenceOutdated(client, replacement);
     const applied = await applyDescription(client, table, found.description, { migrates, history });
     if (applied.state !== 'applied' || isDryRun) return applied;
     if (history.startsOver) await retireOutdated(client, replacement);
     const followsChange = history.earlier.length > 0 && found.appliedTo !== table;
-    // Mark this description as applied. If it changed the table, it may have undone part of the newest one (such as a key rename), so mark
-    // that one as unapplied. Descriptions with an obsolete key become unapplied, too.
+    // Mark this description as applied, and those with an obsolete key as unapplied. If we have just altered the table for an older
+    // description, we may have undone a later change, such as a key rename. In that case, also mark the newest description as unapplied.
     await client.query(
       `update ingestion.descriptions
           set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
@@ -165,8 +166,8 @@ export async function applyKept(
 }
 
 /**
- * Migrates every copy with `create` to match its descriptions, and resolves with the step names. If some tables fail, migrates the rest and
- * then rejects with a `CodedError`.
+ * Migrates the tables of all copies that have the `create` option to match their descriptions, and resolves with the step names. If some
+ * tables fail, migrates the rest and then rejects with a `CodedError`.
  */
 export async function migrateCopies(
   pool: Pool,

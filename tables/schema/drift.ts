@@ -39,7 +39,7 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
   return drift;
 }
 
-/** Reports source columns that the config neither copies nor excludes. We recheck the source's list, because it may be based on an older config. */
+/** Reports source columns that are neither copied nor excluded. The source lists them, but its config may be older, so we check against ours. */
 function compareList({ columns, copying }: TableKind, { unlisted = [] }: Description): Found | undefined {
   const names = unlisted.filter((name) => !columns.includes(name) && !copying?.except?.includes(name));
   if (copying?.hasAllColumns || names.length === 0) return undefined;

@@ -10,8 +10,8 @@ import { tableOf } from '../../db/destination/sinks/table.ts';
 const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)`;
 
 /**
- * Returns a row if a copy's table is also its source. Another project may use the same kind name, so the table's OID must match our descriptions,
- * too. A match is saved, because a server restart invalidates the database ID that the source recorded, while its rows may still be queued.
+ * Returns a row if a table would be copied onto itself. Also compares the table's OID, since another project may use the same kind name. Saves a
+ * positive result, because the check relies on a database ID that changes when the server restarts, and the table's rows may still be queued then.
  */
 const IS_OWN_SOURCE = `
   with noted as (

@@ -64,7 +64,8 @@ function planChange(
   existing: Existing,
   { earlier, hasNewKey, remedy }: History,
 ): Creating | { refusal: string } {
-  // Does the copy hold rows under a previous key? `retire` deletes the descriptions that would tell us, so a key mismatch counts, too.
+  // Earlier descriptions show that the copy may hold rows under a previous key. The `retire` command deletes descriptions, however, so we
+  // also check whether we created the table with a key that differs from the source's.
   const hasOldRows = earlier.length > 0 || (existing.isCreated && faultOfKey(description, existing) !== undefined);
   if (hasNewKey && hasOldRows && !existing.isRebuilt) return planRebuild(description, existing, earlier);
   const { renames, nameOf } = renamesOf(description, existing, earlier);
@@ -81,8 +82,8 @@ function planChange(
 }
 
 /**
- * Moves the rows to a backup table and applies the new key to the emptied original. A rename would be faster, but grants, policies, indexes
- * and views would stay with the old rows. The backup gets row-level security, so that default grants do not expose it.
+ * Plans a key change: moves the rows to a backup table, then gives the emptied table its new key. Renaming the table would be faster, but its grants,
+ * policies, indexes and views would move to the backup. The backup gets row-level security, so that default grants do not expose it.
  */
 function planRebuild(description: Description, existing: Existing, earlier: readonly Description[]): Creating {
   const { keys } = existing;
@@ -111,7 +112,7 @@ function planRebuild(description: Description, existing: Existing, earlier: read
   return { ...plan, alter };
 }
 
-/** Plans primary key column renames. Other renamed columns are just added alongside the old ones, but an old key column cannot be left null. */
+/** Plans renames of key columns. For other columns, we add the new name and stop filling the old one, but a key column cannot be left null. */
 function renamesOf(
   { key, keyId, columns: wanted }: Description,
   { keys, columns = [] }: Existing,

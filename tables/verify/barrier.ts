@@ -13,7 +13,7 @@ export interface BarrierOptions {
   stop: AbortSignal;
 }
 
-/** How often we poll, and how long we initially wait for consumers to confirm that they have caught up, in ms. They look for our request once a second. */
+/** Both in ms: our polling interval, and the initial timeout for consumers to confirm that they have caught up. Consumers only poll once a second. */
 const INTERVAL = 100;
 const FIRST_WAIT = 2_500;
 

@@ -112,7 +112,7 @@ export function createFlow(options: FlowOptions) {
       const count = async () => {
         const backlog = await readBacklog();
         onProgress(backlog);
-        // The version increases whenever the source publishes any table. Negate it so that `countDown` sees that as progress.
+        // `countDown` gives up unless the number keeps falling. The version rises whenever the source publishes any table, so return it negated.
         return backlog.entries === 0 && backlog.snapshot === null ? 0 : -1 - backlog.version;
       };
       return (await countDown(count, timeout)) ? undefined : notPublishing(target);

@@ -32,7 +32,7 @@ export async function* findSuspects(comparison: Comparison): AsyncGenerator<Susp
   }
 }
 
-/** Compares hashes over ranges of `size` source rows. If `size` is omitted, the range size adapts to the hashing time. */
+/** Finds rows that may differ by hashing key ranges in both databases. `size` is the rows per range, which by default adapts to the speed. */
 async function* byHashes(
   comparison: Comparison,
   stored: Compared,

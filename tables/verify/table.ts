@@ -16,7 +16,7 @@ export interface FaultyRow {
   /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
-  /** The source row's `xmin` and the source's latest version at the first check. Later checks use them to detect writes in between. */
+  /** This is the source row's `xmin` at the first check, and `version` is the source's latest version at that time. Both reveal later writes. */
   stamp: string | null;
   version: number;
   /** The average time per row in the first check, in milliseconds. */
@@ -60,7 +60,7 @@ export async function* confirmSuspects(
       const { version, rows: ours } = await source.inspect({
         ...about,
         keys: some.map(({ key }) => key),
-        // Digests of a row as it was before columns were added are expensive, so we only request them for rows that differed at the first check.
+        // Also ask for the digests that the rows had before columns were added. This is expensive, so only do it when rechecking rows that differed.
         with_earlier: some[0]?.fault !== undefined,
       });
       const wanted = some.map(({ key }, n) => {
@@ -111,7 +111,7 @@ export async function* confirmSuspects(
   yield await confirm(found);
 }
 
-/** Finds old keys that resolve to the same destination row as their new spelling. Those rows must not be reported as extra. */
+/** Finds rows whose key changed its spelling (1 to 1.00), where both spellings match the same destination row. These are not extra rows. */
 async function findRespelled({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
   const respelled = rows.flatMap((row) => (row?.successor ? row : []));
   const keys = respelled.flatMap(({ key, successor = [] }) => [key, successor]);

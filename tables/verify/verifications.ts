@@ -52,7 +52,7 @@ export async function readDestinationRows(
     return side.transact((client) => rowsOf<DestinationRow>(client, text, [...values, ids]));
   };
   const found = await forKeys(wanted, read(stored));
-  // A key that is invalid for the table's types cannot have a row, but may still have a dead letter, so look up just the message.
+  // A key that does not fit the destination's column types has no row there. Its message may still exist as a dead letter, so look that up.
   const unfit = wanted.filter((_, n) => found[n] === null);
   const messages = unfit.length > 0 ? await read(undefined)(unfit) : [];
   return found.map((row) => row ?? messages.shift() ?? { message: null, digest: null, columns: null });

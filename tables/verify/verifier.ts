@@ -44,7 +44,7 @@ export function createVerifier(options: VerifierOptions) {
     }
   }
 
-  /** Repairs the balance after inserts or deletes that bypassed the triggers. These skew the source's row count, or leave messages without a row. */
+  /** Repairs the balance after writes that bypassed the triggers: recounts the source table, and repairs messages whose source row no longer exists. */
   async function repairBalance(target: Target, comparison: Comparison): Promise<void> {
     await target.source.recount({ table: target.table.table });
     if (comparison.evidence !== 'copy') return;
@@ -52,7 +52,7 @@ export function createVerifier(options: VerifierOptions) {
       await requestRepair(target, rows);
   }
 
-  /** Detects leftover messages, which can exist even if the tables match: a row whose key text has changed (1 to 1.00) may have two. */
+  /** Whether there are more stored messages than rows. Even if the tables match, a row whose key text changed (1 to 1.00) may have two messages. */
   const hasMoreMessages = async ({ table }: Target, { rows }: TableResult): Promise<boolean> =>
     ((await countSettled(pool)).get(table.kind)?.stored ?? 0) > rows;
 
@@ -75,7 +75,7 @@ export function createVerifier(options: VerifierOptions) {
     await saveVerification(pool, { source: system, table, kind, seconds, result: kept });
   }
 
-  /** Rows with changes in flight were not compared. Checks that those changes are still moving, and records the reason in the result if not. */
+  /** The comparison skips rows with changes in flight. Checks whether those changes are stuck, and if so, records the reason in the result. */
   async function checkFlow(target: Target, { format }: Comparison, result: TableResult): Promise<void> {
     result.problem = (await flow.findHold(target)) ?? null;
     if (target.table.is_walking) result.waited_for ??= 'the source is publishing all rows';
@@ -86,8 +86,8 @@ export function createVerifier(options: VerifierOptions) {
 
   return {
     /**
-     * Compares a table and calls `onDifference` for each difference. If `repairs` is true, differing rows are republished, and `awaitProcessed` waits
-     * for them. A failed comparison is reported in `result.problem`. Rejects if aborted or if the result cannot be saved.
+     * Compares a table and calls `onDifference` for each difference. With the `repairs` option, also republishes differing rows (use `awaitProcessed`
+     * to wait for them). A failed comparison is reported in `result.problem`. Rejects if aborted or if the result cannot be saved.
      */
     async verify(
       target: Target,

@@ -68,16 +68,16 @@ export async function ensureFirstOperator(
     return;
   }
 
-  // Another process created or changed the user first. Check again, and delete our generated password file if it does not match.
+  // Another process wrote the user first. Retry if the password is configured. If we generated one and it does not work, delete its file.
   if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
   const created = await read(pool);
   if (created && !(await passwords.matches(password, created.passwordHash))) await forgetOperatorPassword(folder);
 }
 
 /**
- * Prints the first operator's credentials as a JSON line, which keeps the password out of the log. A generated password is printed only
- * once, and after that only its file path. For a password from the settings, we print `isSet`, and for a changed one, only the username. If
- * requested, also prints an operator API token, or why there is none.
+ * Prints the first operator's login as a JSON line, bypassing the log. A generated password is printed the first time, and later only the
+ * path of its file. A password from the settings appears only as `isSet: true`. If the user has changed the password, only the username is
+ * printed. With the `token` option, also prints an operator API token, or the reason why there is none.
  */
 export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<void> {
   const { secretsFolder, operator } = readWebConfiguration(env);
@@ -91,7 +91,7 @@ export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } 
   process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
 }
 
-/** The `start` command replaces its API token long before expiry, because the system may then run for months. Both values are in milliseconds. */
+/** The `start` command only renews its API token at startup, and may then run for months, so it renews long before expiry. In milliseconds. */
 const START_TOKEN = { lifetime: ms('2y'), minRemaining: ms('1y') };
 
 /** Returns the API token for local CLI commands. Reuses the saved token unless it has been revoked or is due for rotation. */

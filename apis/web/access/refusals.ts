@@ -6,7 +6,7 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
 import type { ApiError } from '../../http/errors.ts';
 
-/** Identical rejected requests are aggregated over `WINDOW` milliseconds. `KINDS` caps the number of distinct ones per window. */
+/** The audit log groups identical rejected requests within a window of this many ms. `KINDS` is the maximum number of groups per window. */
 const WINDOW = 60_000;
 const KINDS = 20;
 /** Audit entries for rejected requests are deleted after 30 days, in batches of `FORGET_AT_ONCE`. */

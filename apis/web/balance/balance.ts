@@ -37,7 +37,7 @@ export function createBalanceReader(
 ): () => Promise<Balance> {
   const { pool, kinds, queues, readSchedulerCounts, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
-  // If no webhooks or queues are configured, these metrics cover only imported queues, so a scrape does not wait for fresh values.
+  // With no webhooks or queues configured, these metrics only count one-off imports of dead letters, so a scrape need not wait for fresh values.
   exportReceived(metrics, readReceived, receiving.length > 0 ? undefined : 0);
   const hasSettled = createStillness();
   async function read() {
@@ -89,7 +89,7 @@ interface SourceState {
   unpublished: number;
   running: boolean;
   changed?: number;
-  /** The latest publishing run, if changes are pending. Row updates leave the counts unchanged, so a new run is the only sign of progress. */
+  /** The source's latest publishing run, set only while changes are pending. It reveals progress on row updates, which leave the counts unchanged. */
   run?: unknown;
   sent?: number;
   /** The progress of the current snapshot. */
@@ -135,7 +135,7 @@ function stateOfReceived({ received, queues }: ReceivedSource): SourceState | un
   return { rows: received + backlog, unpublished: backlog, running: false };
 }
 
-/** The inputs to the balance. Totals must be read first, or rows settled between reads would make `in_flight` negative. */
+/** The inputs to the balance. Read `totals` before the sources' counts, or rows settled between the two reads would make `in_flight` negative. */
 export interface BalanceReads {
   totals: readonly Total[];
   /** Counts for webhook and queue sources. These override the matching `totals`, which were read at a different time. */
@@ -213,7 +213,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     sources.every(({ running }) => running !== true) &&
     received.every((one) => one.waiting === 0 && one.queues.every(({ backlog }) => !backlog)) &&
     waiting === 0 &&
-    // Scheduled messages normally do not count as activity. With a held lane they do, since they may be waiting for an unavailable table.
+    // Scheduled messages normally don't keep the system from being quiet. They do while a lane is held, as they may be waiting for an unavailable table.
     (held.length === 0 || resting.every(({ scheduled }) => scheduled === 0)) &&
     queues.ready === 0 &&
     (addsUp || (queues.inHand === 0 && isStill));

@@ -53,7 +53,7 @@ interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
 
 type Named = Pick<Target['table'], 'table' | 'kind'>;
 
-/** Tracks the removal of extra rows for one table and kind after a snapshot. `version` is the snapshot's, and `dueAt` is Infinity once done. */
+/** Tracks the removal of a table's extra rows after a snapshot, for one kind. `version` identifies the snapshot. `dueAt` is Infinity once done. */
 interface Cleanup extends Named {
   version: number;
   passes: number;
@@ -122,7 +122,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     return results;
   }
 
-  /** Runs one cleanup pass for a lane. A table is done once all its published messages have arrived and no rows are left to republish. */
+  /** Has the source republish suspected extra rows in one lane. A table is done once its messages have arrived and no rows need republishing. */
   async function runPass(lane: string, due: readonly Cleanup[], targets: readonly Target[]): Promise<void> {
     const targetOf = (cleanup: Cleanup) => targets.find(({ table }) => nameOf(table) === nameOf(cleanup));
     for (const target of due.flatMap((one) => (one.passes > 0 ? (targetOf(one) ?? []) : [])))
@@ -135,7 +135,8 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       if (requested > 0)
         logger.info({ source, table, kind, rows: requested }, 'asked a source for rows that it may have lost');
       const isDone = hasArrived && requested === 0 && !hasFailed;
-      // The `status` command takes its count of extra rows from the last verification. Refresh that count if extra rows may remain, or are now gone.
+      // The `status` command shows the extra rows that the last verification found. If it found some, verify again once the cleanup is
+      // done. If it found none, verify again if the cleanup may have left some behind.
       const mayStay = hasArrived && older > 0 && (isDone ? kinds.get(kind)?.copying !== undefined : cleanup.passes > 0);
       const isReported = verified.some(
         (one) => one.source === source && nameOf(one) === nameOf(cleanup) && one.result.surplus > 0,
@@ -156,7 +157,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       return cleanup.dueAt <= Date.now() && !passes.has(lanes.of(kind)) ? cleanup : [];
     });
     if (due.length === 0) return;
-    // Listing the tables also registers the kinds of those that match a pattern. We need those kinds below, to look up their lanes.
+    // For tables that the config selects by pattern, this call also registers their kinds. It must come before we look up those kinds' lanes.
     const targets = await listTargets(source, remoteSource(api, stop), kinds);
     for (const lane of new Set(due.map(({ kind }) => lanes.of(kind)))) {
       // Skip lanes that have no consumer. Otherwise every row in the snapshot would appear to be lost.
@@ -170,7 +171,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     }
   }
 
-  /** Reprocesses rows whose key spelling changed, because a late attempt under the old spelling may have overwritten them. */
+  /** Reprocesses rows whose key was respelled (say, 1 to 1.00). A late attempt for the old spelling may have overwritten them in the destination. */
   async function repeatSuccessors(tables: readonly Named[]): Promise<void> {
     const rows = await findSuccessors(pool, source, tables.flatMap(kindsOf));
     if (rows.length === 0) return;

@@ -32,7 +32,7 @@ const SourceAnswer = Type.Object({
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 
-/** Counts published `ingestion.send` messages, which are included in the source's row total but belong to no table. */
+/** Counts the messages that a source has published from its outbox, by subtracting each table's published rows from the source's total. */
 export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
   tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
 

@@ -57,7 +57,8 @@ export function registerUnaccounted(
         );
       const answer = await readSource(api);
       const { tables } = answer;
-      // Sources older than 1.2.0 omit the table list. Attached tables did not exist then, so such a source must come from a plugin.
+      // Use a plugin's row reader if the source publishes that plugin's kind. Sources older than 1.2.0 do not list their tables, but they
+      // predate attached tables, so they always need a plugin's reader.
       const read = listings.find((one) => tables?.some(({ kind }) => kind === one.kind) ?? true)?.read ?? readRows;
       const found: SourcePage['rows'] = [];
       let after = query.after ?? null;

@@ -17,8 +17,8 @@ export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kin
 }
 
 /**
- * Maps message IDs to new placements, omitting unchanged ones. `body` is the edited body, if any. `ownIds` maps old to new IDs for dead
- * letters whose ID changes.
+ * Recomputes each dead letter's lane and group, and returns the ones that changed, keyed by message ID. `body` is the operator's edited
+ * body, if any. `ownIds` maps old IDs to new IDs for dead letters that are about to get a new ID.
  */
 export async function placementsOf(
   letters: readonly KeptMessage[],

@@ -57,7 +57,7 @@ interface WorkerContext extends Pick<
   cutOff: AbortSignal;
 }
 
-/** Executes running operations. Multiple processes may do so, because each locks an operation on the same connection that it writes with. */
+/** Carries out desk operations such as redrives. Safe in several processes, because each locks an operation on the connection that does its writes. */
 function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
@@ -137,8 +137,8 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
 }
 
 /**
- * Publishes what the broker must confirm before the rows change. A redrive overwrites each message's last attempt, so we publish its record
- * first, unless that would already have expired. A restore or rebuild publishes the dead letters.
+ * Publishes whatever must be safe in the broker before an operation updates its messages. A redrive overwrites each message's last attempt, so we
+ * publish that attempt's record, unless it is too old for the attempt log. For a restore or rebuild, we publish the dead letters themselves.
  */
 async function publishBefore(
   { act }: Operation,

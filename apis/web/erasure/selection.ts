@@ -115,7 +115,7 @@ async function findSelected(selection: Exclude<Selection, OfGroup>, services: Se
     const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];
     const sent = await withInvalid(await findExisting(pool, possible), possible);
     const found = sent.length > 0 ? sent : await findByRowKey(pool, names, values);
-    // If nothing was found, use the IDs derived from the key. Retention may have deleted the row while the attempt log or queues still have data.
+    // Retention may have deleted a message whose data is still in the attempt log or a queue. So if none was found, use the IDs derived from the key.
     return found.length === 0 && hasRetention(kinds) ? possible : found;
   });
 }
@@ -128,7 +128,7 @@ function valuesOf(key: Static<typeof Key>): string[] {
 
 const RowIds = Type.Object({ rows: Type.Array(Type.Object({ table: Type.String(), message_id: Type.String() })) });
 
-/** Only the source can compute a row's message IDs. All sources must respond, or a row from the wrong source could be erased. */
+/** Asks the sources for a row's message IDs, which only they can compute. All must respond, because several may have a table with this name. */
 async function idsOfRow(
   { table, key, source }: Extract<Selection, { table: string }>,
   { sourceApis }: SelectionServices,

@@ -88,12 +88,12 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       noted.arrivals ??= [];
       if (noted.arrivals.length < DELTA_ATTEMPTS) noted.arrivals.push(arrival);
     },
-    /** Counts an attempt. The callback builds its event, and runs only if the attempt is sampled for display. Without one, it is never shown. */
+    /** Counts an attempt. `make` builds its feed event, and is only called if the attempt is sampled for display. Pass undefined to only count it. */
     attempt(source: string, outcome: Outcome, make: (() => AttemptEvent) | undefined, position = FIRST): void {
       attemptRates.count(source, outcome, position);
       sample.add(outcome, make);
     },
-    /** Counts a batch of messages that succeeded without a retry. Only one example is shown. `first` counts those in their first cycle. */
+    /** Counts messages that succeeded without a retry, and shows one as an example. The `first` field says how many were in their first cycle. */
     successes(source: string, { attempts, first }: { attempts: number; first: number }, example: AttemptEvent): void {
       attemptRates.count(source, 'succeeded', FIRST, first);
       attemptRates.count(source, 'succeeded', { cycle: 1, attempt: 1 }, attempts - first);
@@ -161,7 +161,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
 }
 export type Feed = ReturnType<typeof createFeed>;
 
-/** Attempt numbers restart with each step. A message without steps is at step 1. `isEarly` means that it ended before its last step. */
+/** How far a message has progressed. Steps count from 1, and attempts restart at each step. `isEarly`: the message ended before its last step. */
 type Position = Pick<AttemptEvent, 'cycle' | 'attempt'> & { step?: number; isEarly?: boolean };
 const FIRST: Position = { cycle: 0, attempt: 1 };
 

@@ -32,7 +32,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     // The default handler would log a stack trace for every client protocol error.
     errorHandler: (_error, socket) => socket.terminate(),
   });
-  // The plugin only closes a rejected handshake if its own hook ran. Close sockets rejected by earlier hooks here, or they would leak.
+  // If an earlier hook rejects a WebSocket handshake, the WebSocket plugin never sees it and leaves the socket open. Close it to avoid a leak.
   app.addHook('onResponse', ({ ws, raw }, _reply, done) => {
     if (!ws && fieldsOf(raw).upgrade === true) raw.socket.destroySoon();
     done();

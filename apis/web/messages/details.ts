@@ -134,7 +134,7 @@ export function registerMessageDetails(
       readHistory(attemptLog, messageId, logger),
     ]);
     const message = messages.get(messageId);
-    // Only messages stored in their first cycle are public. Any other may be, have been or become a dead letter, so require read access.
+    // Dead letters require read access. Only a message stored in its first cycle is certain not to involve one, so only such messages are public.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
     const known = { kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
@@ -309,7 +309,7 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
   };
 }
 
-/** Reconstructs an attempt that is not in the log. The row gives the last one's outcome. Earlier ones failed, unless the message has steps. */
+/** Reconstructs an attempt missing from the log. The message's row has the last outcome. Earlier attempts must have failed, unless they ran steps. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
   // The row of a canceled or erased message no longer describes its last attempt.
   const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
@@ -337,7 +337,7 @@ function historyOf(
 ): MessageDetails['history'] {
   if (records === undefined) return 'unavailable';
   if (message && recordsOnlyFailures(kinds.get(message.kind))) return 'failures_only';
-  // Records expire oldest first, so an earlier cycle is complete if its first attempt is still there. We need not know how many it had.
+  // Check that no earlier cycle has lost log records. Records expire oldest first, so a cycle is complete if its first attempt is still there.
   const cycle = message?.cycle ?? 0;
   const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
   return earlier.size < cycle || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';

@@ -12,8 +12,8 @@ const RowIds = Type.Object({ rows: Type.Array(Type.Object({ message_id: Type.Str
 export const wordsOf = (text: string): string[] => text.split(/\s+/).filter((word) => word !== '');
 
 /**
- * Resolves with the message IDs that may belong to a key. The values of a composite key are separated by spaces. For an unreachable source,
- * we can only search the destination, which finds row keys that start with a number. Rejects with an `ApiError` on failure.
+ * Resolves with the message IDs that may belong to a key. Separate a composite key's values with spaces. If a source is unreachable, its
+ * rows are only found if their key starts with a positive integer. Rejects with an `ApiError` on failure.
  */
 export async function idsOfKey(services: KeyServices, key: string): Promise<string[]> {
   const { pool, kinds } = services;

@@ -87,7 +87,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       item: Number(item),
     }));
     const filter = { kinds: namesAsked(kind, kinds), state };
-    // Keys come from message data, so searching them requires a login. Copied rows are exempt, because their keys are also their titles.
+    // Keys come from message data, so searching them requires a login. A copied row's key is exempt, because it is already visible as the title.
     const mayReadKeys = await guard.isViewer(request);
     const words = wordsOf(text);
     const row = rowOf(words, kinds, mayReadKeys);

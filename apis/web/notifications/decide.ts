@@ -39,7 +39,10 @@ export interface Tracked {
   /** Whether the problem was last reported as open. */
   isOpen: boolean;
   reportedAt: number | null;
-  /** What has not been reported yet. The count is of dead letters, or 1 for other problems. `isBacklog` means the problem predates the channel. */
+  /**
+   * The part that is still to be reported. `count` is the number of dead letters, or 1 for other problems. `isBacklog` is true if the
+   * problem existed before the channel was added.
+   */
   pending: { count: number; since: number; grewAt: number; isBacklog: boolean } | null;
   goneSince: number | null;
 }
@@ -80,8 +83,8 @@ export function decide(
   const all = [...after.values()];
   for (const type of new Set(all.map(({ problem }) => problem.type))) {
     const ofType = all.filter(({ problem }) => problem.type === type);
-    // Merge problems that are due together, since a stopped consumer affects all lanes at once. Types that shipped in 1.3.0 are not merged,
-    // because their receivers expect one notification per problem.
+    // Combine problems of one type into a single notification, since a stopped consumer affects all lanes at once. Problem types that
+    // existed in release 1.3.0 stay separate, because their recipients expect one notification per problem.
     const merge = (groups: Tracked[][]) =>
       groups.length < 2 || RELEASED_TYPES.includes(type) ? groups : [groups.flat()];
     for (const group of merge(groupsToOpen(ofType, present, now, timing))) {
@@ -107,10 +110,12 @@ function trackFound(
   const { isOpen = false, reportedAt = null, pending = null } = known ?? {};
   let gained = isOpen || pending ? 0 : 1;
   if (problem.type === 'dead_letters') {
-    // A cause that we start to track may already have been reported under `OTHER_CAUSES`. If so, its existing dead letters are not new.
+    // Causes that we don't track individually are reported together as `OTHER_CAUSES`. So when we start to track a cause, its existing dead
+    // letters may already have been reported, and must not count as new.
     const untracked = before.has(OTHER_CAUSES) ? problem.count : 0;
     const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.problem) : 0;
-    // Use both signals. The total includes dead letters that committed late, but misses a failed redrive, which only the recent count shows.
+    // Count new dead letters in two ways, and take the larger result. The growth of the total misses messages that were redriven and died
+    // again, while the count of recent deaths misses those that committed late.
     gained = Math.max(problem.count - previous, recent);
   }
   const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
@@ -174,7 +179,8 @@ function notificationOf(
     .map(({ problem, pending }) => ({ problem, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
     .toSorted((a, b) => b.letters - a.letters || a.problem.key.localeCompare(b.problem.key));
   const listed = all.filter(({ problem }) => problem.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
-  // The `OTHER_CAUSES` entry stands for many causes. We don't know how many have new dead letters, so assume at most one cause per letter.
+  // Count the problems. The `OTHER_CAUSES` entry combines many causes, and we don't know how many of them have new dead letters. So count
+  // all of its causes, but no more than it has new dead letters.
   const counts = all.map(({ problem, letters }) =>
     problem.type === 'dead_letters' && problem.cause_key === null ? Math.min(problem.causes, letters) : 1,
   );

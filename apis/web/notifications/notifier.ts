@@ -76,7 +76,7 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
       const health = await checkHealth();
       const began = performance.now();
       await planNotifications(context, channel, health, { ...timingOf(every), interval: INTERVAL / 2 });
-      // Wait longer after slow planning, to spare the database. Don't count the health check's time, or a hung server would delay notifications.
+      // If planning was slow, wait longer to spare the database. The health check is not timed, because a hung server would then delay notifications.
       return { nextIn: INTERVAL + Math.min(4 * (performance.now() - began), 30_000) };
     });
     startOnceReady(`deliver notifications for ${name}`, 1_000, () => deliverNext(context, channel));

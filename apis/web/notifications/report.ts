@@ -133,7 +133,7 @@ function factsOf(
   if (problem.type === 'lane_held') return fact('It waits for', detail);
   if (problem.type === 'lane_paused') return fact('Paused by', detail);
   if (problem.kind && !isConfigured(problem.kind)) return fact('Kind', problem.kind);
-  // Mark the reason as trusted so that it isn't altered: we wrote it, and it may contain statements for the reader to copy and run.
+  // Pass `isForeign = false` so that chat channels show the reason unaltered. We wrote it, and it may contain statements to copy and run.
   if (problem.type !== 'dead_letters') return fact('Reason', detail, false);
   const byKind = problem.by_kind.map(({ kind, count }) => `${kind} ${number(count)}`).join(', ');
   return [

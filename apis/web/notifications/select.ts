@@ -15,7 +15,7 @@ interface Digest {
   by_kind: { kind: string; count: number }[];
 }
 
-/** Never includes message content. `key` is stable for the problem's lifetime. Called a "trouble" in the database and in webhooks. */
+/** A problem as we store it, without any message content. Its `key` never changes. The database and webhooks call it a "trouble". */
 export type StoredProblem = Omit<Fields, 'detail'> & { key: string } & (
     Digest | { type: Exclude<ProblemType, 'dead_letters'> }
   );

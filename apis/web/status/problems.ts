@@ -24,7 +24,7 @@ const isLate = (since: string | null, { now }: Facts): since is string =>
   since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
 
-/** Returns the stored `verify` results, except for tables that their source no longer lists. Those linger until the table is retired. */
+/** Returns the stored `verify` results. Skips leftover results for tables that their source no longer lists. */
 const currentVerifications = ({ verifications, answers }: Facts) =>
   verifications.filter(({ source, table, kind }) => {
     const { tables, stopped = [] } = answers.get(source) ?? {};
@@ -97,7 +97,8 @@ export const RULES: Record<ProblemType, Rule> = {
     absence({ source }, { balance }) {
       const one = balance?.sources.find((other) => other.source === source);
       if (balance && !one?.has_api) return 'unwatched';
-      // Table rows can only be compared while idle, so wait for a difference of 0. Counts of received messages are always conclusive.
+      // A source's tables can only be balanced while it is idle, so the problem is not resolved until we see a difference of 0. Webhook and
+      // queue sources need no such proof, because their counts are always conclusive.
       return (one?.received ?? one?.difference === 0) ? 'over' : 'unchecked';
     },
     over: ({ source }) => `source ${source} is balanced again`,
@@ -131,7 +132,7 @@ export const RULES: Record<ProblemType, Rule> = {
       columns.length === 0
         ? `Source ${source} has the new table ${table}`
         : `Table ${table} of source ${source} has ${counted(columns.length, 'new column')}: ${columns.join(', ')}`,
-    // An addition is never "resolved". Forget it only after the source has stopped reporting it, or it would be announced twice.
+    // A new table or column is announced, but never "resolved". Remember it until the source stops reporting it, or we would announce it twice.
     absence: ({ source, since }, { answers, now }) =>
       answers.get(source) && now.getTime() - Date.parse(since) > REPORTED_FOR ? 'unwatched' : 'unknown',
     over: () => '',
@@ -279,7 +280,7 @@ export const RULES: Record<ProblemType, Rule> = {
     find: (facts) =>
       eachKind(facts, ({ last_minute: last }) => last?.succeeded === 0 && ifAny(last.retrying + last.dead, FAILURES)),
     summary: ({ count }) => `${counted(count, 'attempt')} failed in the last minute, and no message succeeded`,
-    // A longer backoff also means fewer failures per minute, so don't report recovery while retries are pending and nothing succeeds.
+    // Failures can drop below the threshold just because the backoff grows. So don't report recovery while retries are pending and nothing succeeds.
     absence: ({ kind }, { kinds }) =>
       overIf(!kinds.some((one) => one.kind === kind && one.retries > 0 && !one.last_minute?.succeeded)),
     over: () => 'attempts no longer keep failing',

@@ -5,7 +5,7 @@ import type { Facts } from './facts.ts';
 import type { KindFacts, LaneFacts } from './kinds.ts';
 import type { Problem } from './schema.ts';
 
-/** The overview's problem codes, plus three types used only in notifications. `not_watched` is left out, because it is the operator's choice. */
+/** The overview's problem codes, plus three used only in notifications. Omits `not_watched`, since running a source without an API is valid. */
 export type ProblemType =
   Exclude<Problem['code'], 'not_watched'> | 'destination_unavailable' | 'groups_blocked' | 'schema_added';
 
@@ -21,8 +21,8 @@ export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
 export type Finding = Fields & { type: ProblemType };
 
 /**
- * Why a problem is no longer detected: it is resolved, the facts are inconclusive, or its subject was removed from the config. `unchecked`
- * is for problems that can only be checked now and then. It keeps the result of the previous check.
+ * Why a problem is no longer detected: it is resolved (`over`), we can't tell (`unknown`), its subject was removed from the config
+ * (`unwatched`), or its occasional check did not run this time (`unchecked`). In the last case, the previous check's result still applies.
  */
 export type Absence = 'over' | 'unknown' | 'unwatched' | 'unchecked';
 
@@ -74,7 +74,7 @@ export function overInLane({ lane }: Fields, { lanes }: Facts, isKnown: (state: 
   return state ? overIf(isKnown(state)) : 'unwatched';
 }
 
-/** Treats a vanished problem as resolved only if the source responds and the table isn't stopped, because a stop hides its other problems. */
+/** Decides whether a table's problem is resolved once it is no longer reported. An unreachable source or a stopped table may just hide it. */
 export function overInSource({ source = '', table }: Fields, { answers }: Facts): Absence {
   const answer = answers.get(source);
   return answers.has(source) ? overIf(answer && !answer.stopped?.some((one) => one.table === table)) : 'unwatched';

@@ -40,7 +40,7 @@ function rowsOf(
   { tables = [], stopped = [], dropped = [] }: SourceAnswer,
   known: readonly NamedTable[],
 ): Row[] {
-  // A source reports kinds only for the tables that it can count. For the other stopped tables, take the kinds from the config.
+  // A source does not report the kinds of a stopped table whose rows it cannot count. Take those kinds from the config.
   const uncounted = stopped.filter(({ table }) => !tables.some((one) => one.table === table));
   return [
     ...tables.map(({ table, kind }) => ({ source, table, kind })),

@@ -147,7 +147,7 @@ export async function feedTotalsTask(options: {
     const isNew = hasPluginChanged || content !== published;
     if (content !== published) feed.totals(totals);
     published = content;
-    // Refresh the lists once more after the last change we saw. We may have missed one that another process merged into the totals.
+    // After a change, refresh the lists on the next run as well. If another process merges a further change into the totals, we may not notice it.
     if (isNew || wasNew) for (const read of lists) feed.lists(await watched(read()));
     wasNew = isNew;
   };
@@ -179,7 +179,7 @@ export async function feedTotalsTask(options: {
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      // After a run with setup, use the plain interval. The pause normally grows with the run's duration, and migrations can be slow.
+      // The pause after a run normally grows with the run's duration. If this run included the setup, which can be slow, use the base interval.
       return before === 'up' ? undefined : { nextIn: INTERVAL };
     },
   };

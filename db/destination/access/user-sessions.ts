@@ -24,7 +24,7 @@ export interface UserSession {
 export interface SessionOptions {
   /** Aborting cancels any statements that are still queued. */
   signal?: AbortSignal;
-  /** Called when a statement fails. The second argument retries it on a new connection, and is undefined if it depends on earlier statements. */
+  /** Called when a statement fails. The second argument retries on a new connection. It is undefined if the statement depends on earlier ones. */
   recover?: <Rows>(error: unknown, again: (() => Promise<Rows>) | undefined) => Promise<Rows>;
 }
 
@@ -93,7 +93,7 @@ function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
   return { borrow, close: () => pool.end() };
 }
 
-/** Returns statements that restore a new connection's session settings, including any from a pooler, such as the encoding. */
+/** Captures a new connection's session settings as SQL that can restore them later. Includes those set by a pooler, such as the encoding. */
 export async function readSessionSettings(client: pg.ClientBase): Promise<string[]> {
   // `set` is much faster than `set_config`, but would treat the `search_path` list as a single schema name.
   const settings = await rowsOf<{ statement: string }>(
@@ -115,7 +115,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
   let loan: Loan | undefined;
   /** Whether a statement has left state on the connection, such as a setting or a lock. */
   let hasState = false;
-  /** Once set, later statements fail with this error. Running them without the lost transaction or settings would silently change their effect. */
+  /** Set if the connection was lost along with a transaction or settings. Later statements throw this error rather than run without them. */
   let lost: Error | undefined;
   let hasEnded = false;
   let pending = 0;

@@ -43,7 +43,7 @@ export async function addUser(
   return hasRow(client, text, [name, role, passwordHash]);
 }
 
-/** A customer's role cannot be changed. Sessions stay open until `endSessions` is called. Returns false if no user was updated. */
+/** Updates a user without ending their sessions (see `endSessions`). Returns false for an unknown user, or when setting a customer's role. */
 export const changeUser = (
   client: Client,
   name: string,
@@ -80,8 +80,8 @@ export interface SessionOfUser {
 }
 
 /**
- * Returns false if the user was disabled or the password was changed after the login check. The row lock ensures that such a change, which
- * revokes all sessions, cannot miss this one.
+ * Stores a login session. Resolves with false if the user was disabled or the password was changed after the login check. Either change
+ * revokes all of the user's sessions, so we lock the user's row to keep a concurrent change from missing the new session.
  */
 export function openSession(
   client: Client,

@@ -32,7 +32,8 @@ const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
     if (!command.again) return insertOperation(client, command);
-    // Store IDs instead of the filter. Release 1.3.0 would apply the filter to current dead letters, not to those that were already sent back.
+    // This command resends dead letters that were already sent back once. Store their IDs instead of the filter, because a web process that
+    // still runs release 1.3.0 would apply the filter to the messages that are currently dead.
     const { sql, values } = conditionFor(command.act, command.selection);
     const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
     const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
@@ -52,7 +53,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     .sort((a, b) => b.letters - a.letters)
     .slice(0, MAX_KINDS)
     .map(({ kind }) => kind);
-  // Releases before 1.3.0 ignore `kinds` and would act on every kind. An empty ID list makes the operation a no-op for them.
+  // Releases before 1.3.0 ignore `filter.kinds` and would apply the operation to every kind. Store an empty ID list, so that they do nothing.
   const storedIds = filter?.kinds ? [] : messageIds;
   await client.query(
     `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
@@ -100,7 +101,7 @@ export interface Edit {
   comment: string | null;
   /** The kind's table, and the columns that identify the source row. */
   row: { table: string; identity: Readonly<Record<string, unknown>> };
-  /** Another message's ID, if the unedited body contains one. The edit is refused as a duplicate if that message exists. */
+  /** The message ID in the original body, if it differs from the dead letter's ID. If that message exists, the edit is refused as a duplicate. */
   otherId: string | undefined;
   /** The group that the new body belongs to. */
   group?: string;
@@ -111,7 +112,7 @@ export type EditRefusal =
   | { refused: 'copy'; of: string }
   | { refused: 'stored'; as: string };
 
-/** Refuses the edit if the row or message already exists under another ID, since the edit would create a duplicate. */
+/** Starts an edit of a dead letter. Refuses if the edited message, or the row that it would store, already exists under another message ID. */
 export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
     const { messageId, body, actor, comment } = edit;

@@ -145,7 +145,7 @@ export async function findDeadLetter(
 
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
 
-/** Counts dead letters, optionally filtered by kind. Skips totals with no cause, which represent messages deleted by retention. */
+/** Counts dead letters, including discarded ones. Totals without a `cause_key` are skipped, because retention has deleted their messages. */
 export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
   rowsOf(pool, {
     name: 'count_letters',
@@ -288,7 +288,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
-  // Updates do not store their new body. Take it from the next event that replaced the body, or use the current body if there is none.
+  // An `update` event records only the old body. Its new body is the old body of the next event that has one, or else the message's current body.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {
     if (event.act === 'update') event.bodyAfter = bodyAfter;
@@ -297,7 +297,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
-/** SQL condition: `messages m` still has an edited body, meaning every cycle since the edit was started by an operator, not a new version. */
+/** SQL that checks if message `m` still has an edited body. It does if only redrives followed the edit, since a new version replaces the body. */
 export const IS_EDITED = `
   m.operation is not null and exists (
     select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles

@@ -54,10 +54,10 @@ export interface Operation {
   again?: boolean;
   /** Messages per second. */
   rate: number | null;
-  /** A canary redrive sends in growing steps, and stops if more than this share of a step dies again. Null for other operations. */
+  /** A canary redrive sends ever larger batches, and stops if more than this fraction of a batch is dead-lettered again. Null for other operations. */
   maxDeadShare: number | null;
   canaryStep: number | null;
-  /** This field and the next hold the counts of processed and of dead-again messages from when the current canary step began. */
+  /** The next two fields are the baseline for the current canary step: how many messages had been processed, and had died again, when it began. */
   canaryTaken: number;
   canaryDead: number;
   orderedAt: Date;
@@ -71,7 +71,7 @@ export interface Operation {
   deadAgain: number;
 }
 
-/** Selects operations with their progress. Resent messages that the totals show as neither stored nor waiting count as dead again. */
+/** Selects operations with their progress. Any redriven message that is neither stored nor waiting is counted as having died again. */
 const SELECT = `
   select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
@@ -91,7 +91,7 @@ export async function readOperation(client: Pool | PoolClient, id: string): Prom
   return (await rowsOf<Operation>(client, { name: 'read_operation', text, values: [id] }))[0];
 }
 
-/** Newest first. `after.at` is the time as formatted by the database, because a JavaScript `Date` loses the microseconds. */
+/** Reads a page of operations, newest first. The cursor's time (`after.at`) is a string, because a JavaScript `Date` would lose the microseconds. */
 export const readOperations = (
   pool: Pool,
   limit: number,
@@ -120,7 +120,7 @@ const CHANGES: Record<StateChange, { to: OperationState; from: OperationState[] 
   cancel: { to: 'cancelled', from: ['running', 'paused', 'stopped'] },
 };
 
-/** `changed` is false if the operation's current state does not allow the change. Resolves with undefined if the operation does not exist. */
+/** Changes an operation's state. The result has `changed: false` if the current state forbids that, and is undefined for an unknown ID. */
 export function changeOperation(
   pool: Pool,
   id: string,
@@ -211,8 +211,8 @@ export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
 const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
 /**
- * Matches dead letters past the cursor of operation `$1`. Uses subqueries because a join or `or` would rescan the index from the start on
- * every step. Before the first step, the cursor's ID is just a placeholder.
+ * SQL condition for the dead letters that operation `$1` has yet to process. Uses subqueries, because with a join or an `or`, each batch
+ * would rescan the index from the start. Before the first batch, the cursor is null, so we substitute `-infinity` and an arbitrary UUID.
  */
 const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
@@ -249,8 +249,8 @@ export async function readNextLetters(
 const TRANSITIONS = { redrive, edit, discard, restore };
 
 /**
- * Applies an operation and resolves with the dead letters it changed. Skips any that were modified since they were read. `ownIds` maps
- * message IDs to new IDs, and `placements` maps message IDs to new lanes and groups.
+ * Applies an operation and resolves with the dead letters it changed, skipping any modified since they were read. `ownIds` restores the
+ * sender's ID of messages that were stored under a hash. `placements` assigns new lanes and groups. Both are keyed by current message ID.
  */
 export function actOn(
   client: PoolClient,
@@ -267,7 +267,7 @@ export function actOn(
       operation: id,
       newSource: source ?? undefined,
     }));
-    // Dead letters must reenter the scheduler in the order they died. If any may get a new ID or group, notify the scheduler only after that.
+    // Dead letters must reenter the scheduler in the order they died, so delay notifying it until any new IDs and groups have been assigned.
     const mayMove = ownIds.size + placements.size > 0;
     const changed = await change(client, mayMove ? { ...transition, notifies: false } : transition, selected, {
       // Ignore conflicts: a message can be selected twice if the clock was set back.
@@ -327,8 +327,9 @@ export const leftOfCanary = ({ canaryStep, canaryTaken, taken }: Operation): num
   canaryStep === null ? Infinity : canaryStep - (taken - canaryTaken);
 
 /**
- * Once every message in a canary step has an outcome, starts the next step, or stops the operation if too many died again. Messages blocked behind
- * another dead letter are not counted, and a step is repeated if all its messages are blocked. Resolves with false while outcomes are still pending.
+ * A canary redrives messages in growing steps. Once every message in a step has an outcome, this starts the next step, or stops the
+ * operation if too many died again. Messages blocked behind another dead letter are not counted, and a step is repeated if all its messages
+ * are blocked. Resolves with false while outcomes are still pending.
  */
 export async function judgeCanary(client: PoolClient, operation: Operation): Promise<boolean> {
   const { id, taken, canaryTaken, canaryDead, deadAgain, underWay, maxDeadShare } = operation;

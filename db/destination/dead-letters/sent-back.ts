@@ -39,7 +39,7 @@ export interface SentLetter {
 /** Serializes a route. The queue must be the first key, because erasure cuts off the JSON after it. */
 const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
 
-/** Records a send and keeps the body for `keepFor` ms. Resolves with the cycle, or undefined if the message is not being redriven. */
+/** Records that a dead letter is being sent back, and keeps its body for `keepFor` ms. Resolves with its cycle, or undefined if it is not redriven. */
 export async function noteSending(
   query: Query,
   { messageId, hashes, route }: Omit<SentLetter, 'cycle'>,
@@ -88,7 +88,10 @@ export async function readSentLetters(
 
 const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
 
-/** Messages that were sent back and can be resent. Their state is `stored`, but this subquery presents them as dead so that dead-letter filters work on them. */
+/**
+ * Selects dead letters that were returned to another program's queue and can be resent. Their state is now `stored`, but we present them as
+ * dead so that dead-letter filters work on them.
+ */
 const SENT_BACK = `(
   select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
          'transient' as error_kind, '${ASKED_AGAIN}' as error_message,

@@ -11,7 +11,7 @@ export interface EraseCommand {
   messageIds: readonly string[];
   /** Follow-ups whose ancestor matches the selection but was deleted by retention, so the ancestor's ID is unknown. */
   orphans: readonly string[];
-  /** Kinds whose queue has a backlog. It may still hold the redelivery of an attempt that a disconnected consumer was running. */
+  /** Kinds whose queue has a backlog. Such a queue may still redeliver a message that a consumer was running when it lost its connection. */
   backlogged: readonly string[];
   withFollowUps: boolean;
   /** Omit for a dry run. */
@@ -30,8 +30,8 @@ export interface FoundMessage {
   rowExists: boolean;
   isRow: boolean;
   /**
-   * Why the message may still need to run: it is a source row's change, a follow-up of one, or may be rerun after an outdated attempt
-   * finishes late. Other systems may rely on that run to remove the data, so only the message's history is erased.
+   * Set if the message may still need to run: it is a source row's change, a follow-up of such a change, or may be repeated after a stale
+   * attempt. We then erase only its history, because other systems may depend on that run to delete their copy of the data.
    */
   pending: 'change' | 'follow-up' | 'repeat' | null;
 }
@@ -54,8 +54,8 @@ export const LATE_ATTEMPT_WINDOW = '30 minutes';
 const LAST_CYCLE = 2 ** 31 - 1;
 
 /**
- * Erases the messages from the destination in one transaction, which also queues cleanup of the other stores for the web processes. Cleanup
- * includes IDs with no row, because retention may have deleted the row.
+ * Erases messages from the destination. The same transaction queues a job for the web processes to erase them everywhere else. The job also
+ * covers IDs that the destination lacks, because retention may have deleted a message there while copies remain elsewhere.
  */
 export const eraseMessages = (
   pool: Pool,
@@ -169,9 +169,9 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
 }
 
 /**
- * Deletes the bodies, and cuts each sent-back dead letter's route down to its queue, which is needed to recognize it if it dies again.
- * Routes are UTF-8 JSON that the database may be unable to decode, so the pattern works on hex. It matches `{"queue":"` and everything up
- * to the first quote (22) not escaped by a backslash (5c).
+ * CTEs that delete the messages' bodies. For a dead letter that was sent back to another program, they also erase the stored route, except
+ * for the queue name, which we need to recognize the message if it dies again. The database may be unable to decode the route's UTF-8 JSON,
+ * so the regex works on hex. It matches `{"queue":"` and everything up to the first quote (22) not escaped by a backslash (5c).
  */
 const WITHOUT_BODIES = `
   bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
@@ -180,8 +180,8 @@ const WITHOUT_BODIES = `
      where message_id = any ($1::uuid[]))`;
 
 /**
- * Redacts the operations on these messages, and their audit entries. The title filter is erased only if the operation has finished and no
- * longer needs it. The comment is erased only if all of the operation's messages are erased.
+ * Redacts free text in the desk operations that affected these messages, and in their audit entries. An operation's title filter is erased
+ * only once the operation has finished. Its comment is erased only if all of its messages are erased.
  */
 async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const changed = await rowsOf<{ id: string; comment: string | null; title: string | null }>(
@@ -208,7 +208,7 @@ async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): 
   );
 }
 
-/** Unblocks these messages' groups immediately, even if no consumer is running. A leased message leaves the scheduler when its lease ends. */
+/** Unblocks these messages' groups now, even if no consumer is running. However, a message that is leased stays in the scheduler until its lease ends. */
 async function releaseGroups(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const lanes = await rowsOf<{ lane: string }>(
     client,

@@ -23,7 +23,7 @@ const MAY_HAVE_CONTENT = `
     or exists (select from ingestion.message_bodies where message_id = m.message_id)
     or exists (select from ingestion.follow_ups where parent_id = m.message_id))`;
 
-/** Finds possible group members that are not stored under the group: messages with no group yet, or whose body contains the group key. */
+/** Finds messages that may belong to a group without being stored under it: those with no group, and those whose body contains the group's key. */
 export const findNearGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(
     pool,
@@ -39,7 +39,7 @@ const descendsFrom = (group: string) =>
 export const findOrphans = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, `select message_id from ingestion.follow_ups where ${descendsFrom('$2::text')}`, [kinds, group]);
 
-/** Finds follow-ups that cannot be traced to a group, because their deleted ancestors had no group or were deleted by release 1.3.0. */
+/** Finds follow-ups that erasure cannot trace to a group: a deleted ancestor had no group, or release 1.3.0 deleted it without a record. */
 export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<string[]> =>
   scan(
     pool,

@@ -22,13 +22,13 @@ const DELETED = bulkOf<KeptMessage>({
   failures: ['int4', (row) => Number(row.error !== undefined || row.attempt > 1 || row.followsFailure === true)],
 });
 
-/** Whether the message is a deletion that propagates to the destination. Excludes rows that just stopped matching a filter (they have a digest). */
+/** Whether the source row was deleted and the destination should delete it too. False for a row that was only filtered out, which has a digest. */
 export const isFollowedDeletion = ({ content, version }: Message): boolean =>
   content !== undefined && 'deletion' in content && content.deletion.isFollowed && version?.digest === undefined;
 
 /**
- * Erases deleted rows' earlier versions from the destination. If any version had failed, a web process later cleans up the other stores.
- * Call inside the transaction that replaced those versions, passing the messages as they were before the change.
+ * Erases what the destination still holds of deleted source rows' earlier versions. If any version had failed, a web process later erases
+ * it elsewhere, such as in the attempt log. Call in the transaction that replaces those versions, passing the messages as they were before.
  */
 export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMessage[]): Promise<void> {
   await change(client, eraseEarlierVersions, rows, {

@@ -1,13 +1,13 @@
 // SQL for tracking follow-up ancestry. When retention deletes an ancestor, the ancestry is preserved in the descendant's `follow_ups` row.
 
-/** Follow-up chains can be any length, so a follow-up remembers only this many of its oldest and newest deleted ancestors and groups. */
+/** A follow-up lists its deleted ancestors and their groups. Chains can be any length, so keep only this many entries at each end of a list. */
 const KEPT_PER_END = 50;
 
 /** SQL for a hash that identifies a kind's group. A null group stands for the kind's ungrouped messages. */
 export const hashOfGroup = (kind: string, group: string): string =>
   `md5(json_build_array(${kind}, ${group})::text)::uuid`;
 
-/** Whether a message descends from a source row. Reused keys can form a loop, so `union` is needed to end the recursion. */
+/** SQL for whether a follow-up descends from a source row's message. Reusing a message key can make the ancestry circular, so `union` is needed. */
 export const followsRow = (messageId: string): string => `exists (
   with recursive up as (
     select parent_id, follows_row from ingestion.follow_ups where message_id = ${messageId}
@@ -22,8 +22,8 @@ const distinct = (list: string) =>
 const isGone = (messageId: string) => `(${messageId} in (select message_id from gone))`;
 
 /**
- * CTEs that preserve the ancestry of follow-ups whose parents are being deleted. Expects those messages in a CTE named `gone`. Walks each
- * chain top-down, visiting every link once.
+ * CTEs that copy the ancestry of messages being deleted to their follow-ups, so that erasure can still trace them. A CTE named `gone` must
+ * list the messages being deleted. Each chain of follow-ups is walked once, from the top.
  */
 export const RELINK_FOLLOW_UPS = `
   lineage as (

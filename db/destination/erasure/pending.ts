@@ -27,7 +27,7 @@ export const takeDue = (client: PoolClient, limit: number): Promise<PendingErasu
 const TAKEN = `json_to_recordset($1) as i (message_id uuid, cycle integer, request bigint)`;
 const IS_TAKEN = `(e.message_id, e.cycle, e.request) = (i.message_id, i.cycle, i.request)`;
 
-/** Cleanup runs twice per erasure. The first pass reschedules the entry for `delay` ms later, and the second pass deletes it. */
+/** Records a successful cleanup. The first schedules a second in `delay` ms, to catch records published late. The second deletes the entry. */
 export async function noteCleaned(client: PoolClient, taken: readonly PendingErasure[], delay: number): Promise<void> {
   await client.query(
     `with finished as (delete from ingestion.erasures e using ${TAKEN} where ${IS_TAKEN} and is_cleaned)
@@ -50,7 +50,7 @@ export async function noteProblem(
   );
 }
 
-/** Counts the request's messages that are still awaiting their first cleanup. Undefined if there is no such request. */
+/** Counts an erasure request's messages that have yet to be erased from stores outside the destination. Undefined if the request does not exist. */
 export async function readProgress(
   pool: Pool,
   request: number,

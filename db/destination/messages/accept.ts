@@ -49,8 +49,8 @@ const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
 const INSERT_WAITING = { name: 'insert_waiting', text: insertOf(REQUESTED, WAITING.unnest()) };
 
 /**
- * Resolves with the newly inserted IDs. If an ID appears twice, the first message wins. Messages with a placement enter the scheduler in
- * list order. `client` must be in a transaction.
+ * Inserts messages as waiting, and resolves with the IDs that were new. If an ID appears twice, the first message wins. Messages meant for
+ * the scheduler enter it in list order. `client` must be in a transaction.
  */
 export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
   const seen = new Set<string>();

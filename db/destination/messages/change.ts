@@ -103,8 +103,8 @@ export async function change<Item extends Identified>(
   const update = input
     ? updateOf(transition, 'm.message_id = i.message_id', bulk.unnest(values.length + 1))
     : updateOf(transition, `m.message_id = any ($${values.length + 1}::uuid[])`);
-  // `look_again` notifies the scheduler. It is volatile, so it sees the updated rows. The IS TRUE test makes PostgreSQL hash the IDs even
-  // when hash joins are disabled.
+  // `look_again` notifies the scheduler. As a volatile function, it sees the rows that this statement updates. Wrapping the IN test in IS
+  // TRUE makes PostgreSQL look up the IDs in a hash table even when hash joins are disabled.
   const notify = `ingestion.look_again(array(
     select id from unnest($${parameters.length}::uuid[]) id where (id in (select message_id from changed where lane is not null)) is true))`;
   const text = `

@@ -2,10 +2,10 @@
 import type { Message } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
-/** A consumer's running attempts, and the lanes whose deliveries were requeued because it lost the broker without crashing. */
+/** A consumer's running attempts, and the lanes in which it lost the broker connection. Redeliveries in those lanes do not mean that it crashed. */
 type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
 
-/** Identifies a message's next attempt. Includes the digest because two versions of a row share a position until one is settled. */
+/** Identifies a message's next attempt. Includes the content digest, since two unsettled versions of a row can have the same cycle and attempt. */
 export const claimOf = ({ messageId, cycle, attempt, version }: Message): string =>
   `${messageId} ${cycle} ${attempt} ${version?.digest ?? ''}`;
 

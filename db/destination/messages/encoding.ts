@@ -8,7 +8,7 @@ import { lacksCharacter } from '../../errors.ts';
  * encoding, or one message could block its lane.
  */
 
-/** Escapes an item's strings. Kind and source names are escaped only on request, because the totals are keyed by them. */
+/** Escapes an item's non-ASCII text. Kind and source names are escaped only if `withNames` is set, because the totals are keyed by them. */
 type Escape<Item> = (item: Item, withNames: boolean) => Item;
 
 /** Writes items. If the database cannot encode a character, bisects the batch and escapes only the offending item. */

@@ -50,7 +50,7 @@ async function withoutDuplicates(client: PoolClient, children: readonly Child[])
   return children.filter(({ messageId, options }) => options.key === undefined || unused.delete(messageId));
 }
 
-/** Uses a savepoint if a group or title might not be encodable, so that an encoding error does not abort the transaction. */
+/** Inserts follow-ups. The database's encoding may reject a non-ASCII kind, title or group, so a savepoint lets us retry with escaped text. */
 function insertChildren(client: PoolClient, children: readonly Child[]): Promise<string[]> {
   const names = children
     .map(({ kind, placement, keptTitle = '' }) => kind + keptTitle + (placement?.group ?? ''))

@@ -5,7 +5,7 @@ import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '..
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
-/** Caps the users covered by a search by key. Idempotency keys are scoped by user, so each user adds one message ID to look up. */
+/** The most users that a search by idempotency key covers. A key yields a different message ID for each user, so every user adds a lookup. */
 const MAX_OWNERS = 5_000;
 
 /**
@@ -49,7 +49,7 @@ export async function findExisting(pool: Pool, candidates: readonly string[]): P
   return rows.flat().filter((id) => id !== null);
 }
 
-/** Lists distinct owners with a loose index scan. Also includes every API token, since retention may have deleted all of a token's messages. */
+/** Lists who has sent messages over HTTP, using a loose index scan. Adds all API tokens, since retention may have deleted their messages. */
 async function readOwners(pool: Pool): Promise<string[]> {
   const text = `
     with recursive owners (owner) as (

@@ -47,8 +47,8 @@ export const MESSAGE_COLUMNS = MESSAGE.list;
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
 
 /**
- * Returns a row-to-message converter for one result set. All conversion of database nulls happens here. Messages share equal values,
- * because long-lived objects are expensive for the garbage collector.
+ * Returns a row-to-message converter for one result set. All conversion of database nulls happens here. Equal strings, dates and errors are
+ * reused across messages, because long-lived objects are expensive for the garbage collector.
  */
 export function messageReader() {
   /** Sampled after the database clock, so computed due times can be late but never early. */
@@ -112,7 +112,7 @@ export function messageReader() {
 /** RabbitMQ 4's default message size limit, in bytes. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
-/** Selects bodies with their sizes. Returns null in place of a body that exceeds the byte limits or holds a large table row (see `limitOfKept`). */
+/** SQL that selects message bodies and their sizes. A body is null if it exceeds the given byte limit or is a large source row (see `limitOfKept`). */
 const bodiesUpTo = (largest: number, largestReceived: number): string => `
   select message_id, traceparent, progress, octet_length(body) as size,
          case when octet_length(body) > case when is_received then ${largestReceived} else ${largest} end then null

@@ -79,7 +79,7 @@ async function insert(pool: Pool, messages: readonly ReceivedMessage[], beforeCo
   });
 }
 
-/** Looks up messages that have aliases or were redelivered. Maps each existing ID to true if it is still awaiting its first attempt. */
+/** Looks up messages that were redelivered or may be stored under a kind's old name. Maps each ID found to whether it awaits its first attempt. */
 async function readKnown(pool: Pool, messages: readonly ReceivedMessage[]): Promise<Map<string, boolean>> {
   const ids = messages.flatMap(({ messageId, formerIds, redelivered }) =>
     redelivered || formerIds.length > 0 ? [messageId, ...formerIds] : [],

@@ -27,7 +27,9 @@ export async function keepForRepeats(client: PoolClient, settled: readonly Attem
   });
 }
 
-/** Reports that outdated attempts are still running, so erasure and retention keep the bodies for a rerun. Locked rows wait for the next report. */
+/**
+ * Flags messages that still have a stale attempt running, so that erasure and retention keep their bodies for a rerun. Skips locked rows until the next call.
+ */
 export async function reportLateAttempts(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.message_bodies set late_attempt_at = now() where message_id = any (array(

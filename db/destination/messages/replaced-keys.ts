@@ -14,7 +14,10 @@ interface Replacement {
   version: number;
 }
 
-/** Blocks all further writes of rows from before the key change. The table lock waits for transactions that have already checked the version. */
+/**
+ * After a copied table's key is replaced, prevents further writes of rows with the old key. Takes a table lock, to wait for writers that
+ * have already passed the check for old keys.
+ */
 export async function fenceOutdated(
   client: pg.ClientBase,
   { source, table, kinds, version }: Replacement,
@@ -32,7 +35,7 @@ export async function fenceOutdated(
   });
 }
 
-/** Takes messages that use a copy's old key out of the balance. Waiting messages are handled on their next attempt instead. */
+/** After a copied table gets a new key, removes messages with the old key from the balance. Waiting messages are left until their next attempt. */
 export async function retireOutdated(client: pg.ClientBase, { source, kinds, version }: Replacement): Promise<void> {
   for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
     // `kind` is not indexed, so scan the whole table one page per statement.
@@ -51,8 +54,8 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
 }
 
 /**
- * Takes dead letters that use a replaced key out of the balance. They can appear after the main cleanup, because rows that the source could
- * not send are dead-lettered without checking for a key change.
+ * After a table's key is replaced, removes dead letters with the old key from the balance. They can still appear after `retireOutdated` has
+ * run, because rows that the source could not send are dead-lettered without checking for a key change.
  */
 export async function retireOutdatedLetters(pool: Pool): Promise<void> {
   const isOutdated = `died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
@@ -60,7 +63,7 @@ export async function retireOutdatedLetters(pool: Pool): Promise<void> {
   await pool.query(updateOf(retireReplaced, isOutdated));
 }
 
-/** Builds a query for table key changes that could make these attempts outdated. Returns undefined if no attempt could be affected. */
+/** Builds a query that checks whether a table's key was replaced after these rows were published. Undefined if no attempt could be affected. */
 export function findFences(attempts: readonly Attempt[]) {
   const kinds = new Set<string>();
   let lowest = Infinity;
@@ -77,7 +80,7 @@ export function findFences(attempts: readonly Attempt[]) {
   };
 }
 
-/** Drops attempts that use a table's replaced key. If this transaction has already settled them, also takes their messages out of the balance. */
+/** Filters out attempts from before their table's key was replaced. With `settled: true`, also removes their messages from the balance. */
 export async function withoutOutdated(
   client: pg.ClientBase,
   attempts: readonly Attempt[],

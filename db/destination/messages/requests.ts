@@ -24,7 +24,7 @@ interface AcceptedRequest {
   title: string | undefined;
   /** The deduplication window for `requestId`, in milliseconds from the first message. */
   ttl: number;
-  /** Without an idempotency key, resending a failed request's body creates a new message instead of counting as a duplicate. */
+  /** Whether the request has an idempotency key. If it has none, repeating a failed request creates a new message instead of being a duplicate. */
   hasKey: boolean;
   hasFailed: ((messageId: string) => Promise<boolean>) | undefined;
 }
@@ -62,15 +62,15 @@ export interface Acceptance {
   previous?: PreviousRequest;
 }
 
-/** `verdicts` caches the results of `hasFailed`. That callback is user code and may be slow, so it runs outside the transaction. */
+/** `request.hasFailed` is user code and may be slow, so we call it outside the transaction and then start over, with its answer in `verdicts`. */
 async function storeRequest(
   pool: Pool,
   request: AcceptedRequest,
   verdicts = new Map<string, boolean | undefined>(),
 ): Promise<Acceptance> {
   const { requestId: currentId, formerIds = [], message, requested, completed, when = '', owner, title } = request;
-  // Hash the request, because the stored body may differ from it, or be edited or deleted before a duplicate arrives. Long numbers are
-  // quoted to match hashes stored by release 1.3.0.
+  // Duplicates are compared by a hash of the original request, because the stored body may differ from it, or be edited or deleted later.
+  // Long numbers are quoted to match the hashes that release 1.3.0 stored.
   const requestHash = (messageId: string) =>
     hash('md5', quoteLongNumbers(requested(messageId).toString()) + when, 'hex');
   const accepted = await inTransaction<Acceptance | { askAbout: string } | undefined>(pool, async (client) => {

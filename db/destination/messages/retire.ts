@@ -7,7 +7,7 @@ import { retire } from './transitions.ts';
 
 interface Retired {
   source: string;
-  /** Selects specific tables' messages, based on their key values. By default, all of the source's messages are retired. */
+  /** A filter to retire only the messages of certain tables. `key` is the source row's key. By default, all of the source's messages are retired. */
   includes?: (messageId: string, key: readonly string[]) => boolean;
 }
 

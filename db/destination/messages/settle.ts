@@ -101,7 +101,10 @@ const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
-/** Saves a newer version's body if it ends up waiting or dead, and otherwise drops the old body. Also erases the history of deleted rows. */
+/**
+ * Updates the stored bodies after newer versions of source rows are settled. If a message is now waiting or dead, saves its new body.
+ * Otherwise, deletes its old body. If a row's deletion was applied to the destination, also erases the row's earlier versions.
+ */
 async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
   const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
   const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
@@ -127,10 +130,10 @@ const OUTCOME: Columns<Attempt> = {
 };
 const FIRST_ATTEMPT: Columns<Attempt> = { ...MESSAGE, ...OUTCOME, attempt: ['int4', () => 1] };
 
-/** Time since the attempt ended is deducted from the retry delay only below this many ms. A longer gap may mean that the clock has jumped. */
+/** We subtract the time since an attempt ended from its retry delay. A gap of this many ms or more may be a clock jump, so it is not subtracted. */
 const MAX_ELAPSED = 500;
 
-/** Milliseconds from the transaction's start to the next attempt. The retry delay counts from the end of the last attempt, as the ticket's does. */
+/** Returns the ms from the transaction's start until the next attempt. To match the ticket, the delay counts from the last attempt's end. */
 function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
   if (outcome.state !== 'waiting') return undefined;
   const delay = Math.round(outcome.delay);
@@ -221,7 +224,7 @@ function replaceMessages(attempts: readonly Attempt[], began: number): Statement
   };
 }
 
-/** Finds which attempts took effect. The writes almost always apply to every message, so they do not return IDs themselves. */
+/** Finds the attempts that this transaction settled. The statements that settle them return no IDs, because it is rare for any to be skipped. */
 async function findMoved(client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const moved = await rowsOf<{ message_id: string }>(
     client,

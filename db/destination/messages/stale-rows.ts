@@ -50,8 +50,8 @@ export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenera
 }
 
 /**
- * Marks a row for republishing if its deleted key still exists under another spelling (such as 1 and 1.00). Call inside the transaction
- * that settles the deletions, which guarantees that no attempt for the old spelling runs afterward.
+ * When the text of a source row's key changes (1 to 1.00), the old key arrives as a deletion. Marks the row for republishing under its new
+ * key. Call this in the transaction that settles the deletions, so that no attempt for the old key can run afterward.
  */
 export async function noteSuccessors(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
   const ids: string[] = [];

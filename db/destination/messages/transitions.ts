@@ -13,7 +13,7 @@ import { failureLineOf, withFailure } from './failures.ts';
 
 const ANY_STATE = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
-/** The message's position when it was read. A message that was new then has been inserted since, so we expect it to be waiting. */
+/** The state and position that the message's row must still have. A message in the state `new` has since been inserted as `waiting`. */
 const POSITION: Columns<Message> = {
   was: ['text', ({ state }) => (state === 'new' ? 'waiting' : state)],
   cycle: ['int4', ({ cycle }) => cycle],
@@ -23,7 +23,7 @@ const AT_POSITION = 'm.state = i.was and m.cycle = i.cycle and m.attempt = i.att
 
 // Attempts
 
-/** No need to notify the scheduler: if the message is leased, the scheduler rereads the row when the consumer releases the lease. */
+/** Base for changes to a message being processed. They need not notify the scheduler, which rereads the row when the lease is released. */
 const IN_FLIGHT = { from: ['waiting'], input: POSITION, where: AT_POSITION, notifies: false } as const;
 
 export const countCrash: Transition<Message> = { ...IN_FLIGHT, set: { deaths: 'm.deaths + 1' } };
@@ -36,7 +36,7 @@ export const postpone = (delay: number): Transition<Message> => ({
   set: { due_at: `now() + i.delay * interval '1 ms'` },
 });
 
-/** Hides messages from the next sweep. Skips any that are no longer overdue by the given milliseconds because an attempt has finished since. */
+/** Resets the due time, so that the next sweep skips these messages. Only affects those that are still overdue by the given number of milliseconds. */
 export const markSwept = (overdue: number): Transition => ({
   from: ['waiting'],
   input: { overdue: ['int8', () => Math.round(overdue)] },
@@ -56,7 +56,7 @@ export const repeat: Transition<Message> = {
   where: `${AT_POSITION} and (select i.was = 'waiting' or kept_cycle = i.cycle from ingestion.message_bodies where message_id = i.message_id)`,
 };
 
-/** Records that a dead letter died again after being sent back to its program. Any in-flight attempt can no longer be settled. */
+/** Marks a message as dead after we sent it back to another program's queue and it failed again. A running attempt can then no longer settle. */
 export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = {
   from: ANY_STATE,
   to: 'dead',
@@ -113,7 +113,7 @@ export const adopt: Transition<Message> = {
   where: `${AT_POSITION} and m.lane is null`,
 };
 
-/** Assigns a redriven message's lane and group, unless it still holds a position that later messages wait behind. The caller must notify the scheduler. */
+/** Assigns a redriven message's lane and group, unless it is still queued in a group, where others wait for it. Callers must notify the scheduler. */
 export const assignGroup: Transition<Placed> = {
   ...PLACES,
   where: `not exists (select from ingestion.line e where e.message_id = i.message_id and e.group_key <> '')`,
@@ -171,9 +171,9 @@ export const followVersion: Transition<Superseded> = {
 };
 
 /**
- * Replaces the content digest with a value that matches no row, so the next version is processed even if it is unchanged. Repairs use this
- * because their rows are too scattered for a rerun at the source. Dead-lettered deletions are skipped, since the balance relies on their
- * null digest. They must be redriven from the desk.
+ * Overwrites the content digest with a dummy value, so that a republished row is processed even if it is unchanged. Repairs need this
+ * because a source can only force reprocessing for key ranges, not for scattered rows. Dead-lettered deletions are skipped, because the
+ * balance relies on their digest being null. They must be redriven from the desk.
  */
 export const forgetContent: Transition = {
   from: ['stored', 'deleted', 'dead'],
@@ -192,7 +192,10 @@ export const retire: Transition = {
   notifies: false,
 };
 
-/** Takes a copied row out of the balance after a key change. Includes dead letters, which is safe because table rows never block a group. */
+/**
+ * When a copied table gets a new key, this takes the messages that use the old key out of the balance. Unlike `retire`, it also applies to
+ * dead letters. That is safe because a message from a source table never blocks a group.
+ */
 export const retireReplaced: Transition = {
   ...retire,
   from: [...retire.from, 'dead'],
@@ -233,8 +236,8 @@ export const rename: Transition<Identified & { newId: string }> = {
 const unlessSucceeded = (value: string) => `case when m.state not in ('stored', 'deleted') then ${value} end`;
 
 /**
- * Erases a message's content. Unless the message has succeeded, it is also discarded, so an in-flight attempt cannot be settled.
- * `keepsKeys` preserves the group and row keys, so the same selection still matches. The caller must release the message's group.
+ * Erases a message's content. Unless it has succeeded, also discards it, so that a running attempt cannot be settled. With `keepsKeys`, the
+ * group and row keys remain, so that a repeated erasure still finds the message. The caller must unblock the message's group.
  */
 export const erase = (actor: string, keepsKeys: boolean): Transition => ({
   from: ANY_STATE,
@@ -252,14 +255,14 @@ export const erase = (actor: string, keepsKeys: boolean): Transition => ({
     cause_key: unlessSucceeded(`'${causeKey('erased', 'erased', 'erased')}'::uuid`),
     ...(!keepsKeys && {
       group_key: `case when m.lane is not null then '' end`,
-      // Keep a live row's key, to detect if the row disappears from the source. For a deleted row, the balance only needs a placeholder.
+      // If the source row still exists, keep its key so that we can detect when it disappears. If it was deleted, the balance only needs a placeholder.
       row_key: `case when m.content is null and m.row_key is not null then '{}' else m.row_key end`,
     }),
   },
   notifies: false,
 });
 
-/** Clears the title and errors left by a deleted row's earlier versions. Skipped if the deletion's own attempt has already overwritten them. */
+/** After a source row is deleted, clears its message's old title and errors. Skipped if an attempt to process the deletion already replaced them. */
 export const eraseEarlierVersions: Transition = {
   from: ['waiting', 'discarded'],
   where: `m.state = 'discarded' or m.attempt = 0`,

@@ -10,7 +10,7 @@ export const RELEASED_TYPES = [
   ...['dead_letters', 'lane_held', 'groups_blocked', 'table_stopped'],
   ...['column_waiting', 'schema_added', 'source_unavailable', 'differences'],
 ];
-/** SQL for the name under which channel `$1` stores types unknown to release 1.3.0. Configured names have no slash, so it cannot collide. */
+/** SQL for a second name for channel `$1`, which hides newer problem types from release 1.3.0. Configured names have no slash, so none collide. */
 export const EXTENSION = "$1 || '/2'";
 
 export interface Leased<Content> {

@@ -16,8 +16,8 @@ interface Check {
 }
 
 /**
- * Locks a channel's problems until the transaction ends. Resolves with undefined if another process holds the lock, or if the channel was
- * checked within the last `interval` ms. Checks by release 1.3.0 do not count, because they skip the newer types.
+ * Starts a check for problems to report on a channel, holding a lock until the transaction ends. Resolves with undefined if another process has the
+ * lock, or the last check was less than `interval` ms ago. Checks by release 1.3.0 do not count, because they skip newer problem types.
  */
 export async function beginCheck(
   client: PoolClient,
@@ -101,7 +101,7 @@ const LARGEST = 20;
 /** Maximum number of recent dead letters to read. The rest are still included in the totals. */
 const MAX_RECENT = 100_000;
 
-/** Counts dead letters by cause, in a single snapshot. Reads only the totals and the dead letters added since the last check, so older dead letters add no cost. */
+/** Counts dead letters by cause, in one consistent read. To stay cheap, it reads only the totals and the dead letters added since the last check. */
 export async function countCauses(
   client: PoolClient,
   channel: string,
@@ -149,7 +149,7 @@ export interface Example {
   errorMessage: string;
 }
 
-/** The cause index does not include the kind, so limit the search to this many of a cause's newest and oldest dead letters. */
+/** Dead letters are indexed by cause but not by kind, so a search for a kind scans only this many of a cause's newest and oldest ones. */
 const MAX_SEARCHED = 10_000;
 
 /** Finds a dead letter with this cause and one of these kinds, preferring the newest. */

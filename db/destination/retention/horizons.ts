@@ -3,7 +3,7 @@
 import { type Pool, rowsOf } from '../../pool.ts';
 
 const ROUNDS = 4;
-/** SQL for the horizon timestamp of `horizons h`. Messages that finished by this time can no longer be redelivered. */
+/** SQL for the retention cutoff in `horizons h`. No duplicate can still arrive for a message that finished by this time, so it is safe to delete. */
 export const HORIZON = `coalesce(h.rounds[${ROUNDS + 1}], '-infinity')`;
 /** If a consumer has not reported for this long, its deliveries are assumed to have been requeued. */
 const REPORT_LIFETIME = '2 min';
@@ -17,7 +17,7 @@ export async function noteHeartbeat(pool: Pool, { source, at }: { source: string
   );
 }
 
-/** The state of one set of queues that a lane's messages may pass through. The queues may belong to a different lane. */
+/** Tells retention whether duplicates of a lane's messages may still be in one set of queues: the lane's own, or those of another lane. */
 export interface Passage {
   lane: string;
   /** The kinds that use these queues. */
@@ -33,13 +33,13 @@ interface Horizon {
   source: string;
   /** Messages that finished at least this many milliseconds ago can no longer be redelivered. Null if that is not yet known for any message. */
   age: number | null;
-  /** How long retention has been waiting for the source and the queues to drain in the current round, in milliseconds. */
+  /** How long retention has been waiting for the source and the queues to deliver the messages that they held when the wait began, in ms. */
   waited: number;
 }
 
 /**
- * Advances the time up to which retention may delete, wherever the source and queues have drained, at most once per `interval` ms. Also
- * waits for listed sources that have not sent a heartbeat yet.
+ * For each lane and source, advances the time up to which retention may delete, provided that both have worked off their earlier backlog.
+ * This happens at most once per `interval` ms. If one of the `sources` has not sent a heartbeat yet, its time does not advance.
  */
 export async function advanceHorizons(
   pool: Pool,

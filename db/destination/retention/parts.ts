@@ -60,8 +60,8 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
 );
 
 /**
- * SQL for a message's retention period. A source row's message is kept as long as the row exists, or the next snapshot would process and
- * count it again. This includes filtered-out rows, whose messages count as deleted but still have a digest.
+ * SQL for a message's retention period, where null means forever. We keep a message as long as its source row exists, or the next snapshot would
+ * process and count that row again. A filtered-out row still exists too: its message is in state `deleted`, but has a digest in `content`.
  */
 const AGE_OF_MESSAGE = `
   case when m.state = 'deleted' then case when m.content is null then r.deleted end
@@ -81,7 +81,8 @@ const IS_OLD_MESSAGE = `
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
 const STATEMENTS: Record<Part, string> = {
-  // A trigger deletes the bodies and decrements the totals. We add the counts back for the balance, but without a cause, so the desk omits them.
+  // Deleting messages fires a trigger that deletes their bodies and lowers the totals. The balance still needs those counts, so we add them
+  // back. We leave out the cause of failure, so that the desk does not show them.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
     gone as (${deleteOf(unlocked('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)'))} returning *),
@@ -117,7 +118,8 @@ const STATEMENTS: Record<Part, string> = {
   // Erasure entries are kept forever, as proof that the erasure happened.
   audit: deleteWhere('audit', 'a', `a.at < ${AUDIT_BEGINS} and a.action <> 'erase'`),
 
-  // `issued` is in microseconds. Keep a cancel command that frees a key for as long as the canceled message exists, so the key stays reusable.
+  // A canceled message's key can only be reused while the cancel command exists (`frees_key`), so keep that command as long as the message.
+  // The `issued` column is in microseconds.
   commands: deleteWhere(
     'commands',
     'c',
@@ -125,7 +127,7 @@ const STATEMENTS: Record<Part, string> = {
      and not (c.frees_key and exists (select from ingestion.messages where message_id = c.message_id offset 0))`,
   ),
 
-  // Keep descriptions that may still be needed: a row references the description it was read with, and cannot be stored without it.
+  // Keep old table descriptions while they may be needed. Each copied row refers to the description it was read with, and cannot be stored without it.
   descriptions: deleteWhere(
     'descriptions',
     'd',
@@ -137,7 +139,7 @@ const STATEMENTS: Record<Part, string> = {
   ),
 };
 
-/** Reassigns the totals of deleted operations to "no operation". If one of their messages changes later, the next pass moves that count too. */
+/** Moves the message counts of deleted operations to `operation = null`. Counts that later appear under their IDs are moved on the next call. */
 export async function mergeTotalsOfOperations(client: PoolClient): Promise<void> {
   await client.query(`
     insert into ingestion.totals_changes (kind, source, state, attempt, reason, cause_key, operation, messages)

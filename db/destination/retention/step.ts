@@ -3,14 +3,14 @@ import { forgetPages, mergeTotalsOfOperations, type Part, PARTS, type Rules } fr
 
 /** Table pages scanned per retention step: one megabyte, or up to about 10,000 messages. */
 const PAGES = 128;
-/** The pause after a step, as a multiple of its duration. Deletion must keep up with new messages, but scans that delete nothing can go slower. */
+/** After a retention step, pause this many times as long as it took. Steps that delete rows get a shorter pause, to keep up with new messages. */
 const RESTS = { deleting: 3, reading: 20 };
 const LONGEST_REST = '5 s';
 /** A pass's cursor is deleted once no consumer has used its rules for this long. */
 const ABANDONED = '7 days';
 const LOCK = 'order-ingestion retention';
 
-/** A retention pass, shared by all consumers with the same `id`. `interval` is the time between passes, in milliseconds. */
+/** A recurring scan that deletes expired data. Consumers that use the same `id` share the work. `interval` is the time between scans, in ms. */
 export interface Pass {
   id: string;
   interval: number;

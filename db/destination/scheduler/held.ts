@@ -2,7 +2,7 @@
 import { type Pool, rowsOf } from '../../pool.ts';
 import { microsecondsOf, timeAt } from './listed.ts';
 
-/** A pagination cursor. `held` is when the hold began, in epoch microseconds. `place` is the queue position of a message in the group. */
+/** A cursor for paging through held groups: when the hold began (epoch microseconds), then the queue position of one of the group's messages. */
 interface HeldPlace {
   held: string;
   place: string;
@@ -23,7 +23,7 @@ export interface HeldGroup extends HeldPlace {
 
 const LEASED = 'ingestion.line e where e.lane = g.lane and e.group_key = g.key and e.lease is not null';
 
-/** SQL for the queue position of a message in group `g`. Cursors use this instead of the group key, which may be hidden. */
+/** SQL for the queue position of group `g`. Pagination cursors identify a group by this position, because its key may be hidden from the user. */
 const PLACE = `coalesce(g.head, (select min(e.place) from ${LEASED}))`;
 
 /** Whether group `g` is held and has messages in the scheduler. */

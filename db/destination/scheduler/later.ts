@@ -75,8 +75,8 @@ async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): 
 }
 
 /**
- * Logs the last attempt before a command overwrites it, in case the consumer crashed before logging it. Not needed for messages in the
- * scheduler, whose lease is held until the record is written.
+ * Reads a message and logs its last attempt before a command such as a cancel overwrites it, in case the consumer crashed before logging
+ * it. Messages in the scheduler need no such logging, because their lease is held until the record is written.
  */
 async function readAndRecord(messageId: string, context: LaterContext) {
   const message = (await readMessages(context.pool, [messageId])).get(messageId);

@@ -30,7 +30,7 @@ const PENDING_ENTRIES = bulkOf<Placed>({
   sent_at: ['timestamptz', ({ placement }) => placement?.sentAt],
 });
 
-/** Adds pending entries, in list order, for messages placed by this transaction. No-op if no message has a placement. */
+/** Enqueues messages in the scheduler in list order, skipping those without a `placement`. Call this in the transaction that stores them. */
 export async function addPendingEntries(client: PoolClient, messages: readonly Placed[]): Promise<void> {
   const placed = messages.filter(({ placement }) => placement);
   if (placed.length === 0) return;
@@ -50,8 +50,9 @@ export async function lookAgain(client: Pool | PoolClient, messageIds: readonly 
 }
 
 /**
- * Reports that a lane's intake queue is lagging. `reached` is the latest send time that it has delivered. Scheduled messages that are due
- * later stay out of their ordered groups, so they cannot overtake queued ones. The report expires after `duration` ms.
+ * Tells the scheduler that a lane's intake queue is lagging. `reached` is the send time of the newest message read from the queue.
+ * Scheduled messages that are due after that time must wait before joining an ordered group, or they could overtake messages that are still
+ * in the queue. The report expires after `duration` ms.
  */
 export async function reportIntakeLag(pool: Pool, lane: string, duration: number, reached?: Date): Promise<void> {
   await pool.query(

@@ -35,7 +35,7 @@ export interface PollRequest {
   giveBack?: readonly Lease[];
   /** Whether to reclaim expired leases (default: true). Pass false after an outage, until other consumers have had time to renew. */
   takesBack?: boolean;
-  /** An expired lease counts as a possible crash caused by its message only if the poll runs before this time, by the database clock. */
+  /** If the poll runs after this time (by the database clock), the database has stalled, so expired leases are not counted as consumer crashes. */
   countsExpiriesUntil?: Date | undefined;
 }
 

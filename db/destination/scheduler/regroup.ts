@@ -39,7 +39,8 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
   // A message accepted as ordered stays ordered, even if its kind no longer is.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
   const { lane, group } = placeInScheduler(content.kind.name, content, lanes);
-  // Source rows keep their group, since they are unordered. A stored key also counts as unchanged if it was only escaped for the database encoding.
+  // Messages for source rows are never ordered, so they can keep their group. For other messages, also compare the escaped group key,
+  // because that is what we store if the database cannot encode the key.
   const isSameGroup = version !== undefined || group === current.group || escapeUnicode(group) === current.group;
   if (isSameGroup) return lane === current.lane ? undefined : { lane, group: current.group };
   return { lane, group };
@@ -48,7 +49,7 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
 /** Row limit for each branch of the `SAMPLED` query. */
 const SAMPLE = 300;
 
-/** Samples each lane's group heads, the front of its queue and both ends of its pending entries, plus the latest dead letters. */
+/** SQL that samples the scheduler's messages, to check cheaply whether any of them need to move to another lane or group. */
 const SAMPLED = `
   select e.message_id from ingestion.lanes l cross join lateral (
     (select first.message_id from (select * from ingestion.groups where lane = l.name collate "C" order by key limit ${SAMPLE}) g
@@ -63,7 +64,7 @@ const SAMPLED = `
   union select message_id from (select * from ingestion.messages where died_at is not null order by died_at desc limit ${SAMPLE}) d
          where lane is not null`;
 
-/** Finds required moves in a sample of unfinished messages. The sample is exhaustive unless a lane has more than a few hundred messages. */
+/** Samples unfinished messages to find any that the config now puts in another lane or group. Lanes with up to a few hundred are checked in full. */
 export async function sampleMoves(database: Pool | pg.ClientBase, placing: Placing): Promise<Move[]> {
   const ids = (await rowsOf<[string]>(database, { rowMode: 'array', text: SAMPLED })).flat();
   return movesAmong(database, ids, placing);

@@ -10,7 +10,10 @@ export interface StoredRules extends Pick<Lane, 'name' | 'ordered' | 'deadBlocks
   /** The kinds that last used the lane. */
   kinds: string[];
   limits: ReturnType<typeof limitsOf>;
-  /** When a consumer last confirmed that its config has this ordering. The next field is the same for limits. Only checked for changes. */
+  /**
+   * When a consumer last confirmed that it still uses the stored ordering and the stored limits, respectively. Other consumers only watch
+   * whether these timestamps keep changing, to detect rules that nobody uses anymore.
+   */
   orderConfirmed: string | null;
   limitsConfirmed: string | null;
 }
@@ -46,7 +49,7 @@ export async function readRules(database: Pool | pg.ClientBase): Promise<Map<str
   return new Map(rows.map((row) => [row.name, row]));
 }
 
-/** Records that a running consumer's config matches the stored rules. Takes the lanes whose ordering matches, and those whose limits match. */
+/** Records that a running consumer still uses these lanes' stored rules. Ordering and limits are confirmed separately, each for a list of lanes. */
 export async function confirmRules(pool: Pool, { order, limits }: Record<'order' | 'limits', string[]>): Promise<void> {
   await pool.query(
     `update ingestion.lanes
@@ -58,8 +61,8 @@ export async function confirmRules(pool: Pool, { order, limits }: Record<'order'
 }
 
 /**
- * Whether any messages accepted while the lane was ordered are still waiting in a group or blocking one. A message qualifies if it predates
- * the last ordering confirmation or is more than `age` ms old.
+ * Whether any messages that were accepted while the lane was ordered still wait in a group or block one. We count those that arrived before
+ * a consumer last confirmed that the lane is ordered, and those that are more than `age` ms old.
  */
 export const hasOrderedMessages = (pool: Pool, lane: string, age: number): Promise<boolean> =>
   hasRow(
@@ -94,10 +97,10 @@ const columnsOf = ({ concurrency, rate }: Limits) => ({
   ...(rate ? pacingOf(rate) : { burst: null, spacing: null }),
 });
 
-/** A burst may start as many messages as the rate allows in this many milliseconds. This lets high rates start several messages per poll. */
+/** The size of a burst, as milliseconds' worth of the rate limit. At high rates, bursts let one poll start several messages. */
 const BURST_TIME = 100;
 
-/** Converts a rate to a burst size and the microseconds between starts. The gap is widened so that even a window with a burst stays in the limit. */
+/** Converts a rate limit to a burst size and a spacing between starts, in microseconds. The spacing leaves room for a burst within the limit. */
 function pacingOf({ starts, milliseconds }: Rate): { burst: number; spacing: number } {
   // A larger burst lowers the sustained rate, so cap it at a tenth of the window.
   const burst = Math.ceil((starts * Math.min(BURST_TIME, milliseconds / 10)) / milliseconds);

@@ -79,7 +79,7 @@ export async function describeColumns(
 export const jsonOf = (columns: readonly Column[], rows: readonly NewRow[]): string =>
   listOf(rows, (row) => objectOf(columns.map((column) => [column.name, valueOf(row[column.given] ?? null, column)])));
 
-/** Splices the message ID into the JSON string, because copying the row object would cost more than serializing it. */
+/** Serializes rows as a JSON array. Message IDs are spliced into the text, because cloning a row to add one would cost more than serializing it. */
 function listOf(rows: readonly NewRow[], write: (row: Row) => string): string {
   const texts = rows.map(({ messageId, row }) => {
     const text = write(row);
@@ -98,7 +98,7 @@ function valueOf(value: unknown, column: Column, isElement = false): string {
     if (!isUtf8(value)) throw refusal(column, 'bytes that are not UTF-8: use the type bytea');
     return valueOf(value.toString(), column, isElement);
   }
-  // Pass JSON strings through, unless the string is an array column's entire value. In that case it is an array literal.
+  // In a JSON column, store a string that contains JSON verbatim. But a string given for a whole `json[]` column is a PostgreSQL array literal.
   if (typeof value === 'string' && type === 'json' && (isElement || !isArray) && containsJson(value)) return value;
   const isDocument = type === 'json' || (type !== 'composite' && isContainer(value));
   return nestedOf(value, (scalar) => (isDocument ? inDocument(scalar, column) : inColumn(scalar)));

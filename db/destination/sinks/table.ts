@@ -37,7 +37,7 @@ export async function findTableSteps(
   return [{ name: `table ${table} of message kind ${name}`, run, grant }];
 }
 
-/** Rejects if another schema on the search path has a table with this name, because the user probably meant that table. */
+/** Called when a kind's table is missing. Rejects if it exists in another schema on the search path, as the user probably meant that one. */
 async function refuseElsewhere(client: pg.Client, { name, table }: TableKind): Promise<void> {
   const text = 'select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass($1)';
   const [found] = await rowsOf<{ schema: string }>(client, text, [table]);

@@ -52,7 +52,7 @@ export function parseAmount(text: string): Amount | undefined {
   return { negative, currency: before || after, digits, exponent: Number(exponent ?? 0), mark };
 }
 
-/** Detects the decimal mark, or returns undefined for a non-number. If `isDecimal` is set, a lone separator is always the decimal mark. */
+/** Detects the decimal mark, or returns undefined for a non-number. `1.234` is ambiguous, unless `isDecimal` rules out a thousands separator. */
 function markOf(digits: string, isDecimal: boolean): Mark | undefined {
   const single = /^(\d*)([.,]?)(\d*)$/.exec(digits);
   if (single) {

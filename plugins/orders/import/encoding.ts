@@ -80,7 +80,7 @@ async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: 
   return found;
 }
 
-/** Windows-1252 symbols that rarely appear next to an accented letter, but whose bytes are letters in other encodings. */
+/** Bytes that are symbols in Windows-1252 but letters in other encodings. Next to an accented letter, they suggest a non-Western encoding. */
 const SIGNS =
   '\\x80-\\x84\\x86-\\x89\\x8b\\x8d\\x8f-\\x91\\x95\\x98\\x9b\\x9d\\xa2-\\xa8\\xac\\xb1-\\xb3\\xb5-\\xb9\\xbc-\\xbe';
 const LETTER = '[a-z\\xc0-\\xff]';

@@ -23,7 +23,7 @@ export function createReadings<Reading extends string>(one: Reading, other: Read
       if (others * 20 < ones) return one;
       return ones * 20 < others ? other : undefined;
     },
-    /** Returns the first ambiguous value if the client has to choose the format: the other values do not decide it, or `isDoubtful` is set. */
+    /** If the format could not be inferred, or the caller distrusts the result (`isDoubtful`), returns the first ambiguous value to ask the client about. */
     undecided(isDoubtful = false): { line: number; text: string } | undefined {
       return isDoubtful || this.decide() === undefined ? ambiguous : undefined;
     },

@@ -112,8 +112,8 @@ interface SavedOrders {
 }
 
 /**
- * Inserts orders and updates the import's progress in one transaction. `from` is the number of rows done so far. If another process has
- * advanced the import since, changes nothing and resolves with false. `countsAfter` computes the new progress.
+ * Inserts orders and updates the import's progress in one transaction. `countsAfter` computes the new progress. The `from` option is the
+ * number of rows that the caller expects to be done. If another process has changed that number, saves nothing and resolves with false.
  */
 export const saveImported = (
   pool: Pool,

@@ -40,7 +40,7 @@ export interface Table {
   header: number | undefined;
   names: string[];
   columns: Columns;
-  /** Streams the data rows in batches. `isComplete` tests whether cells form a full row with a price. `quotes` enables CSV quoting. */
+  /** Streams the data rows in batches. To resolve ambiguous CSV quotes, the parser asks `isComplete` whether cells form a full row with a price. */
   read: (
     isComplete: (cells: readonly unknown[]) => boolean,
     quotes?: boolean,

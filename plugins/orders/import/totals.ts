@@ -16,9 +16,9 @@ const firstText = (cells: readonly unknown[], except: number): string =>
   textOf(cells.find((cell, index) => index !== except && textOf(cell) !== ''));
 
 /**
- * Returns a function that recognizes a report's summary rows and returns a reason to reject them. There are three signals: the row is last,
- * its amount equals the running sum, and it is at least half empty compared with the first row. A row labeled "Total" needs one signal, and
- * an unlabeled row needs all three. A name that only contains a label, such as "Net total", needs the matching sum.
+ * Returns a check that gives a rejection reason for a report's summary rows. It looks for three signs: the row is last, its amount equals
+ * the running sum, and it fills at most half as many cells as the first row. A row named "Total" needs any one sign. A row whose name only
+ * contains such a word, like "Net total", must match the sum. Any other row needs all three signs.
  */
 export function createTotalCheck({ table, rows }: Understood) {
   const { product = 0, price = 0 } = table.columns.positions;

@@ -68,7 +68,7 @@ export async function understand(
     }
   }
 
-  /** Collects format evidence from a row and returns the rejection reason, if any. Reasons omit cell values so that they can be tallied. */
+  /** Notes a row's price and date formats, and returns the reason if the row is invalid. Reasons omit cell values, so that equal ones can be counted. */
   function inspectRow(row: Row): string | undefined {
     const cells = fitCells(row.cells, table.names);
     if (cells === undefined)
@@ -139,8 +139,8 @@ export async function understand(
 }
 
 /**
- * Guards against misreading `1,200` as 1.2 just because a single `3,5` suggests a decimal comma. If such prices outnumber the unambiguous
- * ones, we ask the client, unless a price such as `0,125` proves that the file uses three decimals.
+ * Guards against misreading `1,200` as 1.2 just because a single `3,5` suggests a decimal comma. If ambiguous prices outnumber unambiguous
+ * ones, the client must specify the format, unless a price such as `0,125` proves that the file uses three decimals.
  */
 function createThousandthsCheck() {
   const counts = { either: { point: 0, comma: 0 }, decided: { point: 0, comma: 0 } };

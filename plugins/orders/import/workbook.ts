@@ -21,7 +21,7 @@ const MAX_MEMORY = 1_024 * MEBIBYTE;
 const SAFE_SHARE = 0.85;
 /** Milliseconds between memory checks. */
 const CHECK_INTERVAL = 10;
-/** The XLSX library needs this many times the XML's size in memory for copies. It cannot be stopped while copying, so we check beforehand. */
+/** Parsing takes this many times the XML's size in memory, as the XLSX library copies it. We can't interrupt that, so we check the size first. */
 const COPIES = 4;
 const DAYS_FROM_1900_TO_1904 = 1_462;
 
@@ -98,7 +98,7 @@ const READER = `
   const { unzipSync, zipSync } = require(libraries.zip);
   const encode = (text) => new TextEncoder().encode(text);
   const file = corrected ? zipSync({ ...unzipSync(content), '${SETTINGS}': encode(corrected) }, { level: 1 }) : content;
-  // The library parses smaller chunks if one took long, and copies all rows after each chunk. With many rows, that takes minutes.
+  // Freeze the clock. If parsing seems slow, the library shrinks its chunks, and it copies all rows after each chunk, which can take minutes.
   Date.now = () => 0;
   require(libraries.excel).readSheet(Buffer.from(file)).then((rows) => {
     const pieces = [];

@@ -1,4 +1,4 @@
-// Dramatiq, a Python task queue, keeps a task's ID, retry count and error in the body. Its retries lose the header that we add on a redrive.
+// Dramatiq, a Python task queue, drops our redrive header when it retries a task. The task's ID, retry count and error are in the body.
 import { DEEPEST_NESTING, fieldsOf, isDeeperThan } from '../../../messages/body.ts';
 import { jsonIn } from '../../../messages/hide.ts';
 

@@ -142,7 +142,7 @@ async function store(
   const messages = incoming.map((one) => receivedMessageOf(one));
   const receipts = await receiveAll(messages, options);
 
-  // If a dead letter has the key of a stored message but a different payload, store it too. The operator decides whether both should run.
+  // A dead letter may share its key with an existing message but have a different payload. Store both, and let the operator decide whether both run.
   const repeated = as === 'dead' ? receipts.filter(({ status }) => status === 'duplicate') : [];
   const rows = await readMessages(
     pool,

@@ -6,7 +6,7 @@ import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
 export interface Changes {
   /** The value for `LETTER_HEADER`. */
   mark: string;
-  /** The additional routing keys. The broker stripped these and the expiration when it dead-lettered the message, so we restore both. */
+  /** Extra routing keys from the `CC` header. The broker strips these and the expiration when it dead-letters a message, so we restore both. */
   cc: readonly string[] | undefined;
   expiration: string | undefined;
   errorHeader: string | undefined;

@@ -24,7 +24,7 @@ const isSentBack = ({ cycle, row }: Candidate): boolean =>
   row.progress !== undefined ||
   (row.state === 'waiting' && cycle === row.cycle);
 
-/** When in doubt, treats the delivery as new. An operator can discard a duplicate, but cannot find a dead letter that was wrongly merged. */
+/** Matches a delivery to a dead letter that we sent back. If unsure, treats it as new: a wrong match would hide it from operators. */
 export function recognize<Letter extends Candidate>(seen: Seen, letters: readonly Letter[]): Verdict<Letter> {
   const { hashes, mark, death, isStored } = seen;
   const hasSameId = (letter: Letter) => hashes.id !== undefined && letter.hashes.id === hashes.id;

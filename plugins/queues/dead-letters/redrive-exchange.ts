@@ -7,7 +7,7 @@ import type { Channel } from 'amqplib';
 export interface RedriveExchange {
   name: string;
   queue: string;
-  /** The exchange the message originally arrived through. It serves as the alternate exchange for unmatched routing keys. */
+  /** The exchange that the message first arrived through. Our exchange uses it as its alternate exchange, forwarding whatever it cannot route. */
   original: string;
 }
 

@@ -18,7 +18,7 @@ export interface Refused {
   refusal: string;
 }
 
-/** The options are applied at redrive time, so that correcting them also helps dead letters that are already stored. */
+/** Decides where to send a dead letter back to. This runs at redrive time, so corrected options also apply to dead letters stored earlier. */
 export async function planReturn(letter: KeptLetter, options: SendingBack, broker: Lookups): Promise<Plan | Refused> {
   if (isExpiredTask(letter))
     return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
@@ -34,8 +34,8 @@ export async function planReturn(letter: KeptLetter, options: SendingBack, broke
   const route = isShortText(target.routingKey) ? target : { ...target, ...inferKey(letter, queue, routing) };
   const { routingKey = queue, cc = [] } = route;
   const exchange = originalExchangeOf(isShortText(route.exchange) ? route.exchange : '');
-  // Refuse if another failure would lose the message. Skip the check if it keeps its routing keys and the broker never dead-lettered it,
-  // since it then runs the same risk as any new message.
+  // Refuse the redrive if the broker would drop the message on its next failure. A message that keeps its routing keys and was never
+  // dead-lettered by the broker is exempt, because it runs no more risk than a new message.
   if ((route !== target || letter.headers?.['x-death']) && wouldDrop(routing, [routingKey, ...cc]))
     return {
       refusal:
@@ -90,13 +90,14 @@ function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader
 }
 
 /**
- * Whether the original queue is known reliably enough to override `returnTo`. If several queues share a dead-letter queue, a fixed
- * `returnTo` cannot be right for every message. A guessed queue must be confirmed with the broker.
+ * Whether we are sure which queue a message died in. If so, it goes back there instead of to the fixed `returnTo` queue, which may be wrong
+ * when several queues share a dead-letter queue. A queue name that we only inferred is checked with the broker.
  */
 async function isCertain(queue: string, basis: Route['basis'], letter: KeptLetter, broker: Lookups): Promise<boolean> {
   if (basis === 'routingKey') return (await broker.consumersOf(queue)) !== 'missing';
   if (basis !== 'expiry') return basis === 'named';
-  // The message expired in this queue, which may only be a retry delay queue. Those have no consumers and do not feed the dead-letter queue.
+  // The message expired in this queue, so it might be just a delay queue for retries. We accept it as the original queue only if it has
+  // consumers, or if it dead-letters to the exchange and routing key that this dead letter arrived with.
   if (Number(await broker.consumersOf(queue)) > 0) return true;
   const { exchange, routingKey = letter.death.routingKey } = (await broker.routingOf(queue))?.deadLettering ?? {};
   return exchange === letter.exchange && routingKey === letter.routingKey;
@@ -108,7 +109,8 @@ function inferKey(
   queue: string,
   routing: QueueRouting | undefined,
 ): Pick<Route, 'exchange' | 'routingKey'> {
-  // Consumers often republish a failed message with its routing key. Keep that key, so that a second failure is routed correctly.
+  // Applications often dead-letter a message by republishing it with its original routing key. If this looks like such a case, send it back
+  // with that key, so that it is routed correctly if it fails again.
   if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
     const binding = routing?.bindings.find((one) => matches(one, routingKey));
     if (binding || !routing) return { exchange: binding?.exchange, routingKey };
@@ -119,7 +121,7 @@ function inferKey(
     : { exchange: undefined, routingKey: undefined };
 }
 
-/** Whether the dead-letter exchange would drop a message because of its keys. False if there are no bindings, since no key would help. */
+/** Whether the dead-letter exchange would drop a message with these routing keys. False if it has no bindings, since the keys are then not to blame. */
 function wouldDrop(routing: QueueRouting | undefined, keys: readonly string[]): boolean {
   const bindings = routing?.deadLettering?.bindings ?? [];
   return bindings.length > 0 && !bindings.some((binding) => keys.some((key) => matches(binding, key)));

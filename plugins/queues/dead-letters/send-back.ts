@@ -1,4 +1,5 @@
-// The `deadLettersOf` handler. Step one sends the dead letter back. Step two marks it as stored if it survives the watch period.
+// The handler for `deadLettersOf` kinds. Its first step sends another program's dead letter back to that program's queue. If the message is
+// not dead-lettered again within a waiting period, the second step marks it as stored.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
 import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';
@@ -12,7 +13,7 @@ import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
 import { resetStamps } from './symfony.ts';
 
-/** The broker is considered unavailable after this fraction of `HANDLER_TIMEOUT`. Hitting the full timeout would use up an attempt. */
+/** We give up on the broker after this fraction of `HANDLER_TIMEOUT` and report an outage. Unlike a handler timeout, that costs no attempt. */
 const SHARE_OF_TIMEOUT = 2 / 3;
 /** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;

@@ -112,8 +112,8 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
 
 function sessionOf(connection: BrokerConnection): Session {
   const channels = new Set<ConfirmChannel>();
-  // We learn of a resource alarm only by publishing, and that first message is accepted without a confirm. Send an empty probe first,
-  // because an unconfirmed dead letter would be sent twice.
+  // During a resource alarm, the broker accepts a connection's first message but does not confirm it, and only then reports the alarm. Make
+  // that message an empty probe, because an unconfirmed dead letter would be sent twice.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
   return { connection, channels, isOpen: publish({ connection, channels }, '', empty) };
 }

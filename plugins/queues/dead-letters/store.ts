@@ -35,7 +35,7 @@ export async function storeLetters(
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
   const toStore: ReceivedMessage[] = [];
-  // A dead letter is deferred to the next round if its row was modified concurrently or by another delivery in this batch.
+  // Loop until every dead letter is classified. One needs another pass if another process or another delivery in this batch changed its message row.
   for (let open = letters; open.length > 0;) {
     const round = await options.retry(() => classify(open, options));
     toStore.push(...round.toStore);
@@ -78,7 +78,10 @@ function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death
   return { ...incoming, metadata, payload, keepsBytes: true, redelivered: false, dead: deadOf(death) };
 }
 
-/** Settles redriven messages that failed again. Returns new dead letters and duplicates in `toStore`, and deliveries to retry in `open`. */
+/**
+ * Marks redriven messages that failed again as dead. In the result, `toStore` has the new dead letters and duplicates. `open` has the
+ * deliveries that must be classified again.
+ */
 async function classify(
   letters: readonly Letter[],
   options: StoreOptions,

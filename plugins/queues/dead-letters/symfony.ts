@@ -9,7 +9,7 @@ const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
   /Symfony(?=\\\\Component\\\\Messenger\\\\Stamp\\\\(?:Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp\\";a:)/g;
 
-/** The body is PHP's `addslashes(serialize(...))`, Base64-encoded if it is not valid UTF-8. The returned strings have one character per byte. */
+/** Splits a Symfony body into metadata (stamps) and message, as Latin-1. The body is `addslashes(serialize(...))`, in Base64 if it is not UTF-8. */
 function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
   const head = body.toString('latin1', 0, 2 * START.length);
   const isBase64 = Buffer.from(head, 'base64').toString().startsWith(START);

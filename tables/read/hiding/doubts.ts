@@ -35,7 +35,8 @@ export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rul
 export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
   const { name, origins = [] } = table;
   const { isExact } = rules.of(name);
-  // Builds the `allow` entry. It names the excluding pattern, if any, so that one entry covers e.g. all monthly tables that become partitions.
+  // Builds the `allow` entry that lets this table publish rows that came from another table. If a pattern excludes that other table, the
+  // entry names the pattern, so that one entry covers all its matches, such as monthly tables that become partitions.
   const textOf = (origin: TableOrigin) => {
     const { isLeftOut, pattern = origin.name } = rules.of(origin.name);
     return `${name} from ${isLeftOut ? pattern : origin.name}`;
@@ -64,7 +65,10 @@ const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string>
   copied: 'has been copied to',
 };
 
-/** Works out which columns each kind must withhold or watch, keyed by kind name. Returns a `TableProblem` if a column blocks the whole table. */
+/**
+ * For each kind, works out which columns to withhold, and which to check for values copied from hidden columns. Returns a `TableProblem` if
+ * a column makes the whole table unsafe to publish.
+ */
 export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableProblem {
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
@@ -90,8 +94,8 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
             );
         }
       }
-      // Stop the whole table if we cannot withhold just this column. Key columns are in every message. And without a stored inventory, a
-      // restart would make the source forget that the column is withheld.
+      // Stop publishing the whole table if we cannot withhold just this column. That happens if it is part of the key, which every message
+      // contains, or if we cannot save that it is withheld, so a restart would publish it.
       if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
       else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
       else if (column.isWatched) {
@@ -140,7 +144,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
       : undefined;
 
   if (view.omits(name) && !column.isKey) return undefined;
-  // Naming a column in `columns` or `mask` approves it, unless that config was written for an earlier column with the same name.
+  // Listing a column in `columns` or `mask` allows us to publish it, unless the user meant a different column that used to have this name.
   const isMeant = hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from));
   if ((listed || view.masks(name)) && isMeant) return undefined;
   if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
@@ -187,7 +191,8 @@ export function findUnknownEntries(
 /** Whether an unmatched config entry may have been intended for this table. */
 export function mayBeMeant(entry: string, table: KnownTable, rules: Rules): boolean {
   const [one, other] = [baseNameOf(plainNameOf(entry)), baseNameOf(plainNameOf(table.name))];
-  // A misspelled exclusion could mean any table. But if this one is already attached or was created later, we also require a similar name.
+  // An entry that matches no table may be a typo for any table. However, if the entry excludes a table, and this table is already attached
+  // or was created after the database was attached, their names must also be similar.
   return (
     !rules.of(entry).isLeftOut || (!table.isLater && !table.stem) || distance(one, other) <= 2 || other.includes(one)
   );

@@ -37,7 +37,7 @@ export interface Guard {
   permitOf: (table: string) => Permit;
   /** Records that a hidden value was found in another column. The table is stopped the next time it is opened. */
   noteCopy: (table: string, columns: { to: number; from: number }) => void;
-  /** Throws if a new, previously empty column has values in this page. Reopening the table then checks them for copies of hidden data. */
+  /** Throws if the page has values in a new column that was empty until now. This makes us reopen the table and check them for hidden data. */
   checkPage: (shape: TableShape, page: Page) => void;
   added: Addition[];
 }
@@ -113,7 +113,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
     const doubt = doubtOfTable(table, rules);
     if (doubt !== undefined) throw new TableProblem('unusable', doubt);
     if (rules.of(name).isExact || (table.stem && published?.has(name))) return found;
-    // Without a stored inventory, any unmatched entry is suspect: its table may have been renamed while no source was running.
+    // A config entry that hides data but matches no table may be meant for this one. Without a saved inventory, we can never rule out a rename.
     const entry = unknown.find((one) => !canKeep || mayBeMeant(one, table, rules));
     if (entry === undefined) return found;
     throw new TableProblem(
@@ -153,7 +153,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   };
 }
 
-/** Returns the columns whose values in this row are long enough that a match with hidden data would be meaningful. */
+/** Returns the columns of a JSON row whose values are long enough to check for copies of hidden data. Short values could match by chance. */
 const filledIn = (text: unknown): string[] =>
   Object.entries(typeof text === 'string' ? (JSON.parse(text) as object) : {}).flatMap(([name, value]) =>
     (typeof value === 'string' ? value : JSON.stringify(value)).length >= SHORTEST.contained ? name : [],

@@ -1,4 +1,4 @@
-// Diffs the catalog against the previous inventory and records the possible origins of each table's and column's data.
+// Compares the source's tables and columns with those we saw last time, and records where their data may have come from, such as through a rename.
 import type {
   Catalog,
   CatalogTable,
@@ -15,7 +15,7 @@ import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
 interface Tracing {
   rules: Rules;
   before: Inventory;
-  /** The inventory taken by `attach`. It may contain the original columns of a table that was attached while no source was running. */
+  /** The inventory saved by the `attach` command. If no source has seen a table yet, this may tell us which columns it started with. */
   attached: Inventory | undefined;
   /** The timestamp for new tables and columns. Undefined on first startup, when nothing is reported as new. */
   now: string | undefined;
@@ -45,7 +45,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       before.tables.find((one) => one.name === name);
     const earlier =
       !old && attached?.epoch === catalog.epoch ? attached.tables.find((one) => one.id === id) : undefined;
-    // The inventory stores no columns for partitions, so compare a detached partition with its former parent. Column numbers may differ.
+    // We don't record the columns of partitions, so compare a detached one with its former parent. Match by name, as column numbers may differ.
     const parent = found.isPartition
       ? undefined
       : old?.ancestors?.map((one) => byId.get(one)).find((one) => one?.columns.length);
@@ -200,7 +200,8 @@ function traceColumns(
       'computed',
       pairs.flatMap((one) => (inputs.includes(one.column.name) ? [one.column, ...(one.was ? [one.was] : [])] : [])),
     );
-    // Dumps preserve column order and new columns come last, so a column that appears earlier than expected may have been renamed.
+    // After a restore, column numbers no longer identify columns, but their order is preserved and new columns still come last. So a column
+    // that appears out of order may be an old column under a new name.
     const isAhead = pairs.slice(place + 1).some((one) => one.was && one.was.number < (was?.number ?? Infinity));
     const isOvertaken = was && before.indexOf(was) < place && pairs.slice(0, place).every((one) => one.was);
     if (!hasSameNumbers && (isAhead || isOvertaken))
@@ -268,7 +269,7 @@ function noteHiddenNames(all: readonly Traced[], models: readonly KnownTable[], 
   }
 }
 
-/** Forgets where data came from unless it is hidden there now, so that hiding something later does not retroactively flag old migrations. */
+/** Forgets which tables and columns the data came from, unless those are hidden now. Otherwise, hiding them later would flag old migrations as leaks. */
 function pruned(table: KnownTable, rules: Rules): KnownTable {
   const origins = table.origins?.filter((origin) => !isCovered(rules, table, origin)) ?? [];
   const views = viewsOf(rules, table);

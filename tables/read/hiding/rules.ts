@@ -107,7 +107,7 @@ export function hidesData(rules: Rules, { name, columns, formerNames = [] }: Kno
   return isLeftOut || targets.some((target) => restricts({ ...target, except: target.except?.filter(has) }));
 }
 
-/** Whether the config already covers the rows that came from `origin`, in which case no operator decision is needed. */
+/** For a table whose rows came from another table (`origin`): whether the config already says what to hide, so that no operator has to decide. */
 export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin): boolean {
   if (origin.name === table.name) return true;
   const [own, other] = [rules.of(table.name), rules.of(origin.name)];
@@ -115,7 +115,8 @@ export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin):
   if (own.isExact && !table.isSuccessor && origin.how !== 'attached') return true;
   if (origin.how === 'copied') return false;
   if (!own.isExact && own.pattern === other.pattern) return true;
-  // Only compare with config entries that hide something. The original table may have none because an operator removed them when it seemed gone.
+  // This table must hide at least as much as the table that its rows came from. If that table has no hiding rules, we cannot assume that
+  // the rows are public: an operator may have removed the rules because the table seemed to be gone.
   const strict = other.targets.filter(restricts);
   return strict.length > 0 && own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)));
 }

@@ -12,7 +12,7 @@ import { holdsAnything } from './lineage.ts';
 import { isCovered, type Rules, viewsOf } from './rules.ts';
 import type { Database } from '../../../db/pool.ts';
 
-/** Locates the first data to appear in a previously empty column: the table's OID, the column number, and an SQL condition for the rows. */
+/** Identifies the rows in which a previously empty column now has values. The fields are the table's OID, the column number and an SQL filter. */
 export interface FirstValues {
   id: number;
   number: number;
@@ -59,7 +59,7 @@ function divide(table: KnownTable, rules: Rules) {
   };
 }
 
-/** Samples new columns for values that other tables hide, and records matches in the inventory. Resolves with any query errors, by table name. */
+/** Detects new columns that contain values hidden in other tables, and flags them in the inventory. Resolves with any query errors, by table name. */
 export async function compareSamples(
   client: Database,
   { tables }: Inventory,
@@ -122,7 +122,7 @@ export async function compareSamples(
   return failures;
 }
 
-/** A dropped hidden column's values may have moved to a new column. Marks the new columns that are all null, since they can be ruled out. */
+/** If a hidden column was dropped, its values may have moved to a new column. Marks new columns that are all null, since they cannot leak anything. */
 export async function markEmptyColumns(client: Database, catalog: Catalog, before: Inventory, rules: Rules) {
   const known = new Map(before.tables.map((one) => [one.id, one]));
   for (const { id, name, columns } of catalog.tables) {

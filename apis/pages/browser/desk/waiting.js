@@ -19,7 +19,7 @@ import { operatorButton } from './components.js';
 
 const { text, count } = schedulerText;
 
-/** Callbacks that reload open dialogs and panels after a change. They also run if it is rejected, since that suggests stale data. @type {Set<() => void>} */
+/** Reload callbacks for open dialogs and panels. They run after each action, even a rejected one, which suggests a stale view. @type {Set<() => void>} */
 export const reloads = new Set();
 
 /** @param {Named} message */

@@ -145,7 +145,7 @@ export function roundUp(value) {
   return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
 
-/** Sums the buckets, counting messages that ended early separately from other successes. @param {string} at @param {readonly Bucket[]} buckets */
+/** Sums the buckets. Successes that skipped their remaining steps are counted separately. @param {string} at @param {readonly Bucket[]} buckets */
 function addUp(at, buckets) {
   const sum = { at, succeeded: 0, ended: 0, retrying: 0, dead: 0 };
   for (const { ended_early: ended = 0, ...bucket } of buckets) {
@@ -169,7 +169,7 @@ export function byMinute(buckets) {
 /** The chart has a row for each possible attempt, even if empty. Cap those rows, because MAX_ATTEMPTS can be as high as 1,000. */
 const MAX_ROWS = 12;
 
-/** Returns a row for each possible attempt. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */
+/** Returns the chart's rows, one per attempt number. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */
 export function attemptRows(needed, maxAttempts) {
   const messages = new Map(needed.map(({ attempt, messages: n }) => [attempt, n]));
   const first = Array.from({ length: Math.min(maxAttempts, MAX_ROWS) }, (_, index) => index + 1);

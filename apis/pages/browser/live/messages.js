@@ -189,7 +189,7 @@ export function createAttemptList(most, last) {
     shown: () => shown,
     /** The number of attempts that are queued for display or were dropped. */
     waiting: () => waiting.length + leftOut,
-    /** Queues a delta frame's attempts. @param {readonly AttemptEvent[]} events newest first @param {number} of the total before sampling */
+    /** Queues attempts for display. @param {readonly AttemptEvent[]} events a sample, newest first @param {number} of - the count before sampling */
     note(events, of) {
       const all = [...events, ...waiting];
       waiting = chooseAttempts(all, most);

@@ -6,7 +6,7 @@ import { extension } from './extension.js';
 
 /** @import { LivePage, ServerFrame } from './state.js' */
 
-/** We remember this many messages that were announced on arrival, so that we do not announce them again when they are stored. */
+/** How many messages we remember having announced on arrival. This avoids announcing them a second time when they are stored. */
 const MAX_ARRIVALS = 200;
 
 /** The minimum interval between screen reader announcements, in milliseconds. */

@@ -38,7 +38,7 @@ export function openDialog(page, { title, id = '', className = '', view, foot, f
   }
 
   dialog.addEventListener('click', (event) => {
-    // The contents cover the whole dialog, so a click on the element itself is on the backdrop. Forms stay open to avoid losing input.
+    // A click on the dialog element itself is a backdrop click, since its contents cover it. Ignore it if there is a form, so no input is lost.
     if (event.target === dialog && !foot) close();
   });
   dialog.addEventListener('close', () => {

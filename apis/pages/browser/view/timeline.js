@@ -30,7 +30,7 @@ export const STATE_SYMBOLS = {
 /** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */
 const SOON = 1_500;
 const LATER = 10_000;
-/** After `hurry()`, we poll faster for this many milliseconds, which is normally enough for a redrive or discard to take effect. */
+/** When the message may have changed, we poll faster for this many milliseconds. That is normally enough for a redrive or discard to take effect. */
 const BEGINS_WITHIN = 20_000;
 
 /**

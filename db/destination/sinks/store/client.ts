@@ -24,7 +24,7 @@ class LentPool {
     this.#lender = lender;
   }
 
-  /** node-postgres reads `password` if given this client as a connection config. Throwing stops it from connecting to the default database. */
+  /** If this client is mistaken for a connection config, node-postgres reads `password`. Throw, so that it cannot connect to the default database. */
   get password(): never {
     return this.#lender.refuse(
       "the client of store was used as a connection configuration, as Prisma's adapter does. Another connection would write outside the transaction of the message. Use client.query, Drizzle or Kysely in store",
@@ -39,7 +39,7 @@ class LentPool {
     return undefined;
   };
 
-  /** All clients share one connection, but each is a distinct object so that we can tell which transaction a statement belongs to. */
+  /** Returns another client for the same connection. It is a separate object so that we can tell which nested transaction sent a statement. */
   connect(): Promise<LentPool> {
     return Promise.resolve(new LentPool(this.#lender));
   }
@@ -129,7 +129,7 @@ export function lend(connection: pg.ClientBase): Loan {
   const send: Lender['send'] = (sender, query, values) => {
     if (typeof query === 'object' && query.submit) refuse('store cannot use cursors or streams. Send ordinary queries');
     pending += 1;
-    // `store` has ended, so `run` will reject. Don't attach a `catch`, which would mark the rejection as handled and hide the lost write.
+    // The user's `store` has already ended, so this query will be rejected. Don't catch that: an unhandled rejection reveals the lost write.
     if (isRevoked) return run(sender, query, values);
     const result = pending === 1 ? run(sender, query, values) : last.then(() => run(sender, query, values, true));
     last = result.catch(() => undefined);
@@ -168,7 +168,7 @@ function trackSavepoints() {
   let hasLostWork = false;
   return {
     hasLostWork: () => hasLostWork,
-    /** Records a statement before it runs. `isAmbiguous` means that concurrent callers share the client, so any of them may have sent it. */
+    /** Call before each statement to track its savepoints. `isAmbiguous` means that concurrent callers share the client, so the sender is uncertain. */
     note(text: string, sender: LentPool, isAmbiguous: boolean, isAborted: boolean): void {
       for (const one of open) one.isShared ||= isAmbiguous || one.owner !== sender;
       const steps = savepointsIn(text);

@@ -30,7 +30,7 @@ export interface StoreOptions extends RunOptions {
   onFailure: (attempt: Attempt, error: unknown) => void;
 }
 
-/** PostgreSQL caches 64 subtransactions per connection. Overflowing that cache would slow down every query on the server. */
+/** Each job uses a subtransaction. PostgreSQL caches only 64 per connection, and exceeding that would slow down every query on the server. */
 const MAX_JOBS = 50;
 /** A transaction stops taking jobs after this many milliseconds, so that slow jobs do not prolong the locks held by earlier jobs. */
 const TIME_FOR_JOBS = 100;
@@ -123,7 +123,7 @@ async function keepWrites(client: pg.ClientBase, { between }: Session, errors: r
 
 const completedOf = ({ attempt, completed = attempt }: Job): Attempt => completed;
 
-/** Settles the messages in `written` and ends the transaction. Afterward, `written` contains only the jobs that need a retry. */
+/** Settles the given jobs' messages and ends the transaction. Mutates the `written` array, leaving only the jobs that need a retry. */
 async function commit(client: pg.PoolClient, written: Job[], options: StoreOptions): Promise<Attempt[]> {
   const rollBack = () => client.query(`rollback; ${CLEAN_UP}`).then((): Attempt[] => []);
   const [first, second] = written;
@@ -181,7 +181,8 @@ async function sessionOf(client: pg.ClientBase): Promise<Session> {
   // Query the backend PID, because the driver does not know it when connected through a pooler.
   const [own] = await rowsOf<{ pid: number }>(client, 'select pg_backend_pid() as pid');
   const settings = await readSessionSettings(client);
-  // Reapplying TCP settings after each job is slow, so that waits until commit. Meanwhile, the idle transaction timeout detects a dead client.
+  // We reset the session after each `store` call, and must then reapply its settings. TCP settings are slow to apply, so we restore them
+  // only at commit. Until then, the idle transaction timeout detects a dead client.
   const needed = settings.filter((statement) => !/^set (tcp_|lock_timeout)/.test(statement));
   const between = ['release ingestion_store', RESET, ...needed, SHORT_WAIT, 'savepoint ingestion_store'].join('; ');
   const session = { pid: own?.pid, between, restore: ['reset session authorization', ...settings].join('; ') };
