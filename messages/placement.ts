@@ -44,7 +44,7 @@ function nameOf(key: unknown): string {
 }
 
 /** The group for deletions of rows whose group is unknown. Without a group, a deletion that should pause only its group would pause the lane. */
-const DELETED_ROWS = '(deleted rows)';
+export const DELETED_ROWS = '(deleted rows)';
 
 /** Returns the message's group. A deletion or an unreadable message has no data to derive a group from, so it keeps its source row's previous group. */
 export function groupOfContent(content: Content, groupOfRow?: string): string {

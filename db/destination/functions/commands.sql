@@ -68,6 +68,9 @@ begin
      where message_id = id;
     perform ingestion.look_again(array[id]);
     has_effect := true;
+  elsif m.state = 'waiting' and m.group_key <> '' and not exists (select from ingestion.line where message_id = id) then
+    -- The message became due while this command waited in the intake queue. It still goes before those that were sent after the command.
+    perform ingestion.look_again(array[id]);
   end if;
   if has_effect then
     insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));

@@ -5,6 +5,7 @@ import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { Arrived, Dead, Message } from '../../../messages/message.ts';
+import { DELETED_ROWS } from '../../../messages/placement.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { PLACEMENT } from '../scheduler/pending.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
@@ -219,7 +220,16 @@ export const edit: Transition<Selected> = {
 };
 /** Resends a dead letter that was already sent back to another program. */
 export const sendAgain: Transition<Selected> = { ...redrive, from: ['stored'] };
-export const discard: Transition<Selected> = { ...ACTION, from: ['dead'], to: 'discarded' };
+export const discard: Transition<Selected> = {
+  ...ACTION,
+  from: ['dead'],
+  to: 'discarded',
+  // A group key comes from a row's data, so it must not outlive the row's deletion.
+  set: {
+    ...ACTION.set,
+    group_key: `case when m.version is not null and m.content is null and m.group_key <> '' then '${DELETED_ROWS}' else m.group_key end`,
+  },
+};
 export const restore: Transition<Selected> = { ...ACTION, from: ['discarded'], to: 'dead' };
 
 /** Gives a redriven message a new ID, unless that ID is taken. The caller must notify the scheduler of the new ID. */

@@ -65,6 +65,9 @@ begin
      where message_id = id;
     perform ingestion.look_again(array[id]);
     has_effect := true;
+  elsif m.state = 'waiting' and m.group_key <> '' and not exists (select from ingestion.line where message_id = id) then
+    -- The message became due while this command waited in the intake queue. It still goes before those that were sent after the command.
+    perform ingestion.look_again(array[id]);
   end if;
   if has_effect then
     insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));
@@ -348,18 +351,22 @@ declare
 begin
   return array(
     with entries as materialized (
-      select a.spot, a.n, a.at > '-infinity' as is_timed, m.group_key, coalesce(nullif(a.at, '-infinity'), a.sent_at, m.due_at, a.at) as at
+      select a.spot, a.n, a.at > '-infinity' as is_timed, m.group_key,
+             -- The time of an operator's action is not a send time, so it must not pull timed entries ahead of the intake queue.
+             coalesce(nullif(a.at, '-infinity'), a.sent_at, case when m.operation is null and m.attempt = 0 then m.due_at end, a.at) as at
         from ((select ctid as spot, * from ingestion.arrivals where lane = of_lane and at > '-infinity' and at <= moment order by at, n limit quota)
               union all
               (select ctid, * from ingestion.arrivals where lane = of_lane and at = '-infinity' order by at, n limit quota)) a
         left join lateral (select * from ingestion.messages where message_id = a.message_id limit 1) m on true
     ), cut as (
-      -- Timed entries beyond the quota may belong before this immediate entry, so it has to wait, along with those behind it.
-      select min(n) from entries where not is_timed and at >= (select max(at) from entries where is_timed having count(*) = quota)
+      -- Timed entries beyond the quota may belong before the immediate entry `first_waiting`, so it has to wait, along with the rest of its group.
+      select *, min(n) filter (where not is_timed and at >= (select max(at) from entries where is_timed having count(*) = quota))
+                  over (partition by group_key) as first_waiting
+        from entries
     ), merged as (
       select *, min(n) filter (where not is_timed) over (partition by group_key order by at desc) as next_in_group,
              count(*) filter (where not is_timed) over () = quota as has_more_immediate
-        from entries where is_timed or (n >= (table cut)) is not true
+        from cut where is_timed or (n >= first_waiting) is not true
     )
     select spot from merged
      where not is_timed or group_key = '' or next_in_group is not null or at <= accepted_until and not has_more_immediate

@@ -4,6 +4,8 @@ import { laneOf } from '../../../messages/lanes.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
 import { registerIntake } from '../lanes.ts';
+import { change } from '../messages/change.ts';
+import { discard, redrive } from '../messages/transitions.ts';
 import { releaseGroup } from './later.ts';
 import { reportIntakeLag } from './pending.ts';
 import { pollLane } from './poll.ts';
@@ -31,6 +33,16 @@ async function openScheduler(rules: Partial<LaneRules> = {}) {
   return { ...script, lane, admit, runnable };
 }
 
+async function apply(action: typeof redrive, messageId: string) {
+  const text = 'select revision from ingestion.messages where message_id = $1';
+  const rows = await rowsOf<{ revision: number }>(pool, text, [messageId]);
+  return change(
+    pool,
+    action,
+    rows.map(({ revision }) => ({ messageId, revision, operation: randomUUID() })),
+  );
+}
+
 const inHours = (hours: number) => new Date(Date.now() + hours * HOUR);
 const many = (group: string, length: number) => Array.from({ length }, (_, n) => `${group}${n}`);
 
@@ -52,6 +64,38 @@ describe('a scheduled message that became due while no consumer ran', () => {
       expect(await scheduler.admit()).toEqual(['a1', 'a2', 'a3', 'a4', 'a5']);
     },
   );
+
+  test('is not pulled ahead of the intake queue by a redrive', async () => {
+    const scheduler = await openScheduler({ ordered: true });
+    await scheduler.accept(['a1']);
+    await scheduler.poll();
+    await scheduler.finish('a1', 'dead');
+    await scheduler.accept(['a3'], { at: inHours(1) });
+    await scheduler.pass(2 * HOUR);
+    await reportIntakeLag(pool, scheduler.lane, HOUR);
+    expect(await apply(redrive, scheduler.idOf('a1'))).toHaveLength(1);
+    await scheduler.admit();
+    await scheduler.accept(['a2'], { sentAt: Number(inHours(-2)) });
+    await scheduler.pass(HOUR);
+    expect(await scheduler.admit()).toEqual(['a1', 'a2', 'a3']);
+  });
+
+  test('stays behind an earlier message although a later one of another group was accepted first', async () => {
+    const scheduler = await openScheduler({ ordered: true });
+    await scheduler.accept(['a2', ...many('c', 2_100)], { at: inHours(1) });
+    await scheduler.pass(2 * HOUR);
+    await scheduler.accept(['b1']);
+    await scheduler.accept(['a1'], { sentAt: Number(inHours(-2)) });
+    expect(await scheduler.admit()).toEqual(['a1', 'a2']);
+  });
+
+  test('takes the position of a command to run it now, which has waited with it', async () => {
+    const scheduler = await openScheduler({ ordered: true });
+    await scheduler.accept(['a1'], { at: inHours(-1), sentAt: Number(inHours(-3)) });
+    await pool.query(`select ingestion.run_message_now($1, 0, 0, 'ann', null, null)`, [scheduler.idOf('a1')]);
+    await scheduler.accept(['a2'], { sentAt: Number(inHours(-2)) });
+    expect(await scheduler.admit()).toEqual(['a1', 'a2']);
+  });
 
   test('waits for the earlier messages in the intake queue, but not for a consumer that has stopped reporting', async () => {
     const scheduler = await openScheduler({ ordered: true });
@@ -124,6 +168,17 @@ describe.each([false, true])('a group that RetryLater holds (ordered: %s)', (ord
     expect(await releaseGroup(pool, scheduler.idOf('a3'), 'ann')).toBe(true);
     expect(await scheduler.poll()).toEqual(ordered ? ['a1'] : ['a1', 'a2', 'a3']);
   });
+});
+
+test('a discarded deletion does not keep the group key of its row', async () => {
+  const scheduler = await openScheduler();
+  await scheduler.accept(['a1']);
+  await scheduler.poll();
+  await scheduler.finish('a1', 'dead');
+  await scheduler.operate('a1', 'version = 2, content = null');
+  await apply(discard, scheduler.idOf('a1'));
+  const text = 'select group_key from ingestion.messages where lane = $1';
+  expect(await rowsOf(pool, text, [scheduler.lane])).toEqual([{ group_key: '(deleted rows)' }]);
 });
 
 test('a lease from another server is not mistaken for a probe, however high its number is', async () => {
