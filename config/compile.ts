@@ -155,7 +155,7 @@ async function write(file: string): Promise<string> {
 const PROJECT_PLUGIN: Plugin = {
   name: 'ours',
   setup: (compiler) => {
-    // Prepend constants with the original source path, so that compiled code can still find files relative to the source.
+    // Insert constants that hold the file's original path, so that compiled code can still find files relative to it.
     compiler.onLoad({ filter: /\.m?ts$/ }, async ({ path }) => {
       const [url, folder] = [pathToFileURL(path).href, dirname(path)].map((text) => JSON.stringify(text));
       const constants = `const urlOfSource = ${url}, folderOfSource = ${folder}, pathOfSource = ${JSON.stringify(path)};`;

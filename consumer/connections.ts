@@ -140,7 +140,7 @@ export function messagesOf({ content, properties }: ConsumeMessage): number {
   return Math.min(MAX_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MAX_IN_LIST : 1));
 }
 
-/** Whether the source has caught up as of this delivery. While it has more changes, it fills every delivery, so a partly filled one is the last. */
+/** Whether this delivery ends the source's backlog. A source sends full lists until it catches up, so a partial list is the last one. */
 function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
   const members = readCount(headers, HEADERS.members);
   return members > 1 && members < MAX_IN_LIST && readCount(headers, HEADERS.version) > 0;

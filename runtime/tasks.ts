@@ -68,9 +68,10 @@ function startTask(task: Task, logger: Logger, stop: AbortSignal) {
   function log(err: unknown): void {
     const fields = { err, task: name, failures };
     const isDue = !stop.aborted && performance.now() - warnedAt >= WARNING_INTERVAL;
-    if (!isDue || (warning === undefined && !isProgrammingError(err))) return logger.debug(fields, 'a task failed');
-    warnedAt = performance.now();
-    logFailure(logger, fields, warning ?? '');
+    if (isDue && (warning !== undefined || isProgrammingError(err))) {
+      warnedAt = performance.now();
+      logFailure(logger, fields, warning ?? '');
+    } else logger.debug(fields, 'a task failed');
   }
 
   function schedule(delay: number): void {

@@ -1,4 +1,4 @@
-// Up to release 1.2.0, the types guaranteed a `table` on every kind and an `answer` on every route. Configs that have both keep those types.
+// For backward compatibility: if every kind has a `table` and every route an `answer`, these fields are typed as required, as up to 1.2.0.
 import type { Config } from '../../config/define.ts';
 import type { AnsweringKind, Kinds, TableKind } from '../../messages/message-kind.ts';
 

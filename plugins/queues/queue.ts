@@ -107,7 +107,7 @@ export function faultsOfQueues(kinds: Kinds): string[] {
   return all.flatMap(({ kind, queue }, index) =>
     all.slice(0, index).flatMap((other) => {
       const both = `kinds "${other.kind.name}" and "${kind.name}"`;
-      // Two empty URLs do not necessarily refer to the same broker.
+      // An empty URL means that its variable is not set, so we cannot tell which broker was intended.
       const isSameBroker = queue.url !== '' && queue.url === other.queue.url;
       if (isSameBroker && typeof queue.name === 'string' && queue.name === other.queue.name)
         return `${both} both read the queue ${queue.name}, so each would get only a part of its messages. Use one kind with "on"`;

@@ -67,5 +67,5 @@ export async function readFormerKeys(
   const page = await readPageOfKeys(pool, table, await spellKeys(pool, shape, keys));
   const values = [entries.slice(0, page.rows.length).map(({ id }) => id)];
   const text = `delete from ${formerKeysOf(shape)} and id = any ($1::uuid[])`;
-  return { page, confirm: async () => void (await askSource(pool, text, values)) };
+  return { page, confirm: () => askSource(pool, text, values).then(() => undefined) };
 }

@@ -25,7 +25,7 @@ export interface PublishedTable extends Publishable {
   targets: readonly [Target, ...Target[]];
   /** All columns that appear in the table's messages, including the key columns. */
   published: readonly string[];
-  /** The catalog state used to detect migrations. We read it before the `shape` field, so that a migration between the two reads is not missed. */
+  /** The catalog state used to detect migrations. We query it before the table's shape, so that a migration in between is not missed. */
   definition: Definition;
   /** The checks that protect hidden data, and the source database's ID. Both date from when the table was opened. Undefined for plugin tables. */
   terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;

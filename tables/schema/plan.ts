@@ -64,7 +64,7 @@ function planChange(
   existing: Existing,
   { earlier, hasNewKey, remedy }: History,
 ): Creating | { refusal: string } {
-  // Earlier descriptions show that the copy may hold rows under a previous key. The `retire` command deletes descriptions, however, so we
+  // If there are earlier descriptions, the copy may hold rows under a previous key. The `retire` command deletes descriptions, however, so we
   // also check whether we created the table with a key that differs from the source's.
   const hasOldRows = earlier.length > 0 || (existing.isCreated && faultOfKey(description, existing) !== undefined);
   if (hasNewKey && hasOldRows && !existing.isRebuilt) return planRebuild(description, existing, earlier);

@@ -147,7 +147,7 @@ export async function feedTotalsTask(options: {
     const isNew = hasPluginChanged || content !== published;
     if (content !== published) feed.totals(totals);
     published = content;
-    // After a change, refresh the lists on the next run as well. If another process merges a further change into the totals, we may not notice it.
+    // Refresh the lists once more on the run after a change, in case another process has merged a later change that we did not detect.
     if (isNew || wasNew) for (const read of lists) feed.lists(await watched(read()));
     wasNew = isNew;
   };

@@ -122,7 +122,7 @@ export async function compareSamples(
   return failures;
 }
 
-/** If a hidden column was dropped, its values may have moved to a new column. Marks new columns that are all null, since they cannot leak anything. */
+/** Sets `isEmpty` on new, all-null columns of tables that have lost a hidden column. An empty column cannot hold the hidden values. */
 export async function markEmptyColumns(client: Database, catalog: Catalog, before: Inventory, rules: Rules) {
   const known = new Map(before.tables.map((one) => [one.id, one]));
   for (const { id, name, columns } of catalog.tables) {

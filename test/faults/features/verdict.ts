@@ -162,7 +162,8 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     /** Resolves when the checker finds nothing. Only a new low in the number of violations counts as progress, so the wait always ends. */
     async untilDrained(): Promise<void> {
       const fewest = { judge: Infinity, stores: Infinity };
-      for (let progressAt = Date.now(); ; await sleep(2_000)) {
+      for (let progressAt = Date.now(); ;) {
+        await sleep(2_000);
         let found = await judge();
         const phase = found.length > 0 ? 'judge' : 'stores';
         // Once the queues are empty, a late second effect would show.
