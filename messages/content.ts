@@ -15,7 +15,7 @@ import { type Mask, maskOf, maskOfBody } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
-import { groupOf } from './placement.ts';
+import { groupOf, timingOf } from './placement.ts';
 import type { Content, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
@@ -61,6 +61,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
     if (kind.group) content.group = groupOf(kind, message);
+    if (kind.priority ?? kind.debounce) content.timing = timingOf(kind, message);
     if (sendAt !== undefined && sendAt !== null && !isVersion) content.sendAt = timeIn('send_at', sendAt);
     return content;
   } catch (error) {
@@ -180,7 +181,7 @@ export function titleOf(kind: string, body: unknown, kinds: Kinds): string | und
 }
 
 /** Serializes a message. Throws a `BodyError` if a consumer would reject the message. */
-export function writeBody(kind: Pick<AnyKind, 'read' | 'check' | 'group'>, given: object): Buffer {
+export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given: object): Buffer {
   try {
     const text = writeJson(given, (name, value) => {
       if (isPlain(name) && (typeof value !== 'string' || isPlain(value))) return exactNumber(name, value);
@@ -190,6 +191,7 @@ export function writeBody(kind: Pick<AnyKind, 'read' | 'check' | 'group'>, given
     const message = kind.read(parseBody(body));
     kind.check?.(message);
     groupOf(kind, message);
+    timingOf(kind, message);
     return body;
   } catch (error) {
     if (error instanceof BodyError) throw error;

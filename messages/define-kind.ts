@@ -20,6 +20,7 @@ import type { From } from './from.ts';
 import {
   type AnsweringKind,
   type AnyKind,
+  type DebounceTimes,
   DEFAULT_ANSWER,
   type GroupKey,
   type HttpRoute,
@@ -96,6 +97,10 @@ export interface KindDefinition<
    * own limits. `metadata` describes the webhook or queue delivery, if any.
    */
   group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
+  /** Returns an integer from -10,000 to 10,000. Higher numbers start first within their lane and group. Other kinds have the priority 0. */
+  priority?: (data: OutputOf<Schema>, metadata: Metadata) => number;
+  /** Of the messages with one key that have not started, only the last runs. Runs of one key never overlap. A null key exempts a message. */
+  debounce?: DebounceTimes & { key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey };
   /** Schedules webhooks and queue messages, since their senders cannot specify a time. Return undefined to process the message immediately. */
   later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
   /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */
@@ -137,6 +142,9 @@ export interface KindDefinition<
   http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;
 }
 
+/** Rules out options that contradict each other. */
+type Compatible = { ordered?: false } | { priority?: never; debounce?: never };
+
 type MessageOf<Schema> = DataMessage<OutputOf<Schema>, InputOf<Schema>>;
 type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<string, unknown>>;
 
@@ -144,7 +152,7 @@ const OPTIONS = optionsOf<AnyDefinition>({
   ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1 },
-  ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1 },
+  ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1, priority: 1, debounce: 1 },
 });
 
 const ENVELOPE = {
@@ -161,7 +169,7 @@ export function defineKind<
   Result = [StepName] extends [never] ? OutputOf<Schema> : unknown,
   Results = unknown,
 >(
-  definition: KindDefinition<Schema, Column, Result, StepName, Results>,
+  definition: KindDefinition<Schema, Column, Result, StepName, Results> & Compatible,
 ): [Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>;
 export function defineKind(given: object): AnyKind {
   const definition = given as AnyDefinition;
@@ -204,6 +212,8 @@ export function defineKind(given: object): AnyKind {
     ...(migrations && { migrations }),
     ...(definition.group !== undefined && { group: onMessage(definition.group) }),
     ...(definition.later !== undefined && { later: onMessage(definition.later) }),
+    ...(definition.priority !== undefined && { priority: onMessage(definition.priority) }),
+    ...(definition.debounce !== undefined && { debounce: debounceOf(definition.debounce) }),
     ...(primary && { primary }),
     ...(retries && { retries }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
@@ -265,6 +275,9 @@ const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result)
   isSynchronous(given)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))
     : (given as never);
+
+const debounceOf = (given: NonNullable<AnyDefinition['debounce']>) =>
+  fieldsOf(given).key === undefined ? (given as never) : { ...given, key: onMessage(given.key) };
 
 function deletersOf(definition: AnyDefinition, data: DataSchema): Pick<AnyKind, 'onDelete' | 'storeDeletion'> {
   const { name, store, storeMany, onDelete, storeDeletion } = definition;

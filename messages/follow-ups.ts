@@ -7,7 +7,7 @@ import { InvalidMessageError } from './failure.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { lanesOf } from './lanes.ts';
 import { timeOf } from './later.ts';
-import { groupOf, NO_GROUP } from './placement.ts';
+import { placementOfBody } from './placement.ts';
 import type { Attempt, FollowUp, Message, Outcome } from './message.ts';
 import { envelopeOf, idOfKey } from './outgoing.ts';
 import type { FollowUpOptions, Send } from './send.ts';
@@ -70,9 +70,8 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
         `an attempt can send at most ${MAX_FOLLOW_UPS} messages, with ${MAX_MEBIBYTES} MiB in total. Send a few messages that each send a part`,
       );
     const parsed = parseBody(body);
-    const group = kind.group ? groupOf(kind, kind.read(parsed)) : NO_GROUP;
     const keptTitle = keptTitleOfBody(kind, parsed);
-    const placement = { lane: sending.laneOf(kind.name), group, at };
+    const placement = { lane: sending.laneOf(kind.name), ...placementOfBody(kind, parsed), at };
     traceparent ??= sending.spanOf(parent);
     bytes += body.length;
     const sentAt = performance.now();

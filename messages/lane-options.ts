@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
+import { faultOfJobOptions } from './job-options.ts';
 import type { AnyKind, LaneOptions, LimitOptions } from './message-kind.ts';
 
 /** `concurrency` is `Infinity` if unlimited. */
@@ -45,7 +46,8 @@ export function formatRate({ starts, milliseconds }: Rate): string {
 }
 
 /** Validates a single kind's options and returns the first error. */
-export const faultOfKind = (kind: AnyKind): string | undefined => faultOfLane(kind) ?? faultOfOrder(kind);
+export const faultOfKind = (kind: AnyKind): string | undefined =>
+  faultOfLane(kind) ?? faultOfOrder(kind) ?? faultOfJobOptions(kind);
 
 function faultOfLane(kind: AnyKind): string | undefined {
   const given = typeof kind.lane === 'string' ? undefined : kind.lane;

@@ -14,6 +14,8 @@ export interface Lane extends Limits {
   /** Limits across all consumers. The lane's own `concurrency` and `rate` are per consumer. */
   total: Limits;
   perGroup: Limits;
+  /** Set if any kind has a `priority`. The other kinds then wait in the scheduler too, or they would overtake it. */
+  hasPriorities?: true;
 }
 
 export const hasTotal = ({ total }: Pick<Lane, 'total'>): boolean =>
@@ -29,6 +31,7 @@ export function laneOf(name: string, users: readonly AnyKind[] = []): Lane {
     deadBlocks: !users.some(({ onDead }) => onDead === 'pass'),
     total: limitsOf(options.map(({ total }) => total)),
     perGroup: limitsOf(options.map(({ perGroup }) => perGroup)),
+    ...(users.some((kind) => kind.priority !== undefined) && { hasPriorities: true }),
   };
 }
 

@@ -44,9 +44,22 @@ export interface Kind<Message, Result = Row> extends KindOptions {
   check?(message: Message): void;
   /** Returns the message's group, such as its account or tenant, or null for no group. Groups are served round-robin. */
   group?(message: Message): GroupKey;
+  /** Returns an integer. Messages with higher numbers start first. */
+  priority?(message: Message): number;
+  debounce?: DebounceTimes & { key(message: Message): GroupKey };
   /** Sets the due time for webhooks and queue messages, since their senders cannot. Return undefined to run immediately. */
   later?(message: Message): When | undefined;
 }
+
+export interface DebounceTimes {
+  /** How long a message waits for a newer one, such as `5s`. With `0s`, it is only replaced while it waits for a free slot or an earlier run. */
+  wait: string;
+  /** The longest time that newer messages can postpone a run, counted from the first one. By default, there is no limit. */
+  maxWait?: string | undefined;
+}
+
+/** Whether the kind's messages have to be accepted in the order in which they were sent. Debouncing needs that to know which is the last. */
+export const needsSendOrder = ({ ordered, debounce }: AnyKind): boolean => ordered === true || debounce !== undefined;
 
 /** The members of `Kind` that do not depend on the message type. */
 export interface KindOptions {

@@ -23,6 +23,8 @@ export type Content =
       metadata?: Metadata;
       description?: string | undefined;
       group?: string;
+      /** @internal Only set if the kind has a priority or is debounced. */
+      timing?: Timing | undefined;
       /** The `send_at` field. Only used when the message is first accepted. */
       sendAt?: Date;
       /** @internal The parsed body. Only set if the data contains long numbers that were converted to strings. */
@@ -67,8 +69,15 @@ export interface Chunk {
   bytes: Buffer;
 }
 
-/** A message's lane and group in the scheduler. */
-export interface Placement {
+/** What a kind's `priority` and `debounce` say about one message. */
+export interface Timing {
+  priority?: number | undefined;
+  /** `key` is a UUID, and the times are in milliseconds. */
+  debounce?: { key: string; wait: number; maxWait: number | undefined } | undefined;
+}
+
+/** A message's lane and group in the scheduler. The timing is only written, and is not read back with the row. */
+export interface Placement extends Timing {
   lane: string;
   group: string;
   /** When a scheduled message is due. */

@@ -1,9 +1,10 @@
-// Decides which messages use the scheduler, and in which group.
-import { BodyError } from './body.ts';
+// Decides which messages use the scheduler, in which group, and with which priority and debounce key.
+import { parseDuration } from '../runtime/configuration.ts';
+import { BodyError, idOfName } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
 import type { AnyKind } from './message-kind.ts';
 import { hasTotal, type Lanes } from './lanes.ts';
-import type { Content, Placement } from './message.ts';
+import type { Content, Placement, Timing } from './message.ts';
 
 export const isScheduled = (placement: Placement | undefined): boolean => (placement?.at?.getTime() ?? 0) > Date.now();
 
@@ -20,21 +21,59 @@ const LONGEST_KEY = 255;
  * Calls a kind's `group` function with a validated message. Throws a `BodyError` if the result is not a valid key. Undefined is invalid, because
  * a misspelled field would otherwise silently disable ordering.
  */
-export function groupOf(kind: Pick<AnyKind, 'group'>, message: unknown): string {
-  if (!kind.group) return NO_GROUP;
-  let key: unknown;
-  try {
-    key = kind.group(message);
-  } catch (error) {
-    throw new BodyError(`the function group has thrown an error: ${textOf(error)}`);
+export const groupOf = (kind: Pick<AnyKind, 'group'>, message: unknown): string =>
+  kind.group ? (keyOf('group', () => kind.group?.(message), 'no group') ?? NO_GROUP) : NO_GROUP;
+
+/** The scheduler keeps the priority in the upper 16 bits of a queue position. */
+const MAX_PRIORITY = 10_000;
+
+/** Calls a kind's `priority` and `debounce.key` with a validated message. Throws a `BodyError` if a result is invalid. */
+export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
+  const { name, aliases, debounce } = kind;
+  const timing: Timing = {};
+  if (kind.priority) {
+    const priority = resultOf('priority', () => kind.priority?.(message));
+    if (typeof priority !== 'number' || !Number.isInteger(priority) || Math.abs(priority) > MAX_PRIORITY)
+      throw new BodyError(
+        `the function priority has returned ${nameOf(priority)}. It must return an integer from -${MAX_PRIORITY} to ${MAX_PRIORITY}`,
+      );
+    timing.priority = priority;
   }
-  if (key === null) return NO_GROUP;
+  const key = debounce && keyOf('debounce.key', () => debounce.key(message), 'a message that always runs');
+  if (debounce && key !== undefined)
+    timing.debounce = {
+      key: idOfName(JSON.stringify(['debounce', aliases?.[0] ?? name, key])),
+      wait: parseDuration(debounce.wait),
+      maxWait: debounce.maxWait === undefined ? undefined : parseDuration(debounce.maxWait),
+    };
+  return timing;
+}
+
+/** Returns the group and the timing of a valid body. */
+export function placementOfBody(kind: AnyKind, parsed: unknown): Omit<Placement, 'lane'> {
+  if (!kind.group && !kind.priority && !kind.debounce) return { group: NO_GROUP };
+  const message = kind.read(parsed);
+  return { group: groupOf(kind, message), ...timingOf(kind, message) };
+}
+
+function keyOf(option: string, call: () => unknown, meaningOfNull: string): string | undefined {
+  let key = resultOf(option, call);
+  if (key === null) return undefined;
   if (typeof key === 'bigint' || (typeof key === 'number' && Number.isSafeInteger(key))) key = String(key);
   if (typeof key === 'string' && key !== '' && isPlain(key) && Buffer.byteLength(key) <= LONGEST_KEY) return key;
-  if (key instanceof Promise) key.catch(() => undefined);
   throw new BodyError(
-    `the function group has returned ${nameOf(key)}. It must return a text of 1 to ${LONGEST_KEY} bytes, an integer, or null for no group`,
+    `the function ${option} has returned ${nameOf(key)}. It must return a text of 1 to ${LONGEST_KEY} bytes, an integer, or null for ${meaningOfNull}`,
   );
+}
+
+function resultOf(option: string, call: () => unknown): unknown {
+  try {
+    const result = call();
+    if (result instanceof Promise) result.catch(() => undefined);
+    return result;
+  } catch (error) {
+    throw new BodyError(`the function ${option} has thrown an error: ${textOf(error)}`);
+  }
 }
 
 function nameOf(key: unknown): string {
@@ -57,13 +96,15 @@ export function groupOfContent(content: Content, groupOfRow?: string): string {
 export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, at?: Date): Placement => ({
   lane: lanes.of(kind),
   group: groupOfContent(content),
+  ...('message' in content && content.timing),
   ...(at && { at }),
 });
 
 /** Whether all readable messages of a kind use the scheduler. */
 export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   const lane = lanes.all.get(lanes.of(kind.name));
-  return kind.group !== undefined || (lane !== undefined && hasTotal(lane));
+  if (lane && (hasTotal(lane) || lane.hasPriorities)) return true;
+  return kind.group !== undefined || kind.debounce !== undefined;
 }
 
 /** Returns undefined if the message bypasses the scheduler. Unreadable messages always do, because no handler will run. */

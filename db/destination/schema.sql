@@ -154,7 +154,7 @@ CREATE TABLE ingestion.messages (
   first_seen_at timestamp with time zone NOT NULL DEFAULT now(),
   changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
   row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
-  erased_cycle integer,
+  erased_cycle integer, priority integer, debounce json,
   CONSTRAINT messages_pkey PRIMARY KEY (message_id),
   CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),

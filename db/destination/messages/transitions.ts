@@ -104,6 +104,8 @@ type Placed = Pick<Arrived, 'messageId' | 'placement'>;
 const TAKES_PLACEMENT = {
   lane: 'coalesce(i.lane, m.lane)',
   group_key: `case when i.lane is null then m.group_key else coalesce(i.group_key, '') end`,
+  priority: 'case when i.lane is null then m.priority else i.priority end',
+  debounce: 'case when i.lane is null then m.debounce else i.debounce end',
 };
 const PLACES = { from: ['waiting'], input: PLACEMENT, set: TAKES_PLACEMENT } as const;
 

@@ -10,6 +10,8 @@ export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
   lane: ['text', ({ placement }) => placement?.lane],
   group_key: ['text', ({ placement }) => placement?.group],
   at: ['timestamptz', ({ placement }) => placement?.at?.getTime()],
+  priority: ['int4', ({ placement }) => placement?.priority],
+  debounce: ['json', ({ placement }) => placement?.debounce && JSON.stringify(placement.debounce)],
 };
 
 /** Derives a waiting message's `lane`, `group_key` and `due_at` from the `PLACEMENT` columns, which encode an empty key as null. */

@@ -1,0 +1,39 @@
+// Validates the options that decide when and for how long a kind's messages run.
+import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
+import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
+import { fieldsOf } from './body.ts';
+import type { AnyKind } from './message-kind.ts';
+
+/** JavaScript callers can pass anything. */
+type Unchecked = Partial<Record<keyof AnyKind, unknown>>;
+
+/** Returns the first error. */
+export const faultOfJobOptions = (kind: Unchecked): string | undefined =>
+  [faultOfPriority, faultOfDebounce].map((check) => check(kind)).find((fault) => fault !== undefined);
+
+function faultOfPriority({ priority, ordered }: Unchecked): string | undefined {
+  if (priority === undefined) return undefined;
+  if (!isSynchronous(priority))
+    return 'priority must be a synchronous function, such as priority: (job) => (job.isUrgent ? 1 : 0)';
+  return ordered ? 'priority would let messages overtake each other. Remove priority, or ordered' : undefined;
+}
+
+function faultOfDebounce({ debounce, ordered }: Unchecked): string | undefined {
+  if (debounce === undefined) return undefined;
+  const { key, wait, maxWait = wait } = fieldsOf(debounce);
+  const fault =
+    faultOfOptions('debounce', debounce, ['key', 'wait', 'maxWait']) ??
+    faultOfTime('debounce.wait', wait, '0s', '1y') ??
+    faultOfTime('debounce.maxWait', maxWait, '0s', '1y');
+  if (fault !== undefined) return fault;
+  if (!isSynchronous(key)) return 'debounce.key must be a synchronous function, such as key: (page) => page.id';
+  if (parseDuration(String(maxWait)) < parseDuration(String(wait)))
+    return 'debounce.maxWait must be at least as long as debounce.wait';
+  return ordered ? 'debounce would let messages overtake each other. Remove debounce, or ordered' : undefined;
+}
+
+function faultOfTime(path: string, given: unknown, shortest: string, longest: string): string | undefined {
+  if (typeof given !== 'string' || !isDuration(given)) return `${path} must be a duration such as '5s', '10m' or '2h'`;
+  const fault = faultOfDuration(given, shortest, longest);
+  return fault && `${path} ${fault}`;
+}
