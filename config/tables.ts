@@ -65,7 +65,8 @@ export function faultsOfTables(sources: Sources): string[] {
 const faultOfOrder = ({ kind }: AttachedTable): string | undefined =>
   kind.ordered
     ? `kind "${kind.name}" is ordered, but changes of a table are merged and have no order. Remove ordered, or send events with ingestion.send`
-    : undefined;
+    : kind.debounce &&
+      `kind "${kind.name}" has debounce, but one row cannot replace another. Let its handler send a follow-up to a debounced kind`;
 
 function faultOfDeletes({ kind, deletes }: AttachedTable): string | undefined {
   if (!['keep', 'follow'].includes(deletes)) return 'deletes must be "keep" or "follow"';

@@ -2,7 +2,7 @@ import { beginVersions, raiseVersions } from '../db/destination/messages/version
 import type { Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
 import type { Lanes } from '../messages/lanes.ts';
-import { groupOfContent } from '../messages/placement.ts';
+import { groupOfContent, placeInScheduler } from '../messages/placement.ts';
 import type { KeptMessage } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { recordInQueue } from '../rabbitmq/attempt-records.ts';
@@ -30,11 +30,9 @@ export async function supersede(
   const withPlacement = ({ row, arrived }: NewerVersion) => {
     if (!row.placement) return { row, arrived };
     // A discarded row's deletion never runs, so it must not retain a group key derived from the deleted data.
-    const group = groupOfContent(
-      contentOf(arrived, kinds),
-      row.state === 'discarded' ? undefined : row.placement.group,
-    );
-    return { row, arrived: { ...arrived, placement: { lane: lanes.of(arrived.kind), group } } };
+    const content = contentOf(arrived, kinds);
+    const group = groupOfContent(content, row.state === 'discarded' ? undefined : row.placement.group);
+    return { row, arrived: { ...arrived, placement: { ...placeInScheduler(arrived.kind, content, lanes), group } } };
   };
   const changed = newer.filter(({ row, arrived }) => !isSameVersion(row, arrived));
   const same = newer.filter(({ row, arrived }) => isSameVersion(row, arrived));

@@ -157,7 +157,7 @@ async function withSharedIntake(
   topology: Topology,
   { lanes, target }: Settings & { target: Target },
 ): Promise<Topology> {
-  if (lanes.all.get(PRIMARY_LANE)?.ordered) return topology;
+  if (lanes.orderedIn(PRIMARY_LANE).length > 0) return topology;
   const shared = intakeTopology(connection, lanes, [PRIMARY_LANE]);
   const missing = await findMissingPermissions(connection, shared);
   if (missing.length === 0) return withIntake(topology, shared);
@@ -197,8 +197,10 @@ async function checkTopology(report: Report, connection: BrokerConnection, topol
 }
 
 async function checkBacklog(report: Report, connection: BrokerConnection, { lanes }: Settings): Promise<void> {
-  const names = [...lanes.all.values()].flatMap(({ name, ordered }) =>
-    ordered || name === PRIMARY_LANE ? [laneQueue(name), intakeQueue(name)] : [laneQueue(name)],
+  const names = [...lanes.all.keys()].flatMap((name) =>
+    lanes.orderedIn(name).length > 0 || name === PRIMARY_LANE
+      ? [laneQueue(name), intakeQueue(name)]
+      : [laneQueue(name)],
   );
   for (const name of names) {
     const queue = await readQueue(connection, name).catch(() => undefined);

@@ -1,5 +1,5 @@
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { type AnyKind, type Kinds, namesOf, primaryKindOf } from './message-kind.ts';
+import { type AnyKind, type Kinds, namesOf, needsSendOrder, primaryKindOf } from './message-kind.ts';
 import { faultOfKind, faultOfSharing, type Limits, limitsOf, optionsOfLane } from './lane-options.ts';
 
 export type { Limits, Rate } from './lane-options.ts';
@@ -46,9 +46,9 @@ export interface Lanes {
   kindsIn: (lane: string) => string[];
   /** Like `kindsIn`, but includes aliases. */
   namesIn: (lane: string) => string[];
-  /** Like `namesIn`, but only for ordered kinds. */
+  /** Like `namesIn`, but only for kinds that have to be accepted in order, and therefore use the lane's intake queue. */
   orderedIn: (lane: string) => string[];
-  /** Returns undefined if the kind is not in the config. */
+  /** Whether the kind has to be accepted in order. Returns undefined if it is not in the config. */
   isOrdered: (kind: string) => boolean | undefined;
   /** Returns the kinds that are not in the config. Consumers with a different config may serve their lanes. */
   unknownAmong: (kinds: readonly string[]) => string[];
@@ -73,10 +73,10 @@ export function lanesOf(kinds: Kinds): Lanes {
     of: (kind) => nameOf(kinds.get(kind)),
     kindsIn: (lane) => using(lane).map(({ name }) => name),
     namesIn: (lane) => using(lane).flatMap(namesOf),
-    orderedIn: (lane) => using(lane).flatMap((kind) => (kind.ordered ? namesOf(kind) : [])),
+    orderedIn: (lane) => using(lane).flatMap((kind) => (needsSendOrder(kind) ? namesOf(kind) : [])),
     isOrdered(name) {
       const kind = kinds.get(name);
-      return kind && kind.ordered === true;
+      return kind && needsSendOrder(kind);
     },
     unknownAmong: (given) => given.filter((kind) => !kinds.get(kind)),
   };

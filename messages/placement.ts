@@ -49,9 +49,12 @@ export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
   return timing;
 }
 
+export const isPlacedByData = (kind: AnyKind | undefined): boolean =>
+  kind?.group !== undefined || kind?.priority !== undefined || kind?.debounce !== undefined;
+
 /** Returns the group and the timing of a valid body. */
 export function placementOfBody(kind: AnyKind, parsed: unknown): Omit<Placement, 'lane'> {
-  if (!kind.group && !kind.priority && !kind.debounce) return { group: NO_GROUP };
+  if (!isPlacedByData(kind)) return { group: NO_GROUP };
   const message = kind.read(parsed);
   return { group: groupOf(kind, message), ...timingOf(kind, message) };
 }

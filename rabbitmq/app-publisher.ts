@@ -6,7 +6,7 @@ import { writeBody } from '../messages/content.ts';
 import { InvalidMessageError, TransientError } from '../messages/failure.ts';
 import { FOLLOW_UP_SOURCE } from '../messages/follow-ups.ts';
 import type { DataMessage } from '../messages/define-kind.ts';
-import type { AnyKind, Kind } from '../messages/message-kind.ts';
+import { type AnyKind, type Kind, needsSendOrder } from '../messages/message-kind.ts';
 import { laneNameOf } from '../messages/lanes.ts';
 import { timeOf, type When } from '../messages/later.ts';
 import { envelopeOf, idOfKey } from '../messages/outgoing.ts';
@@ -292,7 +292,7 @@ type Prepared = Unrouted & { messageId: string };
 
 function routeOf(kind: AnyKind | string, needsIntake: boolean): Route {
   if (typeof kind === 'string') return { kind, lane: kind, isOrdered: undefined, needsIntake };
-  const isOrdered = kind.ordered === true;
+  const isOrdered = needsSendOrder(kind);
   return { kind: kind.name, lane: laneNameOf(kind), isOrdered, needsIntake: needsIntake || isOrdered };
 }
 

@@ -140,8 +140,8 @@ export const sourceTopology = (broker: Broker, lanes: readonly string[] = [PRIMA
   bindings: lanes.map((lane) => bindingOf(broker, ORDERS_EXCHANGE, laneQueue(lane), laneKey(lane))),
 });
 
-export const orderedLanesOf = ({ all }: Lanes): string[] =>
-  [...all.values()].flatMap(({ name, ordered }) => (ordered ? name : []));
+export const orderedLanesOf = ({ all, orderedIn }: Lanes): string[] =>
+  [...all.keys()].filter((name) => orderedIn(name).length > 0);
 
 /**
  * The intake queues and bindings for the given lanes. We never remove bindings, because a consumer with an outdated config could then

@@ -4,7 +4,14 @@ import Type from 'typebox';
 import { type Acceptance, createRequestStore } from '../../db/destination/messages/requests.ts';
 import { isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
 import { readContent, titleOf } from '../../messages/content.ts';
-import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, namesOf, type Query } from '../../messages/message-kind.ts';
+import {
+  type AnyKind,
+  DEFAULT_ANSWER,
+  type HttpRoute,
+  namesOf,
+  type Query,
+  needsSendOrder,
+} from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
 import { isScheduled, placementOf, usesScheduler } from '../../messages/placement.ts';
@@ -41,7 +48,7 @@ export function registerIntake(app: HttpServer, services: Services, messagePath 
 export interface Received {
   kind: AnyKind;
   data: unknown;
-  /** The idempotency key. Without a key, requests are deduplicated by their data, unless the kind is ordered. */
+  /** The idempotency key. Without a key, requests are deduplicated by their data, unless the kind is ordered or debounced. */
   key?: string | undefined;
   when?: When | undefined;
   /** The sender's username. */
@@ -66,8 +73,8 @@ function createAccept(services: Services): Accept {
   return async (request, reply, { kind, data: given, key, when = {}, owner, complete }) => {
     const at = requestedTime(when);
     const asked = at && (when.delay ?? at.toISOString());
-    // Never deduplicate ordered kinds by body. In a sequence such as lock, unlock, lock, the repeated body is a new event.
-    const name = key !== undefined ? { key } : kind.ordered ? { key: randomUUID() } : { body: given, asked };
+    // Never deduplicate ordered or debounced kinds by body. In a sequence such as lock, unlock, lock, the repeated body is a new event.
+    const name = key !== undefined ? { key } : needsSendOrder(kind) ? { key: randomUUID() } : { body: given, asked };
     const bodyWith = (data: unknown) =>
       rememberingLast((id: string) => bodyOf(kind, envelopeOf({ id, source: HTTP_SOURCE, data }), refuse));
     const idUnder = (type: string, ...period: number[]) => idOfRequest(type, owner, name, ...period);
@@ -136,8 +143,9 @@ const Accepted = Type.Object(
   {
     message_id: Type.String(),
     message: Type.String({ description: 'A sentence to show to the user.' }),
-    state: Type.Enum(['waiting', 'stored', 'dead', 'discarded'], {
-      description: 'State of the message. For a repeated request, how far the first one has come.',
+    state: Type.Enum(['waiting', 'stored', 'dead', 'discarded', 'deleted'], {
+      description:
+        'State of the message. For a repeated request, how far the first one has come. deleted: a newer message of a debounced kind has replaced it.',
     }),
     due_at: Type.Optional(Time('When the message is due. Only for a new request with `delay` or `at`')),
     received_at: Type.Optional(Time('When the first request was received. Only for a repeated request')),
@@ -168,7 +176,7 @@ const Headers = Type.Object({
       maxLength: 255,
       description:
         'Repeat a request with the same key, and it is processed once. A key expires after `IDEMPOTENCY_KEY_TTL`. Without ' +
-        'a key, the same body counts as a repetition for `REPEATED_BODY_TTL`, unless the first message has failed or the kind is ordered.',
+        'a key, the same body counts as a repetition for `REPEATED_BODY_TTL`, unless the first message has failed or the kind is ordered or debounced.',
     }),
   ),
 });

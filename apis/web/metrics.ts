@@ -70,7 +70,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
     ),
     unaccounted: gauge(
       'storefront_source_unaccounted_messages',
-      'Received messages that are not waiting, stored, dead or discarded.',
+      'Received messages that are not waiting, stored, dead, discarded or replaced.',
       'source',
     ),
     queueBacklog: gauge(

@@ -20,10 +20,11 @@ const COLUMNS = [
   'dead',
   'discarded',
   'filtered',
+  'replaced',
   'difference',
 ] as const;
 /** These columns are hidden when they are zero for every source. */
-const NONE = { scheduled: 0, blocked: 0, filtered: 0 };
+const NONE = { scheduled: 0, blocked: 0, filtered: 0, replaced: 0 };
 
 /** Fetches the balance from the web process at `url`, which defaults to the configured URL. The returned `code` is an `EXIT` value. */
 export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
@@ -53,7 +54,7 @@ export const titleOfSource = (source: string): string =>
   source === RELEASED_SERVICES.web && !isDemonstration() ? '(HTTP)' : source;
 
 const RECEIVED_COLUMNS = [
-  ...(['received', 'waiting', ...RESTING, 'stored', 'dead', 'discarded'] as const),
+  ...(['received', 'waiting', ...RESTING, 'stored', 'dead', 'discarded', 'replaced'] as const),
   ...(['difference', 'duplicates', 'ignored', 'backlog'] as const),
 ];
 

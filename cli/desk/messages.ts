@@ -37,7 +37,7 @@ export async function findMessages(
       { title: 'ID', of: ({ message_id: id }) => id },
       { title: 'changed', of: ({ changed_at: at }) => ago(at), isRight: true },
       { title: 'kind', of: (message) => message.kind },
-      { title: 'state', of: (message) => message.state },
+      { title: 'state', of: ({ state, reason }) => (reason === 'replaced' ? reason : state) },
       { title: 'matched', of: ({ matched }) => matched, isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
     ],

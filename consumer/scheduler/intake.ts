@@ -7,7 +7,7 @@ import { openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { declareTopology } from '../../rabbitmq/declare.ts';
 import { readQueueDepth } from '../../rabbitmq/management.ts';
 import { type OrderedSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
-import { intakeQueue, intakeTopology, orderedKey, realName } from '../../rabbitmq/topology.ts';
+import { intakeQueue, intakeTopology, orderedKey, orderedLanesOf, realName } from '../../rabbitmq/topology.ts';
 import { follow, pause } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { publishContextOf, type SharedContext } from '../lane.ts';
@@ -36,11 +36,12 @@ export async function openIntakes(
 ): Promise<(() => Promise<void>)[]> {
   const { pool, logger } = context;
   const earlier = new Set((await readLanes(pool)).flatMap(({ name, hasIntake }) => (hasIntake ? name : [])));
-  const wanted = served.filter(({ name, ordered }) => ordered || name === PRIMARY_LANE || earlier.has(name));
+  const required = orderedLanesOf(context.lanes);
+  const wanted = served.filter(({ name }) => required.includes(name) || name === PRIMARY_LANE || earlier.has(name));
   const opened = wanted.map(async (lane) => {
     const run = await openIntake(lane, context, closers).catch((error: unknown) => {
       // Tolerate a 403 on unordered lanes: the RabbitMQ user's permissions may cover only the queues that earlier releases used.
-      if (lane.ordered || replyCodeOf(error) !== 403) throw error;
+      if (required.includes(lane.name) || replyCodeOf(error) !== 403) throw error;
       const queue = realName(context.configuration.rabbitmq, intakeQueue(lane.name));
       logger.warn(
         { err: error },

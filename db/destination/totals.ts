@@ -17,7 +17,7 @@ export interface Total {
   state: MessageState;
   /** The attempt number on which these messages succeeded. Null unless their state is `stored`. */
   attempt: number | null;
-  /** The reason for dead or discarded messages. In other states, this is `filtered`, `scheduled` or null. */
+  /** The reason for dead or discarded messages. In other states, this is `filtered`, `replaced`, `scheduled` or null. */
   reason: string | null;
   messages: number;
   /** Total value of the stored messages, as a decimal string. */
@@ -59,7 +59,7 @@ export async function countSettled(pool: Pool): Promise<Map<string, Settled>> {
 }
 
 /** The balance of a webhook source or another program's queue. The `received` count includes only new messages. */
-export type ReceivedBook = { source: string; ignoredTypes?: Record<string, number> | null } & Record<
+export type ReceivedBook = { source: string; replaced?: number; ignoredTypes?: Record<string, number> | null } & Record<
   'received' | 'duplicates' | 'ignored' | 'waiting' | 'stored' | 'dead' | 'discarded',
   number
 >;
@@ -79,7 +79,8 @@ export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Pro
              coalesce(sum(t.messages) filter (where t.state = 'waiting'), 0)::float8 as waiting,
              coalesce(sum(t.messages) filter (where t.state = 'stored'), 0)::float8 as stored,
              coalesce(sum(t.messages) filter (where t.state = 'dead'), 0)::float8 as dead,
-             coalesce(sum(t.messages) filter (where t.state = 'discarded'), 0)::float8 as discarded
+             coalesce(sum(t.messages) filter (where t.state = 'discarded'), 0)::float8 as discarded,
+             coalesce(sum(t.messages) filter (where t.reason = 'replaced'), 0)::float8 as replaced
         from (select source, sum(received)::float8 as received, sum(duplicates)::float8 as duplicates, sum(ignored)::float8 as ignored
                 from (select source, received, duplicates, ignored from ingestion.received_totals
                       union all select unnest($1::text[]), 0, 0, 0) c group by source) r

@@ -44,7 +44,9 @@ export const orderSourcePlugin: Plugin = {
   launcher: sourceLauncher,
   source: ORDER_SOURCE,
   faults: (kinds) =>
-    kinds.get(ORDER_TYPE)?.ordered
-      ? [`kind "${ORDER_TYPE}" is ordered, but its messages are rows of a table, which have no order. Remove ordered`]
-      : [],
+    Object.entries({ ordered: 'is ordered', debounce: 'has debounce' }).flatMap(([option, has]) =>
+      kinds.get(ORDER_TYPE)?.[option as 'ordered' | 'debounce']
+        ? `kind "${ORDER_TYPE}" ${has}, but its messages are rows of a table, which have no order. Remove ${option}`
+        : [],
+    ),
 };

@@ -2,7 +2,7 @@
 import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
 import type { PluginChecks } from '../../doctor/doctor.ts';
 import type { Report } from '../../doctor/finding.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
+import { type Kinds, needsSendOrder } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import {
   type BrokerAccess,
@@ -75,14 +75,14 @@ async function checkQueue(
       .then(() => readQueue(connection, name).catch(unlessRefused))
       .catch(unlessMissing);
     if (state === 'refused')
-      report[kind.ordered ? 'problem' : 'warning']('queue', `queue ${name} exists, but ${NO_COUNTS}`);
+      report[needsSendOrder(kind) ? 'problem' : 'warning']('queue', `queue ${name} exists, but ${NO_COUNTS}`);
     else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
       // Count other programs' consumers by subtracting ours. For an ordered kind, at most one of ours subscribes, and it stops if any other does.
-      const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
+      const others = state.consumers - (needsSendOrder(kind) ? Math.min(own, 1) : own);
       if (others > 0)
-        report[kind.ordered ? 'problem' : 'warning'](
+        report[needsSendOrder(kind) ? 'problem' : 'warning'](
           'consumers',
           `queue ${name} has consumers that are not ours (${others}), and each message goes to only one consumer: stop them, or ` +
             'get a copy of each message with from: { exchange, routingKey }',

@@ -4,6 +4,7 @@ import type { ConsumerPart, PartContext } from '../../consumer/plugin.ts';
 import { createIgnoredLog } from '../../messages/ignored.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import type { Batch } from '../../messages/inlet.ts';
+import { needsSendOrder } from '../../messages/message-kind.ts';
 import { hasRetention, heartbeatIntervalOf } from '../../messages/retention.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../../rabbitmq/declare.ts';
@@ -85,7 +86,7 @@ async function consumeQueue(
   const logIgnored = createIgnoredLog(kind, logger);
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
-  const soleReader = kind.ordered ? createSoleReader(queue, pool) : undefined;
+  const soleReader = needsSendOrder(kind) ? createSoleReader(queue, pool) : undefined;
 
   const problems = new Map<Step, string>();
   let isStarting = true;

@@ -69,7 +69,7 @@ export function registerBalance(app: HttpServer, { guard }: Services, read: () =
   const schema = {
     tags: ['balance'],
     summary:
-      'Check for each source that rows = unpublished + in flight + scheduled + blocked + stored + dead + discarded + filtered',
+      'Check for each source that rows = unpublished + in flight + scheduled + blocked + stored + dead + discarded + filtered + replaced',
     description:
       'Nothing is in flight in a quiet system, so remaining rows are unaccounted for. If rows are missing, it takes 12 s ' +
       'with empty queues until the system counts as quiet. Repeat the request until then.',
@@ -164,6 +164,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   const counted = new Map(totals.sources.map((one) => [one.source, one]));
   const active = [
     ...totals.sources.filter((one) => one.stored > 0),
+    ...reads.totals.filter((one) => one.reason === 'replaced'),
     ...resting.filter((one) => one.scheduled + one.blocked > 0),
   ];
   const known = new Set([...states.keys(), ...active.map(({ source }) => source)]);
@@ -177,9 +178,10 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     const verified = reads.sources.has(source) ? verifiedOf(source, tables, reads.verifications) : [];
     const drift = reads.drift?.flatMap(({ table, reason, ...one }) => (one.source === source ? { table, reason } : []));
     const failedDeletions = reads.failedDeletions?.get(source) ?? 0;
-    const outside = reads.totals.filter((one) => one.source === source && one.reason === 'filtered');
-    const filtered = sumOf(outside, 'messages');
-    const accounted = stored + dead + discarded + filtered + scheduled + blocked - failedDeletions;
+    const withReason = (reason: string) => reads.totals.filter((one) => one.source === source && one.reason === reason);
+    const filtered = sumOf(withReason('filtered'), 'messages');
+    const replaced = receiver?.replaced ?? sumOf(withReason('replaced'), 'messages');
+    const accounted = stored + dead + discarded + filtered + replaced + scheduled + blocked - failedDeletions;
     return {
       source,
       has_api: states.has(source),
@@ -194,6 +196,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       dead,
       discarded,
       ...(filtered > 0 && { filtered }),
+      ...(replaced > 0 && { replaced }),
       ...(scheduled > 0 && { scheduled }),
       ...(blocked > 0 && { blocked }),
       // Unknown if a table is stopped, because its rows may be missing from the count.

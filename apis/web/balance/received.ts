@@ -25,7 +25,7 @@ export const ReceivedBalance = named('ReceivedBalance', {
   waiting: Type.Integer({ description: 'Messages that wait for an attempt, except scheduled and blocked ones.' }),
   unaccounted: Type.Integer({
     description:
-      'messages - waiting - scheduled - blocked - stored - dead - discarded. It is exact even while the system is not quiet.',
+      'messages - waiting - scheduled - blocked - stored - dead - discarded - replaced. It is exact even while the system is not quiet.',
   }),
   duplicates: Type.Integer({ description: 'Deliveries that repeated a message.' }),
   ignored: Type.Integer({ description: 'Events of a type without a handler.' }),
@@ -41,8 +41,8 @@ export type ReceivedBalance = Static<typeof ReceivedBalance>;
 export type ReceivedSource = ReceivedBook & Pick<ReceivedBalance, 'queues'>;
 
 export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
-  const { received, waiting, stored, dead, discarded, duplicates, ignored, queues } = source;
-  const unaccounted = received - waiting - stored - dead - discarded;
+  const { received, waiting, stored, dead, discarded, replaced = 0, duplicates, ignored, queues } = source;
+  const unaccounted = received - waiting - stored - dead - discarded - replaced;
   const ignored_types = Object.entries(source.ignoredTypes ?? {})
     .map(([type, events]) => ({ type, events }))
     .sort((a, b) => b.events - a.events);

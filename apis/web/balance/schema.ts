@@ -102,6 +102,11 @@ export const Balance = named('Balance', {
           description: 'Rows that do not meet the condition `where` of their kind. Missing if there are none.',
         }),
       ),
+      replaced: Type.Optional(
+        Type.Integer({
+          description: 'Messages of debounced kinds that a newer one has replaced. Missing if there are none.',
+        }),
+      ),
       scheduled: Type.Optional(
         Type.Integer({
           description: 'Messages that were sent for later and are not due yet. Missing if there are none.',
@@ -114,7 +119,7 @@ export const Balance = named('Balance', {
       ),
       in_flight: nullable(
         Type.Integer(),
-        'Published rows that are neither stored, filtered, scheduled, blocked, nor dead letters. Negative if more messages are settled than there are rows. Null if the rows cannot be counted.',
+        'Published rows that are neither stored, filtered, replaced, scheduled, blocked, nor dead letters. Negative if more messages are settled than there are rows. Null if the rows cannot be counted.',
       ),
       difference: nullable(
         Type.Integer(),

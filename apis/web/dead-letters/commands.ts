@@ -33,7 +33,7 @@ import { LetterFilter, readLetterFilter } from './filter.ts';
 import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
-import { groupOfLetter } from './placements.ts';
+import { placementOfLetter } from './placements.ts';
 
 const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: 1_000 });
 const selection = Type.Union(
@@ -189,7 +189,7 @@ export function registerCommands(
         messageId,
         cycle,
         ...edit,
-        group: groupOfLetter(letter, edit.body, kinds),
+        group: placementOfLetter(letter, edit.body, kinds).group,
         actor: guard.actorOf(request).name,
         comment: plainText('comment', comment),
       });

@@ -2,22 +2,27 @@
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
-import { groupOfContent, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
+import { groupOfContent, isPlacedByData, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
-/** Returns the group the dead letter would belong to if it had this `body`. */
-export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kinds: Kinds): string {
-  if (!kinds.get(letter.kind)?.group) return NO_GROUP;
+/** Returns the group and the timing that the dead letter would have with this `body`. */
+export function placementOfLetter(
+  letter: KeptMessage,
+  body: Buffer | undefined,
+  kinds: Kinds,
+): Omit<Placement, 'lane'> {
+  if (!isPlacedByData(kinds.get(letter.kind))) return { group: NO_GROUP };
   const content = contentOf(
     { ...letter, body: () => body, asciiBody: undefined, largeBytes: undefined, content: undefined },
     kinds,
   );
-  return groupOfContent(content, letter.version && letter.placement?.group);
+  const group = groupOfContent(content, letter.version && letter.placement?.group);
+  return { group, ...('message' in content && content.timing) };
 }
 
 /**
- * Recomputes each dead letter's lane and group, and returns the ones that changed, keyed by message ID. `body` is the operator's edited
+ * Recomputes each dead letter's lane and group, and returns the ones that may have changed, keyed by message ID. `body` is the operator's edited
  * body, if any. `ownIds` maps old IDs to new IDs for dead letters that are about to get a new ID.
  */
 export async function placementsOf(
@@ -30,10 +35,12 @@ export async function placementsOf(
     const { messageId, placement } = letter;
     const kind = kinds.get(letter.kind);
     if (!kind || !(placement || usesScheduler(kind, lanes))) continue;
-    const bytes = body ?? (kind.group && (await withLargeBody(pool, letter)).body());
-    const group = groupOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);
+    const bytes = body ?? (isPlacedByData(kind) ? (await withLargeBody(pool, letter)).body() : undefined);
+    const placed = placementOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);
     const lane = lanes.of(kind.name);
-    if (lane !== placement?.lane || group !== placement.group) placements.set(messageId, { lane, group });
+    const hasTiming = kind.priority !== undefined || kind.debounce !== undefined;
+    if (hasTiming || lane !== placement?.lane || placed.group !== placement.group)
+      placements.set(messageId, { lane, ...placed });
   }
   return placements;
 }

@@ -59,7 +59,7 @@ export const MessageDetails = named('MessageDetails', {
   message_id: Type.String(),
   state: Type.Enum(['stored', 'waiting', 'dead', 'discarded', 'deleted', 'unsettled'], {
     description:
-      'deleted: its row was deleted at the source. unsettled: the log has attempts of this message, but the destination has no row.',
+      'deleted: its row was deleted at the source, or a newer message has replaced it. unsettled: the log has attempts of this message, but the destination has no row.',
   }),
   source: nullable(Type.String(), 'Null if the message could not be parsed.'),
   kind: nullable(Type.String(), 'The kind of message. Null in state unsettled.'),
@@ -67,7 +67,7 @@ export const MessageDetails = named('MessageDetails', {
   position: nullable(Position, 'The last settled attempt.'),
   settled_at: nullable(Type.String(), 'When that attempt was settled; ISO 8601, UTC.'),
   next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
-  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled` or `erased`.'),
+  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`, `erased` or `replaced`.'),
   error: nullable(Failure, 'The last error, unless the message is stored.'),
   stack: Type.Optional(
     Type.String({ description: 'The type, code and stack of that error and of its causes, if the handler threw it.' }),

@@ -39,7 +39,7 @@ export const FoundMessage = named('FoundMessage', {
   attempt: Type.Integer({ description: 'The last finished attempt of this cycle, or 0.' }),
   changed_at: Time('When it last changed'),
   next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
-  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`.'),
+  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`, `erased` or `replaced`.'),
 });
 export type FoundMessage = Static<typeof FoundMessage>;
 

@@ -15,10 +15,13 @@ export const QueuePosition = Type.Object(
     status: Type.Enum([...STATUSES], {
       description:
         'scheduled: it was sent for later. ready: it waits for a consumer, or for the limits of its lane or group. retry: its next ' +
-        'attempt is not due yet. behind: an earlier message of its ordered group is not finished. held: a handler has held its group. ' +
+        'attempt is not due yet. behind: an earlier message of its ordered group or debounce key is not finished. held: a handler has held its group. ' +
         'blocked: it waits behind a dead letter. blocking: it is that dead letter.',
     }),
-    behind: nullable(Type.String(), 'The ID of the first message of its ordered group, if that is another one.'),
+    behind: nullable(
+      Type.String(),
+      'The ID of the first message of its ordered group or debounce key, if that is another one.',
+    ),
     waiting: nullable(Type.Integer(), 'Number of messages behind it. Null unless it is blocking.'),
     service: nullable(Type.String(), 'The service for which its group is held.'),
   },

@@ -53,6 +53,10 @@ declare
 begin
   if result is not null then return result; end if;
   select * into m from ingestion.messages where message_id = id for update;
+  if m.state = 'waiting' and m.debounce is not null then
+    -- Its wait may not have begun yet.
+    update ingestion.messages set debounce = json_build_object('key', debounce -> 'key', 'wait', 0) where message_id = id;
+  end if;
   if m.state = 'waiting' and m.group_key <> '' then
     has_effect := ingestion.wake_group(ingestion.lock_any_lane(m.lane), m.group_key collate "default");
   end if;
@@ -85,7 +89,7 @@ $$;
 -- Reuses the row of a canceled message for a new one with the same key. Returns false unless the new one was issued after the cancel.
 create or replace function ingestion.replace_canceled(
   id uuid, of_issued bigint, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, send_at timestamptz,
-  new_title text default null
+  new_title text default null, new_priority integer default null, new_debounce json default null
 ) returns boolean language plpgsql as $$
 declare
   -- For a member of a list, consumers of release 1.3.0 pass 0, and leave the time at the end of the body.
@@ -111,7 +115,7 @@ begin
          -- The attempts of the canceled message keep their positions in the attempt log.
          cycle = cycle + (attempt > 0)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = now(), changed_at = now(),
          died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
-         failures = null, follows_failure = null, operation = null, title = new_title
+         failures = null, follows_failure = null, operation = null, title = new_title, priority = new_priority, debounce = new_debounce
    where message_id = id;
   insert into ingestion.message_bodies (message_id, traceparent, body) values (id, new_traceparent, new_body)
   on conflict (message_id) do update set traceparent = excluded.traceparent, body = excluded.body, progress = null;

@@ -78,7 +78,7 @@ declare
   deletions uuid[];
 begin
   with looked as materialized (
-    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.due_at, m.group_key as new_key,
+    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key,
            (l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks)) is true as stays,
            -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
            (d.lease is null and m.due_at <= clock_timestamp() and m.lane = l.name
@@ -105,9 +105,10 @@ begin
   )
   select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
          array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
-         array_agg(message_id) filter (where state = 'deleted' and new_key <> '')
+         array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
     into keys, places, deletions from looked;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
+  perform ingestion.free_debounce_keys(ids || changed);
   if deletions is not null then
     -- A group key comes from the data of a row, so it must not outlive the deletion. See DELETED_ROWS in messages/placement.ts.
     update ingestion.messages set group_key = '(deleted rows)' where message_id = any (array(

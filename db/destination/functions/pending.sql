@@ -14,8 +14,10 @@ $$;
 
 -- Gives pending messages their places in the queue. Places are assigned only now, so that a transaction that commits late cannot get ahead
 -- of a running message. `changed` returns the messages that already had a place, which the caller passes to `release_leases`.
-create or replace function ingestion.admit_arrivals(l ingestion.lanes, moment timestamptz, out changed uuid[], out has_more boolean)
-language plpgsql as $$
+-- `is_undecided` says that entries beyond the quota may still overtake or replace these messages, so none should start yet.
+create or replace function ingestion.admit_arrivals(
+  l ingestion.lanes, moment timestamptz, out changed uuid[], out has_more boolean, out is_undecided boolean
+) language plpgsql as $$
 declare
   -- Timed and immediate entries each have this quota, so that a flood of one sort does not crowd out the other.
   quota constant integer := 2000;
@@ -25,6 +27,9 @@ declare
   times timestamptz[];
   keys text[];
   places bigint[];
+  prioritized uuid[];
+  debounced uuid[];
+  ignored uuid[];
 begin
   spots := array(select ctid from ingestion.arrivals where lane = of_lane and at > '-infinity' and at <= moment order by at, n limit quota);
   if l.ordered and cardinality(spots) > 0 then
@@ -39,13 +44,14 @@ begin
   if ids is null then return; end if;
 
   with seen as materialized (
-    select a.id, a.nth, m.group_key, m.due_at, coalesce(e.lane, m.lane) as lane,
+    select a.id, a.nth, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
            case when coalesce(e.lane, m.lane) <> of_lane then 'elsewhere'
                 when e.lease is null and not e.redelivered then 'changed'
                 -- A message whose lease is open or has ended without a release is checked when it is released.
                 when e.place is not null or m.lane is null or m.state <> 'waiting' then 'ignored'
                 -- The message was postponed or replaced after this entry was added.
                 when a.at > '-infinity' and (m.due_at > moment or m.revision > 0 and m.due_at > a.at) then 'early'
+                when m.debounce is not null then 'debounced'
                 else 'new' end as verdict
       from unnest(ids, times) with ordinality as a (id, at, nth)
       left join lateral (select * from ingestion.line where message_id = a.id limit 1) e on true
@@ -59,8 +65,33 @@ begin
     select id, of_lane, group_key from seen where verdict = 'new' order by nth
     on conflict do nothing returning group_key, place
   )
-  select array_agg(group_key), array_agg(place), (select array_agg(id) from seen where verdict = 'changed')
-    into keys, places, changed from added;
+  select * into keys, places, changed, ignored, prioritized, debounced
+    from (select array_agg(group_key), array_agg(place) from added) a,
+         (select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
+                 array_agg(id) filter (where verdict in ('new', 'changed') and priority is not null),
+                 array_agg(id order by nth) filter (where verdict = 'debounced') from seen) s;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+  if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
+  if ignored is not null then perform ingestion.free_debounce_keys(ignored); end if;
+  if debounced is not null then perform ingestion.debounce(l, moment, debounced); end if;
+  is_undecided := has_more and coalesce(prioritized, debounced) is not null;
+end
+$$;
+
+-- Puts the negated priority of queued messages into the upper 16 bits of their places, so that the order of places covers it. A debounced
+-- message takes the place of the one that it has replaced. Otherwise, a key that keeps changing would never get through a backlog.
+create or replace function ingestion.reposition(l ingestion.lanes, moment timestamptz, ids uuid[]) returns void language plpgsql as $$
+declare
+  keys text[];
+  places bigint[];
+begin
+  update ingestion.line e set place = coalesce((
+      select (coalesce((select place from ingestion.debounced where message_id = e.message_id), e.place) & ((1::bigint << 48) - 1))
+             - (coalesce(priority, 0)::bigint << 48)
+        from ingestion.messages where message_id = e.message_id), place)
+   -- A lane stays ordered for a while after its config has changed.
+   where message_id = any (ids) and not (l.ordered and group_key <> '');
+  select array_agg(group_key), array_agg(place) into keys, places from ingestion.line where message_id = any (ids);
   perform ingestion.refresh_groups(l, moment, keys, places, null);
 end
 $$;

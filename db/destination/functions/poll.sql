@@ -57,7 +57,7 @@ begin
 
   slots := least(room, ingestion.free_slots(l));
   allowed := least(slots, ingestion.rate_allowance(l.rate_used_until, l.spacing, l.burst, moment));
-  if allowed > 0 then
+  if allowed > 0 and admitted.is_undecided is not true then
     select * into taken, taken_lapses, taken_again from ingestion.grant_leases(l, moment, allowed, moment + lease_time);
   end if;
   if taken is not null then

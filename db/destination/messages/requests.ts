@@ -29,12 +29,9 @@ interface AcceptedRequest {
   hasFailed: ((messageId: string) => Promise<boolean>) | undefined;
 }
 
-/** Messages that arrived over HTTP have no source row that could be deleted. */
-export type OwnState = Exclude<MessageState, 'deleted'>;
-
 interface PreviousRequest {
   messageId: string;
-  state: OwnState;
+  state: MessageState;
   receivedAt: Date;
   /** False if the key matches but the body differs. */
   isSame: boolean;

@@ -255,13 +255,14 @@ export const erase = (actor: string, keepsKeys: boolean): Transition => ({
   from: ANY_STATE,
   input: { actor: ['text', () => actor] },
   set: {
-    ...cleared('due_at', 'error_stack', 'failures', 'owner'),
+    ...cleared('due_at', 'error_stack', 'failures', 'owner', 'debounce'),
     erased_cycle: 'm.cycle',
     state: `coalesce(${unlessSucceeded(`'discarded'`)}, m.state)`,
     changed_at: `case when m.state in ('waiting', 'dead') then now() else m.changed_at end`,
     died_at: unlessSucceeded('coalesce(m.died_at, now())'),
     title: unlessSucceeded(`'(erased)'`),
-    reason: unlessSucceeded(`'erased'`),
+    // The balance still has to count a replaced message.
+    reason: `coalesce(${unlessSucceeded(`'erased'`)}, m.reason)`,
     error_kind: unlessSucceeded(`'erased'`),
     error_message: unlessSucceeded(`concat('erased by ', i.actor)`),
     cause_key: unlessSucceeded(`'${causeKey('erased', 'erased', 'erased')}'::uuid`),

@@ -64,7 +64,8 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
  * process and count that row again. A filtered-out row still exists too: its message is in state `deleted`, but has a digest in `content`.
  */
 const AGE_OF_MESSAGE = `
-  case when m.state = 'deleted' then case when m.content is null then r.deleted end
+  case when m.reason = 'replaced' then r.stored
+       when m.state = 'deleted' then case when m.content is null then r.deleted end
        when m.version is not null then null
        when m.state = 'stored' then r.stored
        when m.state <> 'discarded' then null

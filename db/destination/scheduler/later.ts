@@ -102,7 +102,7 @@ export function replaceCanceled(
   pool: Pool,
   message: Message,
   issued: number,
-  { lane, group, at }: Placement,
+  { lane, group, at, priority, debounce }: Placement,
 ): Promise<boolean> {
   const { messageId, kind, body, traceparent } = message;
   const values = [
@@ -114,6 +114,8 @@ export function replaceCanceled(
     ...(lane === NO_LANE ? [null, null] : [lane, group]),
     at,
     keptTitleOf(message),
+    priority,
+    debounce,
   ];
-  return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8, $9)', values);
+  return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)', values);
 }

@@ -9,7 +9,7 @@ export interface QueuePosition {
   lane: string;
   group: string;
   status: (typeof STATUSES)[number];
-  /** The ID of the message at the head of the ordered group. Null if this message is first. */
+  /** The ID of the message at the head of the ordered group or the debounce key. Null if this message is first. */
   behind: string | null;
   /** How many messages this one is blocking. */
   waiting: number | null;
@@ -22,13 +22,13 @@ export async function readQueuePosition(pool: Pool, messageId: string): Promise<
   const [position] = await rowsOf<QueuePosition>(pool, {
     name: 'read_queue_position',
     text: `
-      select m.lane, m.group_key as "group", first.message_id as behind, g.held_for as service,
+      select m.lane, m.group_key as "group", coalesce(first.message_id, earlier.message_id) as behind, g.held_for as service,
              case when m.state = 'dead' then 'blocking'
                   when h.lease is not null then 'running'
                   when h.place is null and ${IS_DEFERRED} and m.due_at > now() then 'scheduled'
                   when ${blockerOf('m.message_id')} is not null then 'blocked'
                   when g.held_since is not null then 'held'
-                  when first.message_id is not null then 'behind'
+                  when coalesce(first.message_id, earlier.message_id) is not null then 'behind'
                   when m.due_at > now() then 'retry'
                   else 'ready' end as status,
              case when m.state = 'dead' then (select count(*)::int from ${BEHIND}) end as waiting
@@ -42,6 +42,9 @@ export async function readQueuePosition(pool: Pool, messageId: string): Promise<
             select message_id, place from ingestion.line where lane = h.lane and group_key = h.group_key and lease is null and place = g.head
           ) e where e.place < h.place and h.group_key <> '' and (select ordered from ingestion.lanes where name = h.lane)
           order by e.place limit 1) first on true
+        left join lateral (
+          select o.message_id from ingestion.debounced d join ingestion.debounced o on o.key = d.key and o.n < d.n
+           where d.message_id = m.message_id order by o.n limit 1) earlier on true
        where m.message_id = $1::uuid and m.lane is not null and (m.state = 'waiting' or m.state = 'dead' and h.until = 'infinity')`,
     values: [messageId],
   });

@@ -38,12 +38,13 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
   if (!('message' in content)) return undefined;
   // A message accepted as ordered stays ordered, even if its kind no longer is.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
-  const { lane, group } = placeInScheduler(content.kind.name, content, lanes);
+  const placement = placeInScheduler(content.kind.name, content, lanes);
+  const { lane, group } = placement;
   // Messages for source rows are never ordered, so they can keep their group. For other messages, also compare the escaped group key,
   // because that is what we store if the database cannot encode the key.
   const isSameGroup = version !== undefined || group === current.group || escapeUnicode(group) === current.group;
-  if (isSameGroup) return lane === current.lane ? undefined : { lane, group: current.group };
-  return { lane, group };
+  if (isSameGroup) return lane === current.lane ? undefined : { ...placement, group: current.group };
+  return placement;
 }
 
 /** Row limit for each branch of the `SAMPLED` query. */
@@ -141,8 +142,8 @@ async function withStorableKeys(pool: Pool, moves: readonly Move[]): Promise<Mov
   );
   const lacking = new Set(refused.map(({ item }) => item));
   return moves.map((move) => {
-    const { lane, group } = move.placement;
-    return lacking.has(group) ? { ...move, placement: { lane, group: escapeUnicode(group) } } : move;
+    const { group } = move.placement;
+    return lacking.has(group) ? { ...move, placement: { ...move.placement, group: escapeUnicode(group) } } : move;
   });
 }
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type Attempt, newMessage, type Outcome } from '../../../messages/message.ts';
+import { type Attempt, newMessage, type Outcome, type Placement } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { insertAllWaiting } from '../messages/accept.ts';
 import { readMessages } from '../messages/messages.ts';
@@ -47,13 +47,13 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
     idOf,
     leaseOf,
     poll,
-    accept: (names: string[], { at, sentAt, kind = lane }: { at?: Date; sentAt?: number; kind?: string } = {}) =>
+    accept: (names: string[], { kind = lane, ...when }: Partial<Placement> & { kind?: string } = {}) =>
       insertAllWaiting(
         pool,
         names.map((name) => {
           const messageId = idOf(name);
           const body = Buffer.from(JSON.stringify({ message_id: messageId, type: kind, data: { name } }));
-          const placement = { lane, group: name.charAt(0).replace('_', ''), at, sentAt };
+          const placement = { lane, group: name.charAt(0).replace('_', ''), ...when };
           return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
         }),
       ),
@@ -74,6 +74,8 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
         `with elapsed as (select $2 * interval '1 ms'),
               m as (update ingestion.messages set due_at = due_at - (table elapsed) where lane = $1),
               a as (update ingestion.arrivals set at = at - (table elapsed), sent_at = sent_at - (table elapsed) where lane = $1),
+              d as (update ingestion.debounced d set since = since - (table elapsed)
+                      from ingestion.messages m where m.message_id = d.message_id and lane = $1),
               e as (update ingestion.line set until = until - (table elapsed) where lane = $1),
               g as (update ingestion.groups set ready_at = ready_at - (table elapsed), held_until = held_until - (table elapsed),
                            rate_used_until = rate_used_until - (table elapsed) where lane = $1)
@@ -85,7 +87,8 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
     /** Resolves with the number of rows that the scheduler still has for this lane. */
     async rows(): Promise<number> {
       const text = `select lane from ingestion.line where lane = $1 union all select lane from ingestion.groups where lane = $1
-                    union all select lane from ingestion.arrivals where lane = $1`;
+                    union all select lane from ingestion.arrivals where lane = $1
+                    union all select lane from ingestion.debounced join ingestion.messages using (message_id) where lane = $1`;
       return (await rowsOf(pool, text, [lane])).length;
     },
   };

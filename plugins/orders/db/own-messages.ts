@@ -1,4 +1,4 @@
-import type { OwnState } from '../../../db/destination/messages/requests.ts';
+import type { MessageState } from '../../../messages/message.ts';
 import { tableOf } from '../../../db/destination/sinks/table.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import { LAST_ID, type Pool, rowsOf } from '../../../db/pool.ts';
@@ -11,7 +11,7 @@ import type { Progress } from '../../../messages/steps.ts';
 export interface OwnMessage {
   messageId: string;
   kind: string;
-  state: OwnState;
+  state: Exclude<MessageState, 'deleted'>;
   progress: Progress | null;
   title: string | null;
   cameAt: Date;
@@ -22,7 +22,7 @@ const SELECT = `
   select m.message_id as "messageId", m.kind, m.title, m.state, m.first_seen_at as "cameAt", m.changed_at as "changedAt",
          b.progress
     from ingestion.messages m left join ingestion.message_bodies b using (message_id)
-   where m.owner = $1`;
+   where m.owner = $1 and m.state <> 'deleted'`;
 
 /** Reads a page of a customer's messages, newest first. `after` is the ID of the last message on the previous page. */
 export const readOwnMessages = (

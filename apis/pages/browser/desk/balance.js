@@ -224,6 +224,7 @@ export function startBalance(page) {
           ${parts.map((part) => legendEntry(part.name, text('label' in part ? part.label : `balance.${part.name}`), number(part.count)))}
         </dl>
         ${source.filtered ? html`<p class="note">${count('balance.filtered', source.filtered)}</p>` : nothing}
+        ${source.replaced ? html`<p class="note">${count('balance.replaced', source.replaced)}</p>` : nothing}
         ${driftList(source)} ${verifiedList(source)} ${received ? receivedNotes(received) : nothing}
       </li>
     `;

@@ -19,6 +19,10 @@ export const balanceTexts = {
     'Outside a filter, and therefore not processed: {n} {row|rows}.',
     'Fora de um filtro e, por isso, sem processamento: {n} {linha|linhas}.',
   ],
+  'balance.replaced': [
+    'Replaced by a newer one: {n} {message|messages}.',
+    'Com substituição por uma mais recente: {n} {mensagem|mensagens}.',
+  ],
   'balance.away': ['Source API not responding', 'API da origem não responde'],
   'balance.unchecked': ['Not checked: no source API', 'Sem API para conferir'],
   'balance.moving': ['In progress', 'Em andamento'],

@@ -20,8 +20,8 @@ export const schedulerTexts = {
   'line.status.running': ['A consumer is processing it.', 'Um consumidor está processando a mensagem.'],
   'line.status.retry': ['Its next attempt is due on {time}.', 'A próxima tentativa será em {time}.'],
   'line.status.behind': [
-    'Waiting for an earlier message of its group.',
-    'Aguardando uma mensagem anterior do seu grupo.',
+    'Waiting for an earlier message of its group or key.',
+    'Aguardando uma mensagem anterior do seu grupo ou da sua chave.',
   ],
   'line.status.held': ['A handler has held its group.', 'Um handler suspendeu o seu grupo.'],
   'line.status.blocked': [

@@ -117,6 +117,7 @@ export const texts = {
   'message.state.moving': ['In progress', 'Em andamento'],
   'message.state.dead': ['Dead letter', 'Mensagem morta'],
   'message.state.discarded': ['Discarded', 'Descartada'],
+  'message.state.replaced': ['Replaced by a newer message', 'Substituída por uma mensagem mais recente'],
   'message.state.deleted': ['Deleted at its source', 'Excluída na origem'],
   'message.state.unsettled': ['Outcome unknown', 'Resultado desconhecido'],
   'message.state.resting': ['Waiting', 'Em espera'],

@@ -18,7 +18,8 @@ export function messageView(page, details, { facts, notes, desk }) {
   const { message_id: id, state, error, history, line } = details;
   const isMoving = state === 'waiting' && error === null;
   const hasRun = !line || details.timeline.length > 0;
-  const said = text(`message.state.${isMoving ? (line && line.status !== 'running' ? 'resting' : 'moving') : state}`);
+  const shown = details.reason === 'replaced' ? details.reason : state;
+  const said = text(`message.state.${isMoving ? (line && line.status !== 'running' ? 'resting' : 'moving') : shown}`);
   const isLetter = state === 'dead' || state === 'discarded';
   return html`${messageState(texts, details, STATE_SYMBOLS[state], said)}
   ${messageTitle(texts, details.title ?? (line && details.kind))} ${notes}

@@ -73,7 +73,8 @@ export function openSearch(page, typed, linkOf) {
     if (await page.askLogin()) search();
   }
 
-  const nameOf = (/** @type {Found['state']} */ of) => text(`message.state.${of === 'waiting' ? 'resting' : of}`);
+  const nameOf = (/** @type {Found['state'] | 'replaced'} */ of) =>
+    text(`message.state.${of === 'waiting' ? 'resting' : of}`);
 
   /** @param {Found} found */
   function row(found) {
@@ -91,7 +92,7 @@ export function openSearch(page, typed, linkOf) {
           >${formats.fromNow(Date.parse(at) - page.clock.now())}</time
         >
         <span class="row-line line note">
-          <span class="row-label toned firm">${nameOf(found.state)}</span>
+          <span class="row-label toned firm">${nameOf(found.reason === 'replaced' ? found.reason : found.state)}</span>
           ${foreignText(facts.filter(Boolean).join(' · '))}
         </span>
       </a>
