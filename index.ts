@@ -43,7 +43,15 @@ export type { From, QueueDelivery } from './messages/from.ts';
 export type { When } from './messages/later.ts';
 export type { Log } from './messages/log.ts';
 export type { Metadata } from './messages/received.ts';
-export type { Store, StoreClient, StoreContext, StoreEntry, StoreMany, StoreManyContext } from './messages/store.ts';
+export type {
+  Store,
+  StoreClient,
+  StoreContext,
+  StoreDeadContext,
+  StoreEntry,
+  StoreMany,
+  StoreManyContext,
+} from './messages/store.ts';
 export type { Listener } from './messages/listener.ts';
 export type { Attempt, Message } from './messages/message.ts';
 export type { Finding, RepublishOptions, RepublishReport, StoreSteps, VerifyOptions, VerifyReport };

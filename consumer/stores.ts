@@ -2,7 +2,7 @@ import pLimit from 'p-limit';
 import { createStorePool } from '../db/destination/pool.ts';
 import { jobsOf } from '../db/destination/sinks/store/jobs.ts';
 import { type StoreOptions, storeSome } from '../db/destination/sinks/store/transaction.ts';
-import { failureOf, requestedDelay } from '../messages/failure.ts';
+import { failureOf, LONGEST_MESSAGE, LONGEST_STACK, requestedDelay, storableError } from '../messages/failure.ts';
 import { hasStore } from '../messages/message-kind.ts';
 import type { Attempt } from '../messages/message.ts';
 import { ALL_SINKS } from '../tables/copy/write.ts';
@@ -13,11 +13,36 @@ import type { Decide } from './outcome.ts';
 /** Maximum connections per lane for running `store`. Connections are opened on demand. */
 const STORE_CONNECTIONS = 3;
 const JOBS_PER_CONNECTION = 20;
+const SECOND_ERROR = '\nThen storeDead failed: ';
 
-/** Whether the kind's `store`, `storeMany` or `storeDeletion` must run to complete this attempt. */
-export const needsStore = ({ outcome }: Attempt): boolean =>
+/** Whether the kind's `store`, `storeMany`, `storeDeletion` or `storeDead` must run to complete this attempt. */
+export const needsStore = ({ message: { content }, outcome, hasStoreDeadFailed }: Attempt): boolean =>
   (outcome.state === 'stored' && hasStore(outcome.kind)) ||
-  (outcome.state === 'deleted' && outcome.kind.storeDeletion !== undefined);
+  (outcome.state === 'deleted' && outcome.kind.storeDeletion !== undefined) ||
+  (outcome.state === 'dead' &&
+    !hasStoreDeadFailed &&
+    content !== undefined &&
+    'message' in content &&
+    content.kind.storeDead !== undefined);
+
+/** Returns what an attempt becomes if one of those functions fails. A dead letter stays one, and gets both errors. */
+export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Decide): Attempt {
+  const { message, outcome } = attempt;
+  const failed = decide(message, failureOf(thrown), requestedDelay(thrown));
+  if (outcome.state !== 'dead')
+    return { ...attempt, outcome: failed, endedAt: new Date(), hold: holdOf(message, thrown) };
+  const errors = [outcome.error, failed.error];
+  const join = (part: 'message' | 'stack', longest: number) =>
+    errors
+      .map((one) => storableError(one?.[part] ?? one?.message ?? '', longest / 2 - SECOND_ERROR.length))
+      .join(SECOND_ERROR);
+  const error = {
+    kind: outcome.error.kind,
+    message: join('message', LONGEST_MESSAGE),
+    stack: join('stack', LONGEST_STACK),
+  };
+  return { ...attempt, outcome: { ...outcome, error }, hasStoreDeadFailed: true };
+}
 
 /** Runs `store` callbacks on a per-lane pool, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
 export function openStores(
@@ -39,10 +64,8 @@ export function openStores(
       const queue = jobsOf(attempts);
       const settled: Attempt[] = [];
       const failed: Attempt[] = [];
-      const onFailure = (attempt: Attempt, error: unknown) => {
-        const outcome = decide(attempt.message, failureOf(error), requestedDelay(error));
-        failed.push({ ...attempt, outcome, endedAt: new Date(), hold: holdOf(attempt.message, error) });
-      };
+      const onFailure = (attempt: Attempt, error: unknown) =>
+        void failed.push(afterFailedStore(attempt, error, decide));
       const hasWork = () => queue.length > 0 && !cutOff.aborted;
       const transact = () =>
         hasWork() ? hold(() => storeSome(pool, queue, { ...context, sinks: ALL_SINKS, onFailure })) : [];

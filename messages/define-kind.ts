@@ -34,7 +34,7 @@ import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, rout
 import { keyReaderOf, type RowKey } from './row-key.ts';
 import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
 import { type HandlerContext, type Row, runSteps, type Step } from './steps.ts';
-import type { Store, StoreContext, StoreMany } from './store.ts';
+import type { Store, StoreContext, StoreDeadContext, StoreMany } from './store.ts';
 
 /** A message whose kind was created by `defineKind`. `data` is the sender's input after the schema's defaults and transformations. */
 export interface DataMessage<Data, Input = Data> {
@@ -132,6 +132,11 @@ export interface KindDefinition<
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
   /** Runs instead of `store` or `storeMany` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
   storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
+  /**
+   * Cleans up after the last failure, in the transaction that makes the dead letter. The rules of `store` apply. If it fails, its writes are
+   * rolled back, and the dead letter has both errors. It is not called for data that does not match the schema.
+   */
+  storeDead?: (data: OutputOf<Schema>, context: StoreDeadContext) => unknown;
   /** The `table` columns that the handler returns, excluding `message_id`. */
   columns?: readonly Column[];
   /** The columns that identify a row. An existing row with the same key is replaced. By default, each message gets its own row. */
@@ -151,7 +156,7 @@ type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<s
 const OPTIONS = optionsOf<AnyDefinition>({
   ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
-  ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1 },
+  ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1, storeDead: 1 },
   ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1, priority: 1, debounce: 1 },
 });
 
@@ -208,6 +213,7 @@ export function defineKind(given: object): AnyKind {
     ...(store && { store }),
     ...(storeMany && { storeMany }),
     ...deletersOf(definition, data),
+    ...(definition.storeDead !== undefined && { storeDead: storeDeadOf(definition.storeDead) }),
     ...(schema && { schema }),
     ...(migrations && { migrations }),
     ...(definition.group !== undefined && { group: onMessage(definition.group) }),
@@ -278,6 +284,11 @@ const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result)
 
 const debounceOf = (given: NonNullable<AnyDefinition['debounce']>) =>
   fieldsOf(given).key === undefined ? (given as never) : { ...given, key: onMessage(given.key) };
+
+const storeDeadOf = (given: NonNullable<AnyDefinition['storeDead']>) =>
+  typeof given === 'function'
+    ? (message: DataMessage<unknown>, context: StoreDeadContext) => given(message.data, context)
+    : given;
 
 function deletersOf(definition: AnyDefinition, data: DataSchema): Pick<AnyKind, 'onDelete' | 'storeDeletion'> {
   const { name, store, storeMany, onDelete, storeDeletion } = definition;

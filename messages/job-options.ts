@@ -1,4 +1,4 @@
-// Validates the options that decide when and for how long a kind's messages run.
+// Validates the options that decide when a kind's messages run, for how long, and what happens if they die.
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
 import { fieldsOf } from './body.ts';
@@ -9,7 +9,7 @@ type Unchecked = Partial<Record<keyof AnyKind, unknown>>;
 
 /** Returns the first error. */
 export const faultOfJobOptions = (kind: Unchecked): string | undefined =>
-  [faultOfPriority, faultOfDebounce].map((check) => check(kind)).find((fault) => fault !== undefined);
+  [faultOfPriority, faultOfDebounce, faultOfStoreDead].map((check) => check(kind)).find((fault) => fault !== undefined);
 
 function faultOfPriority({ priority, ordered }: Unchecked): string | undefined {
   if (priority === undefined) return undefined;
@@ -31,6 +31,9 @@ function faultOfDebounce({ debounce, ordered }: Unchecked): string | undefined {
     return 'debounce.maxWait must be at least as long as debounce.wait';
   return ordered ? 'debounce would let messages overtake each other. Remove debounce, or ordered' : undefined;
 }
+
+const faultOfStoreDead = ({ storeDead }: Unchecked): string | undefined =>
+  storeDead === undefined || typeof storeDead === 'function' ? undefined : 'storeDead must be a function';
 
 function faultOfTime(path: string, given: unknown, shortest: string, longest: string): string | undefined {
   if (typeof given !== 'string' || !isDuration(given)) return `${path} must be a duration such as '5s', '10m' or '2h'`;

@@ -6,7 +6,7 @@ import type { Checker } from './numbers.ts';
 import type { Metadata } from './received.ts';
 import type { RowKey } from './row-key.ts';
 import type { AttemptContext, Query, Row, StepDone } from './steps.ts';
-import type { StoreContext, StoreEntry, StoreManyContext } from './store.ts';
+import type { StoreContext, StoreDeadContext, StoreEntry, StoreManyContext } from './store.ts';
 
 export type { AttemptContext, Query, Row };
 
@@ -40,6 +40,8 @@ export interface Kind<Message, Result = Row> extends KindOptions {
   storeMany?(batch: StoreEntry<Result>[], context: StoreManyContext): unknown;
   /** Runs instead of `store` or `storeMany` when a source row is deleted. */
   storeDeletion?(key: RowKey, context: StoreContext): unknown;
+  /** Runs in the transaction that makes a readable message a dead letter. */
+  storeDead?(message: Message, context: StoreDeadContext): unknown;
   /** Throws an `InvalidMessageError` if the message can never be stored. Also validates edits before they are published. */
   check?(message: Message): void;
   /** Returns the message's group, such as its account or tenant, or null for no group. Groups are served round-robin. */

@@ -152,7 +152,7 @@ export interface FollowUp {
   sentAt: number;
 }
 
-/** The message's state after an attempt, plus any follow-ups. Failed attempts have no follow-ups. */
+/** The message's state after an attempt, plus any follow-ups. A failed attempt only has those of `storeDead`. */
 export type Outcome = NextState & { followUps?: readonly FollowUp[] };
 
 type NextState =
@@ -181,6 +181,8 @@ export interface Attempt {
   turn?: number | undefined;
   /** Set if the attempt failed with an error that pauses the whole group. */
   hold?: GroupHold | undefined;
+  /** @internal Set if the message has to die without its kind's `storeDead`. */
+  hasStoreDeadFailed?: true;
 }
 
 /** Creates a message that has no row yet. Every message starts in this state, however it arrives. */

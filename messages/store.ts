@@ -1,4 +1,5 @@
 import type { PoolClient } from 'pg';
+import type { Failure } from './failure.ts';
 import type { Metadata } from './received.ts';
 import type { HandlerContext } from './steps.ts';
 
@@ -25,6 +26,11 @@ export interface StoreContext
  * Throwing rolls them back and fails the attempt. The function may be rerun after a rollback, so limit side effects to `client` and `send`.
  */
 export type Store<Result> = (result: Result, context: StoreContext) => unknown;
+
+export interface StoreDeadContext extends StoreContext {
+  /** The error of the last attempt, as the desk shows it. */
+  error: Failure;
+}
 
 /** One message of a batch: the arguments that `store` would get for it. */
 export interface StoreEntry<Result> {

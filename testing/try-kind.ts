@@ -3,16 +3,17 @@ import { pino } from 'pino';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { createHandlers } from '../consumer/handlers.ts';
 import { createDecide } from '../consumer/outcome.ts';
-import { needsStore } from '../consumer/stores.ts';
+import { afterFailedStore, needsStore } from '../consumer/stores.ts';
 import { receivedMessageOf } from '../messages/incoming.ts';
 import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { ANY_DATA } from '../messages/data.ts';
 import { type DataMessage, defineKind } from '../messages/define-kind.ts';
-import { type Failure, failureOf, requestedDelay } from '../messages/failure.ts';
+import type { Failure } from '../messages/failure.ts';
 import { followUpsOf, type Sending, sendingOf } from '../messages/follow-ups.ts';
 import { type AnyKind, type Kind, kindsOf } from '../messages/message-kind.ts';
 import {
+  type Attempt,
   type DeadLetterReason,
   type Message,
   messageAfter,
@@ -39,7 +40,7 @@ export interface TryOptions extends Metadata {
   results?: Readonly<Record<string, unknown>>;
   /** Stubs the handler's queries by returning rows for each one. By default, queries go to `client`. */
   query?: (text: string, values: readonly unknown[]) => Promise<object[]> | object[];
-  /** The database client for `store` or `storeMany`. If the client is already in a transaction, the writes are left uncommitted. */
+  /** The database client for `store`, `storeMany` or `storeDead`. If the client is already in a transaction, the writes are left uncommitted. */
   client?: TestClient;
 }
 
@@ -164,19 +165,23 @@ async function attempt(
       message = messageAfter(end);
       continue;
     }
-    if (!('kind' in outcome)) return endingOf(outcome);
-    const stored =
-      outcome.state === 'stored' ? { state: outcome.state, result, row: outcome.row } : { state: outcome.state };
+    const last = await store(end);
+    if (!('kind' in last.outcome)) return endingOf(last.outcome);
+    const ran = !needsStore(end) ? undefined : options.client ? 'ran' : 'did not run: pass the option client';
+    return outcome.state === 'stored'
+      ? { state: 'stored', result, row: outcome.row, store: ran }
+      : { state: 'deleted', store: ran };
+  }
+
+  /** Runs `store` or `storeDead`, if there is a client, and resolves with the attempt that would be settled. */
+  async function store(end: Attempt): Promise<Attempt> {
     const run =
       needsStore(end) && options.client
         ? await tryStore(options.client, end, { timeout: storeTimeout, cutOff, sending, logger })
         : undefined;
-    const { failure, completed = [end] } = run ?? {};
-    if (!failure) {
-      sent.push(...completed.flatMap(followUpsOf));
-      return { ...stored, store: run ? 'ran' : needsStore(end) ? 'did not run: pass the option client' : undefined };
-    }
-    return endingOf(decide(message, failureOf(failure.error), requestedDelay(failure.error)));
+    if (run?.failure) return store(afterFailedStore(end, run.failure.error, decide));
+    sent.push(...(run?.completed ?? [end]).flatMap(followUpsOf));
+    return end;
   }
 }
 

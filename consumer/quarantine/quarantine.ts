@@ -1,8 +1,10 @@
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
+import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { readPausedLanes } from '../../db/destination/lanes.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
+import { contentOf } from '../../messages/content.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
@@ -20,6 +22,7 @@ import { attemptOf, type End } from '../handlers.ts';
 import { createInFlight } from '../in-flight.ts';
 import type { LeaseKeeper } from '../scheduler/keeper.ts';
 import { createSuspectLeases } from '../scheduler/suspects.ts';
+import { afterFailedStore } from '../stores.ts';
 import { supersede } from '../supersede.ts';
 import { aloneInQuarantine, originalOf } from './suspects.ts';
 
@@ -208,7 +211,16 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   }
 }
 
-function crashed(message: Message, crashes: number, { decide }: QuarantineContext): Attempt {
+/** Ends a message without running its handler. Its `storeDead` gets one chance, because that function may be what crashes the process. */
+async function crashed(
+  given: Message,
+  crashes: number,
+  { decide, kinds, pool, hold }: QuarantineContext,
+): Promise<Attempt> {
   const text = `the consumer crashed ${crashes} times while it was processing only this message`;
-  return attemptOf(message, decide(message, { kind: 'consumer_crashed', message: text }));
+  const attempt = attemptOf(given, decide(given, { kind: 'consumer_crashed', message: text }));
+  if (!kinds.get(given.kind)?.storeDead) return attempt;
+  if (crashes > CRASHES_ALLOWED) return afterFailedStore(attempt, 'the consumer crashed again', decide);
+  const message = await hold(() => withLargeBody(pool, given));
+  return { ...attempt, message: { ...message, content: contentOf(message, kinds) } };
 }

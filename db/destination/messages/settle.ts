@@ -1,4 +1,3 @@
-import type { QueryResult } from 'pg';
 import type { Attempt } from '../../../messages/message.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
 import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
@@ -42,8 +41,12 @@ export async function settle(
   }
 }
 
-/** Like `settle`, but only for successful attempts, and inside a caller-managed transaction. There must be no open savepoint. */
-export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[], sinks: Sinks): Promise<Attempt[]> =>
+/** Like `settle`, but inside a caller-managed transaction. There must be no open savepoint. */
+export const settleInTransaction = (
+  client: PoolClient,
+  attempts: readonly Attempt[],
+  sinks: Sinks,
+): Promise<Attempt[]> =>
   write(client, attempts, { kinds: new Map(), sinks, way: 'insert', began: Date.now(), hasBegun: true });
 
 /** How new messages are written. COPY is faster, but fails with a unique violation if any message already exists. */
@@ -67,7 +70,7 @@ async function write(
   const attempts = [...first, ...newer, ...others];
   const unfinished = unfinishedOf(first);
   // COPY cannot compute due times, so fetch the database time first. This costs an extra round trip.
-  const now = unfinished.length > 0 ? await beginWithTime(client) : undefined;
+  const now = unfinished.length > 0 ? await beginWithTime(client, options.hasBegun) : undefined;
   const moves: Statement[] = [];
   if (first.length > 0) {
     const rows = newRowsOf(now ?? NaN, began);
@@ -116,9 +119,9 @@ async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): 
   );
 }
 
-async function beginWithTime(client: PoolClient): Promise<number> {
-  const [, clock] = (await client.query('begin; select now()')) as unknown as QueryResult<{ now: Date }>[];
-  return Number(clock?.rows[0]?.now);
+async function beginWithTime(client: PoolClient, hasBegun = false): Promise<number> {
+  const results = await client.query<{ now: Date }>(`${hasBegun ? '' : 'begin; '}select now()`);
+  return Number([results].flat().at(-1)?.rows[0]?.now);
 }
 
 const MESSAGE = columnsVia(messageOf, { ...ID, ...ARRIVED });

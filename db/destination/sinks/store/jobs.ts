@@ -5,7 +5,7 @@ import type { Attempt } from '../../../../messages/message.ts';
 /** The attempts of one call. They have the same kind, and only `storeMany` gets more than one. */
 export type Batch = [Attempt, ...Attempt[]];
 
-/** A pending call of `store`, `storeMany` or `storeDeletion`. */
+/** A pending call of `store`, `storeMany`, `storeDeletion` or `storeDead`. */
 export interface Job {
   attempts: Batch;
   /** `attempts` plus the follow-ups sent by the latest call. A retry starts over from `attempts`. */

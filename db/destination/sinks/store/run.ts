@@ -7,7 +7,6 @@ import {
   followUpsOf,
   refuseLateSend,
   type Sending,
-  withFollowUps,
 } from '../../../../messages/follow-ups.ts';
 import { type Mask, maskOf } from '../../../../messages/hide.ts';
 import { MessageLog } from '../../../../messages/log.ts';
@@ -50,7 +49,7 @@ export const ignoredError = (errors: readonly unknown[]): Error =>
 const TIME_TO_CANCEL = 2_000;
 
 /**
- * Calls `store`, `storeMany` or `storeDeletion` once. Resolves when the connection is idle again, and rejects if it stays busy. The `cancel`
+ * Calls `store`, `storeMany`, `storeDeletion` or `storeDead` once. Resolves when the connection is idle again, and rejects if it stays busy. The `cancel`
  * callback cancels the connection's current statement.
  */
 export async function runStore(
@@ -61,7 +60,12 @@ export async function runStore(
 ): Promise<Run> {
   const [first] = attempts;
   const { outcome } = first;
-  const name = outcome.state === 'stored' && outcome.kind.storeMany ? 'storeMany' : 'store';
+  const name =
+    outcome.state === 'dead'
+      ? 'storeDead'
+      : outcome.state === 'stored' && outcome.kind.storeMany
+        ? 'storeMany'
+        : 'store';
   const sent = new Map<Attempt, Collector>();
   let hasEnded = false;
   const loan = lend(connection);
@@ -98,14 +102,17 @@ export async function runStore(
   });
 
   const call = async () => {
-    if (!('kind' in outcome)) return;
-    if (outcome.state === 'stored') {
+    const { content } = first.message;
+    if (outcome.state === 'dead' && content && 'message' in content) {
+      const context = { ...contextOf(first), error: { ...outcome.error } };
+      refuseError(await content.kind.storeDead?.(content.message, context), name);
+    } else if (outcome.state === 'stored') {
       const { kind, result } = outcome;
       const returned = kind.storeMany
         ? kind.storeMany(attempts.map(entryOf), { client, signal })
         : kind.store?.(result, contextOf(first));
       refuseError(await returned, name);
-    } else {
+    } else if (outcome.state === 'deleted') {
       const { key, keyData = key } = outcome.deletion;
       refuseError(await outcome.kind.storeDeletion?.(keyData, contextOf(first)), 'storeDeletion');
     }
@@ -134,7 +141,7 @@ export async function runStore(
   const { misuse, errors, hasSetConstraints } = loan;
   const completed = attempts.map((attempt) => {
     const collector = sent.get(attempt);
-    return collector ? { ...attempt, outcome: withFollowUps(attempt.outcome, collector.followUps) } : attempt;
+    return collector ? { ...attempt, outcome: { ...attempt.outcome, followUps: collector.followUps } } : attempt;
   });
   const hasTimedOut = signal.aborted && !cutOff.aborted;
   return { failure: misuse ? { error: misuse } : failure, hasTimedOut, completed, errors, hasSetConstraints };

@@ -7,7 +7,7 @@ import { isDatabaseError, isTemporary, lacksCharacter } from '../../../errors.ts
 import { type Pool, rowsOf, withClient } from '../../../pool.ts';
 import { escapeAttempt } from '../../messages/encoding.ts';
 import { probeDestination } from '../../probes.ts';
-import { settleSuccesses } from '../../messages/settle.ts';
+import { settleInTransaction } from '../../messages/settle.ts';
 import { readSessionSettings } from '../../access/user-sessions.ts';
 import type { Sinks } from '../sinks.ts';
 import { isBatch, type Job, singlesOf, split } from './jobs.ts';
@@ -165,7 +165,7 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
   const attempts = written.flatMap(completedOf);
   let settled: Attempt[];
   try {
-    settled = await settleSuccesses(client, attempts, options.sinks);
+    settled = await settleInTransaction(client, attempts, options.sinks);
   } catch (error) {
     if (!lacksCharacter(error)) throw error;
     if (second) separate();
