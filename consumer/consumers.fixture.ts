@@ -25,6 +25,7 @@ export async function openConsumers() {
   };
   return {
     urls,
+    env,
     query,
     publisher,
     start: async (kinds: AnyKind[], settings: Record<string, string> = {}) => {

@@ -1,6 +1,7 @@
-import { defineKind, Type } from 'order-ingestion';
-import { expect, test } from 'vitest';
+import { defineConfig, defineKind, startWeb, Type } from 'order-ingestion';
+import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
+import { deskSettings } from '../../test/harness/processes.ts';
 import { openConsumers } from '../consumers.fixture.ts';
 
 const data = Type.Object({ n: Type.Integer() });
@@ -28,6 +29,43 @@ test.each(['kind', 'name'])('with two consumers, the last message that is sent b
   finish();
   await untilStates({ stored: 2, deleted: 299 });
   expect(started).toEqual([0, 300]);
+});
+
+test('a repeated body is a new request, and replaced messages are in the balance, but not at the desk', async () => {
+  const { env, publisher, start, untilStates } = await openConsumers();
+  const { started, handle, finish, untilStarted } = recorder();
+  const index = defineKind({
+    name: 'index',
+    data,
+    handle,
+    http: { path: '/index' },
+    debounce: { key: () => 7, wait: '0s' },
+  });
+  const edit = defineKind({ name: 'edit', data, handle: (job, { send }) => send(index, job) });
+  await start([index, edit]);
+  const web = await startWeb(defineConfig({ kinds: [index, edit] }), {
+    env: { ...env, ...deskSettings(), WEB_HTTP_PORT: '0', DESK_READING: 'anyone', LOG_LEVEL: 'error' },
+  });
+  onTestFinished(() => web.stop());
+  const post = () =>
+    fetch(`${web.url}/index`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"n":1}' });
+  const get = async (path: string) => (await fetch(web.url + path)).json();
+  await post();
+  await untilStarted();
+  await publisher.send(edit, { n: 2 }, { key: 'edit' });
+  await untilStates({ stored: 1, waiting: 2 });
+  await post().then(post);
+  await untilStates({ stored: 1, waiting: 2, deleted: 2 });
+  finish();
+  await untilStates({ stored: 3, deleted: 2 });
+  expect(started).toEqual([1, 1]);
+  const sources = [
+    { stored: 1 },
+    { replaced: 1, received: { unaccounted: 0 } },
+    { rows: 3, stored: 2, replaced: 1, difference: 0 },
+  ];
+  await eventually(async () => expect(await get('/v0/balance')).toMatchObject({ balanced: true, sources }));
+  expect(await get('/v0/dead-letters?state=discarded')).toMatchObject({ dead_letters: [] });
 });
 
 test('a kind without a priority has 0 in a shared lane', async () => {

@@ -78,7 +78,7 @@ test('a message that crashes the application becomes a dead letter, and one that
   let crashes = 0;
   const ends = "select kind, state, reason from ingestion.messages where state <> 'waiting' order by kind";
   const hasCrashed = () => application.child.signalCode === 'SIGKILL';
-  for (; crashes <= 5; crashes += 1) {
+  for (; crashes <= 6; crashes += 1) {
     await eventually(async () => {
       if (!hasCrashed()) expect(await system.endput(ends), application.output.stderr).toHaveLength(2);
     });
@@ -89,8 +89,11 @@ test('a message that crashes the application becomes a dead letter, and one that
     { kind: 'deadly', state: 'dead', reason: 'consumer_crashed' },
     { kind: 'innocent', state: 'stored', reason: null },
   ]);
-  // It crashes twice in its lane and three times in the quarantine.
-  expect(crashes).toBeLessThanOrEqual(5);
+  // It crashes twice in its lane, three times in the quarantine, and once in storeDead.
+  expect(crashes).toBeLessThanOrEqual(6);
+  expect(
+    await system.endput("select from ingestion.messages where error_message like '%storeDead failed: %crashed again'"),
+  ).toHaveLength(1);
   application.child.kill('SIGTERM');
   expect(await application.ended, application.output.stderr).toBe(0);
 });

@@ -9,6 +9,7 @@ const deadly = defineKind({
     await sleep(300);
     process.kill(process.pid, 'SIGKILL');
   },
+  storeDead: () => process.kill(process.pid, 'SIGKILL'),
 });
 /** It has a lane of its own, and takes so long that it would be running at every crash. */
 const innocent = defineKind({ name: 'innocent', data: Type.Object({}), handle: () => sleep(2_000) });
