@@ -15,7 +15,7 @@ import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
 import { groups, lanes } from './lanes.ts';
 import { logs } from './logs.ts';
-import { messages } from './messages.ts';
+import { messages, schedules } from './messages.ts';
 import { migrate } from './migrate.ts';
 import { notify } from './notify.ts';
 import { audit, operations } from './operations.ts';
@@ -33,7 +33,7 @@ const program = new Command('order-ingestion').description(manifest.description)
 const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
-  ...[status, deadLetters, operations, lanes, groups, messages, erase, audit],
+  ...[status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
   ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser, token],
 ];
 for (const command of COMMANDS) program.addCommand(command);

@@ -31,3 +31,12 @@ for (const [change, description] of Object.entries(CHANGES))
   subcommand(messages, `${change} <id>`, description).action((id: string, options: WebOptions) =>
     inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, change, id)),
   );
+
+export const schedules = refusingMistakes(
+  new Command('schedules').description('starts runs of the schedules that status lists'),
+).addHelpText('afterAll', EXIT_CODES);
+
+subcommand(schedules, 'run <kind>', 'starts an additional run now, unless another one has not ended').action(
+  (kind: string, options: WebOptions) =>
+    inTerminal(options, async (terminal) => (await load()).runSchedule(terminal, kind)),
+);

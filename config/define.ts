@@ -3,6 +3,7 @@ import type { TSchema } from 'typebox';
 import { fieldsOf } from '../messages/body.ts';
 import { faultsOfHidden } from '../messages/hide.ts';
 import { type AnyKind, type Kinds, KindsByName, kindsOf, type ProjectKeepOptions } from '../messages/message-kind.ts';
+import { checkRuns } from '../messages/runs.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { EVENTS, type Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
@@ -147,7 +148,12 @@ function faultsOfKinds(kinds: unknown): string[] {
   try {
     const all = kindsOf(...given);
     faults.push(...pluginsOf(all).flatMap((plugin) => plugin.faults?.(all) ?? []));
-    return [...faults, ...faultsIn(() => lanesOf(all)), ...faultsIn(() => policiesOf(all, retryPolicyOf(1, '0s')))];
+    return [
+      ...faults,
+      ...faultsIn(() => lanesOf(all)),
+      ...faultsIn(() => checkRuns(all)),
+      ...faultsIn(() => policiesOf(all, retryPolicyOf(1, '0s'))),
+    ];
   } catch (error) {
     return [...faults, `kinds: ${(error as Error).message}`];
   }

@@ -7,6 +7,7 @@ import type { Listener } from '../messages/listener.ts';
 import { checkForBroker } from '../messages/plugin.ts';
 import { checkRetention } from '../messages/retention.ts';
 import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
+import { checkRuns } from '../messages/runs.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
 import {
@@ -118,6 +119,7 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: r
     (kind.plugins ?? []).reduce((one, { forConsumer }) => forConsumer?.(one, configuration) ?? one, kind);
   const kinds = mapKinds(given, prepared);
   const lanes = lanesOf(kinds);
+  checkRuns(kinds);
   const unknown = configuration.lanes.filter((name) => !lanes.all.has(name));
   if (unknown.length > 0)
     throw new ConfigurationError(

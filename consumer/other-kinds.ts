@@ -19,6 +19,7 @@ import type { PublishContext } from './after-settling.ts';
 import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
+import type { Schedules } from './tasks/schedules.ts';
 
 /** How long to delay a message whose kind we don't know, in ms. The shorter delay applies if another running consumer knows the kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
@@ -128,16 +129,21 @@ export function placeUnread({ body }: Message): Placement {
   }
 }
 
-/** Registers this consumer's kinds. Resolves with a task that periodically renews the registration. */
+/** Registers this consumer's kinds and schedules. Resolves with a task that periodically renews the registration. */
 export async function announceKinds(
   served: readonly string[],
-  { lanes, pool }: Pick<Context, 'lanes' | 'pool'>,
+  { lanes, pool, schedules = [] }: Pick<Context, 'lanes' | 'pool'> & { schedules?: Schedules },
 ): Promise<Task> {
   const kindsIn = (lane: string) =>
     lanes
       .namesIn(lane)
       .map((name) => ({ name, lane, ordered: lanes.isOrdered(name) === true, isServed: served.includes(lane) }));
-  const register = () => registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn));
+  const register = async () => {
+    const wanted = schedules.map((schedule) => schedule.wanted);
+    const upToDate = await registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn), wanted);
+    for (const schedule of schedules) schedule.onConfirmed(upToDate);
+  };
+  for (const schedule of schedules) await schedule.register();
   await register();
   return { name: 'kinds', interval: CONFIRM_INTERVAL, waitsFirst: true, runOnce: register };
 }

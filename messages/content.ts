@@ -15,7 +15,8 @@ import { type Mask, maskOf, maskOfBody } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
-import { groupOf, timingOf } from './placement.ts';
+import { SCHEDULE_SOURCE } from './outgoing.ts';
+import { groupOf, groupOfRuns, timingOf } from './placement.ts';
 import type { Content, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
@@ -62,6 +63,10 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
     if (kind.group) content.group = groupOf(kind, message);
     if (kind.priority ?? kind.debounce) content.timing = timingOf(kind, message);
+    if (typeof fields.scheduled_at === 'string' && fieldsOf(origin).system === SCHEDULE_SOURCE) {
+      content.metadata = { scheduledAt: timeIn('scheduled_at', fields.scheduled_at, Infinity) };
+      content.group = groupOfRuns(kind);
+    }
     if (sendAt !== undefined && sendAt !== null && !isVersion) content.sendAt = timeIn('send_at', sendAt);
     return content;
   } catch (error) {

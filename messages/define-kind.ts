@@ -26,6 +26,7 @@ import {
   type HttpRoute,
   type Kind,
   type KindOptions,
+  type Schedule,
 } from './message-kind.ts';
 import type { When } from './later.ts';
 import { roundFractions } from './numbers.ts';
@@ -101,6 +102,9 @@ export interface KindDefinition<
   priority?: (data: OutputOf<Schema>, metadata: Metadata) => number;
   /** Of the messages with one key that have not started, only the last runs. Runs of one key never overlap. A null key exempts a message. */
   debounce?: DebounceTimes & { key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey };
+  /** Creates one message for each time of a cron expression. These runs never overlap. */
+  schedule?:
+    NoInfer<Schedule<InputOf<Schema>> & (object extends InputOf<Schema> ? unknown : { data: unknown })> | undefined;
   /** Schedules webhooks and queue messages, since their senders cannot specify a time. Return undefined to process the message immediately. */
   later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
   /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */
@@ -148,13 +152,26 @@ export interface KindDefinition<
 }
 
 /** Rules out options that contradict each other. */
-type Compatible = { ordered?: false } | { priority?: never; debounce?: never };
+type Compatible = ({ ordered?: false } | { priority?: never; debounce?: never }) &
+  ({ schedule?: undefined } | { group?: never; ordered?: false; priority?: never; debounce?: never });
 
 type MessageOf<Schema> = DataMessage<OutputOf<Schema>, InputOf<Schema>>;
 type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<string, unknown>>;
 
 const OPTIONS = optionsOf<AnyDefinition>({
-  ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
+  ...{
+    name: 1,
+    aliases: 1,
+    data: 1,
+    upgrade: 1,
+    title: 1,
+    check: 1,
+    handle: 1,
+    on: 1,
+    steps: 1,
+    store: 1,
+    schedule: 1,
+  },
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1, storeDead: 1 },
   ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1, priority: 1, debounce: 1 },
@@ -221,6 +238,7 @@ export function defineKind(given: object): AnyKind {
     ...(definition.priority !== undefined && { priority: onMessage(definition.priority) }),
     ...(definition.debounce !== undefined && { debounce: debounceOf(definition.debounce) }),
     ...(primary && { primary }),
+    ...(definition.schedule !== undefined && { schedule: definition.schedule }),
     ...(retries && { retries }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles, handledTypes: router.types }),

@@ -2,6 +2,7 @@
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
 import { fieldsOf } from './body.ts';
+import { faultOfTimes } from './cron.ts';
 import type { AnyKind } from './message-kind.ts';
 
 /** JavaScript callers can pass anything. */
@@ -9,7 +10,18 @@ type Unchecked = Partial<Record<keyof AnyKind, unknown>>;
 
 /** Returns the first error. */
 export const faultOfJobOptions = (kind: Unchecked): string | undefined =>
-  [faultOfPriority, faultOfDebounce, faultOfStoreDead].map((check) => check(kind)).find((fault) => fault !== undefined);
+  [faultOfSchedule, faultOfPriority, faultOfDebounce, faultOfStoreDead]
+    .map((check) => check(kind))
+    .find((fault) => fault !== undefined);
+
+function faultOfSchedule(kind: Unchecked): string | undefined {
+  const { schedule } = kind;
+  if (schedule === undefined) return undefined;
+  const other = (['ordered', 'group', 'priority', 'debounce'] as const).find((name) => kind[name]);
+  if (other)
+    return `the runs of a schedule form their own group and run one at a time. Remove ${other}, or move schedule to a kind that sends this one as a follow-up`;
+  return faultOfOptions('schedule', schedule, ['cron', 'timeZone', 'data']) ?? faultOfTimes(fieldsOf(schedule));
+}
 
 function faultOfPriority({ priority, ordered }: Unchecked): string | undefined {
   if (priority === undefined) return undefined;

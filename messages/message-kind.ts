@@ -53,6 +53,15 @@ export interface Kind<Message, Result = Row> extends KindOptions {
   later?(message: Message): When | undefined;
 }
 
+export interface Schedule<Data = unknown> {
+  /** Five fields, such as `0 3 * * *`, or six with the seconds first. */
+  cron: string;
+  /** A name such as `Europe/Lisbon`. Defaults to UTC. */
+  timeZone?: string | undefined;
+  /** The data of each run. Defaults to `{}`. */
+  data?: Data;
+}
+
 export interface DebounceTimes {
   /** How long a message waits for a newer one, such as `5s`. With `0s`, it is only replaced while it waits for a free slot or an earlier run. */
   wait: string;
@@ -71,6 +80,7 @@ export interface KindOptions {
   primary?: true;
   /** The sink that receives the handler's results. Inferred from `store` and `table` by default. */
   sink?: SinkName;
+  schedule?: Schedule | undefined;
   /** The step names, in order. */
   steps?: readonly string[];
   /** Whether the kind has a handler for a received message's type. If not, the message is counted and ignored. By default, all types are handled. */

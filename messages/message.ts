@@ -20,7 +20,7 @@ export type Content =
   | {
       kind: AnyKind;
       message: unknown;
-      metadata?: Metadata;
+      metadata?: Metadata & { scheduledAt?: Date };
       description?: string | undefined;
       group?: string;
       /** @internal Only set if the kind has a priority or is debounced. */

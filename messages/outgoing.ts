@@ -23,6 +23,8 @@ export interface Outgoing {
   received?: Received | undefined;
   /** When the first attempt is due. Not supported for source rows or received messages. */
   sendAt?: Date | undefined;
+  /** The time of a schedule's run. Only read if the source is `SCHEDULE_SOURCE`. */
+  scheduledAt?: Date | undefined;
   /** When the message entered the outbox, in epoch milliseconds. */
   sentAt?: number | undefined;
   /** If set, this is a command that targets the earlier message with the same `id`. Commands carry no data. */
@@ -47,6 +49,9 @@ export const idOfReceived = (kind: string, key: string): string => idOfName(JSON
 /** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
 export const HTTP_SOURCE = 'storefront';
 
+/** The source name of the runs of schedules. The prefix keeps it apart from the names of users' systems. */
+export const SCHEDULE_SOURCE = 'ingestion:schedule';
+
 /** Derives an ID for an HTTP request, so that repeats can be detected. `name` holds the idempotency key, or the body if there is no key. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
   idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));
@@ -69,6 +74,7 @@ export function envelopeOf(message: Omit<Outgoing, 'kind' | 'json' | 'body'>): R
     return { message_id: id, origin, key, data, ...notice };
   }
   const envelope = { message_id: id, origin: { system: source }, data, ...notice, ...(received && { received }) };
+  if (message.scheduledAt) return { ...envelope, scheduled_at: message.scheduledAt.toISOString() };
   return sendAt ? { ...envelope, send_at: sendAt.toISOString() } : envelope;
 }
 

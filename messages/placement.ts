@@ -85,6 +85,9 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
+/** The group for the runs of a schedule. The SQL function `is_schedule` recognizes its prefix. */
+export const groupOfRuns = ({ name, aliases }: AnyKind): string => `(schedule) ${aliases?.[0] ?? name}`;
+
 /** The group for deletions of rows whose group is unknown. Without a group, a deletion that should pause only its group would pause the lane. */
 export const DELETED_ROWS = '(deleted rows)';
 

@@ -16,6 +16,8 @@ export interface AttemptContext extends Metadata {
   /** Starts at 1 and resets for each step. */
   attempt: number;
   results: Progress['results'];
+  /** The time that a run of a `schedule` is for, even if it starts late or is retried. Undefined for messages that were sent. */
+  scheduledAt?: Date;
   /**
    * The source row's version, if the source provides one. An attempt may still be running after a newer version has been stored. The
    * destination ignores the stale result, and other services can use this number to do the same.

@@ -15,7 +15,7 @@ export type StoreClient = {
 } & PoolClient;
 
 export interface StoreContext
-  extends Metadata, Pick<HandlerContext, 'messageId' | 'attempt' | 'version' | 'log' | 'send'> {
+  extends Metadata, Pick<HandlerContext, 'messageId' | 'attempt' | 'version' | 'scheduledAt' | 'log' | 'send'> {
   client: StoreClient;
   /** Aborted after `STORE_TIMEOUT` or on shutdown. The writes are then rolled back. */
   signal: AbortSignal;

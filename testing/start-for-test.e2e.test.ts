@@ -20,6 +20,14 @@ const account = defineKind({
   },
 });
 
+const tick = vi.fn();
+const digest = defineKind({
+  name: 'digest',
+  data: Type.Object({}),
+  schedule: { cron: '* * * * * *' },
+  handle: (_, { scheduledAt }) => void tick(scheduledAt),
+});
+
 test('a private system runs the handlers of the test, reports outcomes, and leaves nothing behind', async () => {
   const charge = vi.fn<(amount: number) => void>().mockImplementationOnce(() => {
     throw new Error('the bank is busy');
@@ -41,10 +49,13 @@ test('a private system runs the handlers of the test, reports outcomes, and leav
   });
   vi.stubEnv('DESTINATION_DATABASE_URL', 'not a URL');
   onTestFinished(() => void vi.unstubAllEnvs());
-  const system = await startForTest(defineConfig({ kinds: [deposit, account, mail], settings: { QUEUE_MEMBERS: 3 } }), {
-    web: true,
-    prepare: ({ query }) => query('create table account (balance integer); insert into account values (0)'),
-  });
+  const system = await startForTest(
+    defineConfig({ kinds: [deposit, account, mail, digest], settings: { QUEUE_MEMBERS: 3 } }),
+    {
+      web: true,
+      prepare: ({ query }) => query('create table account (balance integer); insert into account values (0)'),
+    },
+  );
   onTestFinished(() => system.stop());
   const slowly = { timeout: 60_000 };
 
@@ -68,6 +79,11 @@ test('a private system runs the handlers of the test, reports outcomes, and leav
   const answer = await fetch(`${system.url ?? ''}/deposits`, request);
   const { message_id: id } = (await answer.json()) as { message_id: string };
   expect(await system.outcome(id, slowly)).toMatchObject({ state: 'stored' });
+
+  const scheduledAt = new Date('2099-01-01');
+  await system.outcome(await system.runSchedule(digest, { scheduledAt }), slowly);
+  expect(tick.mock.calls).toEqual([[scheduledAt]]);
+  await expect(system.runSchedule(mail)).rejects.toThrow('no kind "mail" with a schedule');
 
   const created = await system.send(account, { email: 'ana@example.com' }, { delay: '1d' });
   await expect(system.outcome(created, slowly)).rejects.toThrow('Call runNow');

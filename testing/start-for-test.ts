@@ -10,6 +10,7 @@ import { createPublisher, type Publisher, startConsumer, startWeb } from '../ind
 import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
+import { isRecurring, runOf } from '../messages/runs.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { namesOf } from '../runtime/released-names.ts';
 import { POLL_INTERVAL, type TestOutcome, type TestQuery, waitForOutcome } from './outcome.ts';
@@ -23,6 +24,8 @@ export interface TestOptions {
   settings?: Settings;
   /** Uses the retry delays from the config and its kinds. By default, every delay is replaced with 50 ms. */
   keepDelays?: boolean;
+  /** Lets schedules create runs at their times. By default, only `runSchedule` does, so that tests do not depend on the time of day. */
+  keepSchedules?: boolean;
   /** A pino logger. The default logger writes only errors, to stdout. */
   logger?: HostLogger;
   /** Startup timeout for the consumer and web process in milliseconds, measured from when the servers are up. Defaults to 60,000. */
@@ -48,6 +51,8 @@ export interface TestSystem {
    * Rejects if the message has already finished.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
+  /** Creates a run of a kind's `schedule` and resolves with its message ID. `scheduledAt` defaults to now. */
+  runSchedule(kind: AnyKind | string, options?: { scheduledAt?: Date }): Promise<string>;
   /** Resolves with the follow-ups that a message has committed so far, in send order. */
   followUps(messageId: string): Promise<{ messageId: string; kind: string }[]>;
   query: TestQuery;
@@ -121,6 +126,8 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       send: (kind, data, { key = randomUUID(), ...when } = {}) =>
         publisher.send(kind as Parameters<Publisher['send']>[0], data, { key, ...when }),
       runNow: (messageId, { timeout = DEFAULT_TIMEOUT } = {}) => runNow(pool, config.kinds, messageId, timeout),
+      runSchedule: (kind, { scheduledAt = new Date() } = {}) =>
+        runSchedule(pool, given.kinds, typeof kind === 'string' ? kind : kind.name, scheduledAt),
       followUps: async (parentId) =>
         (await readFollowUps(pool, parentId)).map(({ messageId, kind }) => ({ messageId, kind })),
       outcome: (messageId, { timeout = DEFAULT_TIMEOUT } = {}) =>
@@ -134,7 +141,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
 }
 
 /** Returns a config that does not refer to anything outside the test. */
-function isolate(config: Config, { keepDelays = false }: TestOptions): Config {
+function isolate(config: Config, { keepDelays = false, keepSchedules = false }: TestOptions): Config {
   const kept = Object.entries(config.settings).filter(([name]) => !DEPLOYMENT_SETTING.test(name));
   const settings = {
     ...Object.fromEntries(kept),
@@ -145,13 +152,24 @@ function isolate(config: Config, { keepDelays = false }: TestOptions): Config {
   const sources = Object.entries(config.sources).map(([name, source]) => [name, { ...source, port: 0 }] as const);
   const withShortDelays = (kind: AnyKind): AnyKind =>
     kind.retries?.delays && !keepDelays ? { ...kind, retries: { ...kind.retries, delays: [SHORT_DELAY] } } : kind;
-  return { ...config, settings, sources: Object.fromEntries(sources), kinds: mapKinds(config.kinds, withShortDelays) };
+  const kinds = mapKinds(config.kinds, (kind) =>
+    withShortDelays(kind.schedule && !keepSchedules ? { ...kind, schedule: undefined } : kind),
+  );
+  return { ...config, settings, sources: Object.fromEntries(sources), kinds };
 }
 
 async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<AnyKind> {
   let kind = given;
   for (const { forTest } of given.plugins ?? []) kind = (await forTest?.(kind, rabbitmqUrl)) ?? kind;
   return kind;
+}
+
+async function runSchedule(pool: Pool, kinds: Kinds, name: string, at: Date): Promise<string> {
+  const kind = kinds.get(name);
+  if (!isRecurring(kind)) throw new TypeError(`the config has no kind "${name}" with a schedule`);
+  const { inTransaction } = await import('../db/pool.ts');
+  const { insertRun } = await import('../db/destination/scheduler/schedules.ts');
+  return inTransaction(pool, (client) => insertRun(client, runOf(kind, lanesOf(kinds).of(name), at)));
 }
 
 async function runNow(pool: Pool, kinds: Kinds, messageId: string, timeout: number): Promise<void> {

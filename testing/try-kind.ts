@@ -21,7 +21,7 @@ import {
   type Outcome,
   type FollowUp,
 } from '../messages/message.ts';
-import { envelopeOf } from '../messages/outgoing.ts';
+import { envelopeOf, SCHEDULE_SOURCE } from '../messages/outgoing.ts';
 import { type Metadata, metadataOf } from '../messages/received.ts';
 import { policiesOf } from '../messages/retries.ts';
 import type { Query, Row } from '../messages/steps.ts';
@@ -36,6 +36,8 @@ export interface TryOptions extends Metadata {
   deleted?: boolean;
   /** Defaults to a random UUID. */
   messageId?: string;
+  /** The time of a run. Defaults to now if the kind has a `schedule`. Pass undefined to try a message that was sent. */
+  scheduledAt?: Date | undefined;
   /** Maps step names to results. These steps are treated as already completed. */
   results?: Readonly<Record<string, unknown>>;
   /** Stubs the handler's queries by returning rows for each one. By default, queries go to `client`. */
@@ -195,7 +197,7 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
       const deletion = { isFollowed: true, key: {}, keyData: fieldsOf(fieldsOf(parseBody(body)).data) };
       return { ...newMessage({ ...arrived, body: () => undefined }, { kind, deletion }), attempt: attempt - 1 };
     }
-    const body = bodyOf(kind, messageId, data, metadataOf(options));
+    const body = bodyOf(kind, messageId, data, options);
     const progress = results && { results, step: '', cycle: 0, attempt: 0 };
     return { ...newMessage({ ...arrived, body: () => body }), attempt: attempt - 1, progress };
   } catch (error) {
@@ -205,9 +207,12 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
 }
 
 /** A message with metadata is encoded like a webhook, in a format that allows larger bodies and arbitrary characters. */
-function bodyOf(kind: AnyKind, id: string, data: unknown, metadata: Metadata): Buffer | undefined {
+function bodyOf(kind: AnyKind, id: string, data: unknown, options: TryOptions): Buffer | undefined {
+  const metadata = metadataOf(options);
+  const { scheduledAt } = { scheduledAt: kind.schedule && new Date(), ...options };
+  const source = scheduledAt ? SCHEDULE_SOURCE : SOURCE;
   if (Object.keys(metadata).length === 0)
-    return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source: SOURCE, data }));
+    return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source, data, scheduledAt }));
   return receivedMessageOf({ kind, id, source: SOURCE, payload: { data }, bytes: Buffer.alloc(0), metadata }).body();
 }
 

@@ -28,6 +28,7 @@ import { registerTotals } from './totals/totals.ts';
 import { exportSchedulerMetrics } from './scheduler/counts.ts';
 import { registerGroups } from './scheduler/groups.ts';
 import { registerScheduled } from './scheduler/scheduled.ts';
+import { registerSchedules } from './scheduler/schedules.ts';
 
 /** Builds the web server (pages, the `/ws` feed and the API) without starting it. */
 export async function createApp(
@@ -87,6 +88,7 @@ export async function createApp(
   registerLanes(app, desk);
   registerGroups(app, desk);
   registerScheduled(app, desk);
+  registerSchedules(app, desk);
   exportSchedulerMetrics(services);
   registerOverview(app, desk, health.readFacts);
   exportKinds(services, health.readKinds);

@@ -134,3 +134,9 @@ export const relativeLines = (
   ...section('SENT BY', table(RELATIVE_COLUMNS, parent ? [parent] : [], width)),
   ...section(more ? 'LAST FOLLOW-UPS' : 'FOLLOW-UPS', table(RELATIVE_COLUMNS, sent, width)),
 ];
+
+export async function runSchedule({ web, print, command }: Terminal, kind: string): Promise<number> {
+  const run = await web.post<{ message_id: string }>(`/v0/schedules/${encodeURIComponent(kind)}/run`);
+  print(run, () => ['The run was created.', `To see it: ${command(`messages show ${run.message_id}`)}`]);
+  return EXIT.ok;
+}

@@ -2,13 +2,13 @@
 import { titleOfSource, verdictOf } from './balance.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from './client.ts';
-import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/status/schema.ts';
+import type { KindOverview, Overview, Problem, ScheduleOverview, TableOverview } from '../../apis/web/status/schema.ts';
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
-import { type Column, duration, fields, section, table, wrap } from './text.ts';
+import { type Column, duration, fields, moment, section, table, wrap } from './text.ts';
 
 /** How many causes, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
 const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
@@ -23,6 +23,14 @@ const kindColumns = (now: number): Column<KindOverview>[] => [
   { title: 'blocked', of: ({ blocked }) => blocked, isOptional: true },
   { title: 'stored', of: ({ stored }) => stored },
   { title: 'dead', of: ({ dead }) => dead },
+];
+
+const SCHEDULE_COLUMNS: Column<ScheduleOverview & { kind: string }>[] = [
+  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'last run', of: ({ last_at: at }) => at && moment(at) },
+  { title: 'state', of: ({ last_state: state }) => state },
+  { title: 'next run', of: ({ next_at: at }) => at && moment(at) },
+  { title: 'cron', of: ({ cron, time_zone: zone }) => `${cron} (${zone})`, isText: true },
 ];
 
 const TABLE_COLUMNS: Column<TableOverview>[] = [
@@ -93,11 +101,13 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const { as_of, kinds, tables } = overview;
   const answer = { verdict, as_of, problems, kinds, tables, lanes, causes: causes.rows, blocked_groups: groups };
   const additions = additionsIn(tables);
+  const schedules = kinds.flatMap((one) => (one.schedule ? { ...one.schedule, kind: one.kind } : []));
 
   const rest = ({ more }: { more: boolean }, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
   const [largest] = causes.rows;
   terminal.print({ ...answer, operations, books: { text: balance.text, balance: balance.balance } }, () => [
     ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
+    ...section('SCHEDULES', table(SCHEDULE_COLUMNS, schedules, width)),
     ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
     ...section('NEW TABLES AND COLUMNS', [
       ...table(additionColumns(Date.parse(as_of)), additions.slice(0, MAX.additions), width),

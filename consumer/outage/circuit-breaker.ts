@@ -12,12 +12,14 @@ import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
 import { runSession, type SessionContext } from '../session.ts';
 import { createTables } from '../tables.ts';
+import { createSchedules } from '../tasks/schedules.ts';
 
 /** The initial batch size at startup. After an outage, batches start smaller. */
 const FIRST_BATCH = 300;
 
 /** The `SessionContext` fields that the circuit breaker provides. */
-type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims';
+type Provided =
+  'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims' | 'schedules';
 
 /**
  * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between
@@ -42,7 +44,9 @@ export function consumeWhilePossible(
   const keeper = createLeaseKeeper(configuration);
   const rules = createRuleKeeper(context);
   const claims = createClaims(context);
-  const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps: createWakeUps() };
+  const wakeUps = createWakeUps();
+  const schedules = createSchedules(served, { ...context, wakeUps });
+  const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps, schedules };
   // These tasks also run during a broker outage. Otherwise, our scheduling rules would expire, and a consumer with another config could loosen them.
   const tasks = createTasks(logger);
   tasks.start(rules.task, claims.task);

@@ -11,16 +11,32 @@ export interface RegisteredKind {
   isServed: boolean;
 }
 
-/** Adds or updates kinds. Never removes any, because this consumer may have an older config that lacks kinds that are in use. */
-export async function registerKinds(pool: Pool, kinds: readonly RegisteredKind[]): Promise<void> {
-  await pool.query(
-    `insert into ingestion.kinds
-     select name, lane, ordered, case when "isServed" then now() end
-       from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean) order by name
-     on conflict (name) do update set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at
-      where excluded.served_at is not null`,
-    [JSON.stringify(kinds)],
+/**
+ * Adds or updates kinds. Never removes any, because this consumer may have an older config that lacks kinds that are in use.
+ * The same statement confirms the `schedules` that are stored as given. Resolves with the names of those among them that are not due.
+ */
+export async function registerKinds(
+  pool: Pool,
+  kinds: readonly RegisteredKind[],
+  schedules: readonly { name: string; names: string[]; cron: string; timeZone: string }[] = [],
+): Promise<string[]> {
+  const confirmed = await rowsOf<{ name: string; isDue: boolean }>(
+    pool,
+    `with registered as (
+       insert into ingestion.kinds
+       select name, lane, ordered, case when "isServed" then now() end
+         from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean) order by name
+       on conflict (name) do update set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at
+        where excluded.served_at is not null
+     ), matching as (
+       select s.id, w.name from ingestion.schedules s, json_to_recordset($2) as w (name text, names text[], cron text, "timeZone" text)
+        where s.names && w.names and (s.cron, s.time_zone) = (w.cron, w."timeZone") for update of s skip locked
+     )
+     update ingestion.schedules s set confirmed_at = greatest(confirmed_at, now()) from matching m where s.id = m.id
+     returning name, next_at <= now() as "isDue"`,
+    [JSON.stringify(kinds), JSON.stringify(schedules)],
   );
+  return confirmed.flatMap(({ name, isDue }) => (isDue ? [] : name));
 }
 
 /** Also reads `lanes`, because releases up to 1.3.0 register kinds only in that table. */

@@ -235,6 +235,13 @@ CREATE TABLE ingestion.retention (
   CONSTRAINT retention_pkey PRIMARY KEY (rules)
 );
 
+CREATE TABLE ingestion.schedules (
+  id uuid NOT NULL DEFAULT gen_random_uuid(), names text[] NOT NULL, cron text NOT NULL, time_zone text NOT NULL,
+  since timestamp with time zone NOT NULL, confirmed_at timestamp with time zone NOT NULL,
+  next_at timestamp with time zone NOT NULL, last_at timestamp with time zone, last_id uuid,
+  CONSTRAINT schedules_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.sent_letters (
   message_id uuid NOT NULL, cycle integer NOT NULL, body_hash uuid NOT NULL, id_hash uuid, death_hash uuid NOT NULL,
   route bytea NOT NULL,

@@ -87,6 +87,23 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { kind: { retries: 10 } },
   ],
   late: ['warning', 'late:people', { kind: { oldest_waiting_at: EARLIER } }, noConsumer],
+  schedule_overdue: [
+    'warning',
+    'schedule_overdue:people',
+    {
+      kind: {
+        schedule: {
+          cron: '* * * * *',
+          time_zone: 'UTC',
+          next_at: EARLIER,
+          last_at: null,
+          last_message_id: null,
+          last_state: null,
+        },
+      },
+    },
+    noConsumer,
+  ],
   not_configured: ['warning', 'not_configured:people', { kind: { configured: false, lane: null, retries: 1 } }],
 };
 

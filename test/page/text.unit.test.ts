@@ -66,7 +66,7 @@ test('every text is used', async () => {
     const fixed = template.replaceAll(/\$\{[^{}]+\}/g, '');
     if (fixed === template || !/\w\.|\.\w/.test(fixed)) return [];
     const parts = template.split(/\$\{[^{}]+\}/).map((part) => part.replaceAll('.', '\\.'));
-    return [new RegExp(`^${parts.join('[\\w-]+')}$`)];
+    return [new RegExp(`^${parts.join('[\\w:-]+')}$`)];
   });
   expect(composed.length).toBeGreaterThan(10);
   const unused = [...all.keys()].filter((key) => {

@@ -24,6 +24,7 @@ import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
 import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
+import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -272,7 +273,10 @@ export function editOf(
   const kept = letter.body();
   const original = kept && parsedOfKept(messageId, kept);
   const kind = kinds.get(letter.kind);
-  const written = { ...edited, ...(typeof id === 'string' && { message_id: id.toLowerCase() }) };
+  // A run of a schedule stays one, and keeps its time.
+  const { origin, scheduled_at } = fieldsOf(original);
+  const ofRun = fieldsOf(origin).system === SCHEDULE_SOURCE && { origin, scheduled_at };
+  const written = { ...edited, ...ofRun, ...(typeof id === 'string' && { message_id: id.toLowerCase() }) };
   const mask = maskOf(kind?.hide ?? [], original);
   const refuse = (what: string) =>
     new ApiError(400, 'ORDER_INVALID', `A consumer would reject this message: ${mask(what)}.`);
@@ -289,7 +293,7 @@ export function editOf(
   }
   const claimed = claimedMessageId(original);
   const received = claimed === messageId ? receivedOf(original) : undefined;
-  const envelope = { message_id: messageId, origin: fieldsOf(original).origin, data: fieldsOf(given).data };
+  const envelope = { message_id: messageId, origin, data: fieldsOf(given).data };
   const body = received ? receivedBodyOf(kind, envelope, received, refuse) : bodyOf(kind, given, refuse);
   const identity = kind.identify?.(given) ?? {};
   const before = kind.identify?.(original) ?? {};

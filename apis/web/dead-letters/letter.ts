@@ -10,7 +10,7 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
+import { HTTP_SOURCE, SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import {
   createContentReader,
   isReceived,
@@ -148,9 +148,10 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
         `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
       );
     // Always require a login for external messages, which may contain personal data or credentials, and for follow-ups, which may copy them.
+    // The data of a schedule comes from the config, which is not public either.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
     if (
-      [HTTP_SOURCE, FOLLOW_UP_SOURCE].includes(letter.source) ||
+      [HTTP_SOURCE, FOLLOW_UP_SOURCE, SCHEDULE_SOURCE].includes(letter.source) ||
       bodies.some((body) => body && isReceived(messageId, body))
     )
       await guard.requireRole('viewer').call(app, request, reply);

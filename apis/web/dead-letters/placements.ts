@@ -2,7 +2,8 @@
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
-import { groupOfContent, isPlacedByData, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
+import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
+import { groupOfContent, groupOfRuns, isPlacedByData, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
@@ -12,7 +13,9 @@ export function placementOfLetter(
   body: Buffer | undefined,
   kinds: Kinds,
 ): Omit<Placement, 'lane'> {
-  if (!isPlacedByData(kinds.get(letter.kind))) return { group: NO_GROUP };
+  const kind = kinds.get(letter.kind);
+  if (kind && letter.source === SCHEDULE_SOURCE) return { group: groupOfRuns(kind) };
+  if (!isPlacedByData(kind)) return { group: NO_GROUP };
   const content = contentOf(
     { ...letter, body: () => body, asciiBody: undefined, largeBytes: undefined, content: undefined },
     kinds,

@@ -15,6 +15,7 @@ import { readSources } from '../balance/source-apis.ts';
 import { currentName } from '../by-kind.ts';
 import { receivingSourcesOf } from '../plugin.ts';
 import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
+import { showSchedules } from '../scheduler/schedules.ts';
 import type { Services } from '../services.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
 import type { KindOverview } from './schema.ts';
@@ -79,10 +80,12 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
     const omitted = new Set(unknown.slice(MAX_UNKNOWN).map(({ kind }) => kind));
     const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
     const causes = await readTopCauses(pool, new Map(names.filter(([, name]) => !omitted.has(name))));
+    const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
+      const schedule = schedules.get(one.kind);
       const top = causes.find(({ kind }) => kind === one.kind);
       const cause = top && { cause_key: top.causeKey, cause: causeUnder(top.causeKey, top), count: top.letters };
-      return omitted.has(one.kind) ? [] : { ...one, top_cause: cause ?? null };
+      return omitted.has(one.kind) ? [] : { ...one, top_cause: cause ?? null, ...(schedule && { schedule }) };
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     return { now: new Date(), kinds: shown, lanes, tables, sources, answers, verifications, scheduler, drift, balance };

@@ -294,6 +294,19 @@ export const RULES: Record<ProblemType, Rule> = {
     over: () => 'no message is late',
     causes: [...STANDSTILL, 'not_configured'],
   }),
+  schedule_overdue: rule({
+    severity: 'warning',
+    find: (facts) =>
+      eachKind(facts, ({ schedule }) => {
+        const since = schedule?.next_at ?? null;
+        return isLate(since, facts) && { since };
+      }),
+    summary: () =>
+      `The next run is more than ${LATE / 60} minutes overdue. Another run has not ended, or no consumer has this schedule`,
+    absence: () => 'over',
+    over: () => 'the schedule is no longer overdue',
+    causes: STANDSTILL,
+  }),
   not_configured: rule({
     severity: 'warning',
     find: (facts) =>

@@ -23,6 +23,7 @@ export const Problem = named('Problem', {
     'blocked',
     'failing',
     'late',
+    'schedule_overdue',
     'not_configured',
     'table_stopped',
     'column_waiting',
@@ -61,6 +62,16 @@ const LaneOverview = Type.Object({
 });
 export type LaneOverview = Static<typeof LaneOverview>;
 
+const ScheduleOverview = Type.Object({
+  cron: Type.String(),
+  time_zone: Type.String(),
+  next_at: nullable(Time('When the next run is or was due'), 'Null until a consumer with this schedule has started.'),
+  last_at: nullable(Time('The `scheduledAt` of the last run'), 'Null before the first run.'),
+  last_message_id: nullable(Type.String(), 'Null before the first run, or if retention has deleted the last one.'),
+  last_state: nullable(Type.String(), 'The state of that message. It is waiting until the run has ended.'),
+});
+export type ScheduleOverview = Static<typeof ScheduleOverview>;
+
 export const KindOverview = named('KindOverview', {
   kind: Type.String(),
   configured: Type.Boolean({ description: 'False if the config lacks it, but it has dead or waiting messages.' }),
@@ -89,6 +100,7 @@ export const KindOverview = named('KindOverview', {
     'The most frequent cause of its dead letters.',
   ),
   tables: Type.Array(Type.Object({ source: Type.String(), table: Type.String() })),
+  schedule: Type.Optional(ScheduleOverview),
   lane: nullable(LaneOverview, 'Null if the config lacks the kind.'),
 });
 export type KindOverview = Static<typeof KindOverview>;

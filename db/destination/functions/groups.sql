@@ -91,3 +91,7 @@ create or replace function ingestion.behind(id uuid, most integer) returns setof
      where lane = h.lane and group_key = h.group_key and lease is null and place > h.place order by place limit most
   ) e where h.message_id = id
 $$;
+
+-- Whether a group holds the runs of a schedule. Such a group is ordered in any lane, and a dead letter never blocks it.
+create or replace function ingestion.is_schedule(key text) returns boolean language sql immutable
+  return starts_with(key, '(schedule) ');

@@ -79,7 +79,8 @@ declare
 begin
   with looked as materialized (
     select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key,
-           (l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks)) is true as stays,
+           case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'
+                else l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks) end is true as stays,
            -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
            (d.lease is null and m.due_at <= clock_timestamp() and m.lane = l.name
               and (m.group_key = e.group_key or not l.ordered)) is true as is_ready

@@ -42,7 +42,7 @@ create or replace function ingestion.rate_allowance(used_until timestamptz, spac
 
 -- Returns how many leases a group may have, or null if there is no limit.
 create or replace function ingestion.group_width(l ingestion.lanes, key text, is_held boolean) returns integer language sql immutable
-  return case when key = '' then null when l.ordered or is_held then 1 else l.group_concurrency end;
+  return case when key = '' then null when l.ordered or is_held or ingestion.is_schedule(key) then 1 else l.group_concurrency end;
 
 -- Returns how many more leases the lane may have, or null if there is no limit. It counts the leases, because a counter could drift.
 create or replace function ingestion.free_slots(l ingestion.lanes) returns integer language plpgsql as $$

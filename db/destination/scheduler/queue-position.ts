@@ -40,7 +40,8 @@ export async function readQueuePosition(pool: Pool, messageId: string): Promise<
             (select message_id, place from ingestion.line where lane = h.lane and group_key = h.group_key and lease is not null limit 1)
             union all
             select message_id, place from ingestion.line where lane = h.lane and group_key = h.group_key and lease is null and place = g.head
-          ) e where e.place < h.place and h.group_key <> '' and (select ordered from ingestion.lanes where name = h.lane)
+          ) e where e.place < h.place and h.group_key <> ''
+                and (select ordered or ingestion.is_schedule(h.group_key) from ingestion.lanes where name = h.lane)
           order by e.place limit 1) first on true
         left join lateral (
           select o.message_id from ingestion.debounced d join ingestion.debounced o on o.key = d.key and o.n < d.n

@@ -1,7 +1,8 @@
 import { html, nothing } from 'lit-html';
-import { foreignText, icon } from '../view/html.js';
+import { button, foreignText, icon } from '../view/html.js';
+import { post } from '../view/request.js';
 
-/** @import { KindOverview, Overview, Problem, TableOverview } from '../../../web/status/schema.ts' */
+/** @import { KindOverview, Overview, Problem, ScheduleOverview, TableOverview } from '../../../web/status/schema.ts' */
 /** @import { LivePage } from './state.js' */
 
 /**
@@ -34,6 +35,29 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
   const addsDetail = detail && template && !template.includes('{detail}');
   const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;
   return html`<p>${section ? html`<a href="desk#${section}">${said}</a>` : said} ${reason}</p>`;
+}
+
+/** @param {LivePage} page @param {string} kind @param {ScheduleOverview} schedule @param {string} now */
+function scheduleNote(page, kind, schedule, now) {
+  const { text, known } = page.text;
+  const { cron, time_zone: zone, next_at: next, last_at: last, last_message_id: id, last_state: state } = schedule;
+  /** @param {'next' | 'due' | 'last'} key @param {string} at */
+  const time = (key, at) => {
+    const when = page.formats.fromNow(Date.parse(at) - Date.parse(now));
+    return html`<time datetime=${at} title=${page.formats.dateTime(at)}>${text(`schedule.${key}`, { when })}</time>`;
+  };
+  async function run() {
+    const answer = await page.withLogin(() => post(`/v0/schedules/${encodeURIComponent(kind)}/run`));
+    page.openMessage(/** @type {{ message_id: string }} */ (answer).message_id);
+  }
+  const lastRun = last ? [time('last', last), known(`schedule.state.${state}`, '')] : text('schedule.none');
+  const label = html`${text('schedule.run')}<span class="unseen"> ${kind}</span>`;
+  const parts = [
+    id ? button(lastRun, () => page.openMessage(id), 'link') : lastRun,
+    next && time(next < now ? 'due' : 'next', next),
+    page.session.current()?.role === 'operator' && button(label, () => void page.attempt('schedule', run), 'link'),
+  ];
+  return html`<p class="note"><code>${cron}</code> ${zone}${parts.filter(Boolean).map((part) => [' · ', part])}</p>`;
 }
 
 /** @param {LivePage} page @param {Row} row @param {string} now the time of the answer */
@@ -112,6 +136,7 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
           ${foreignText(name, 'kind-name')} ${facts ? note(facts.filter(Boolean).join(' · ')) : nothing}
         </p>
         ${problems.map(reason)} ${tables.map(tableNote)}
+        ${kind?.schedule && scheduleNote(page, name, kind.schedule, now)}
       </div>
     </th>
     ${COLUMNS.map((column) => html`<td data-column=${text(`overview.column.${column}`)}>${cells[column]}</td>`)}

@@ -34,6 +34,19 @@ export const overviewTexts = {
   'overview.unpublished': ['+ {n} in the source', '+ {n} na origem'],
   'overview.dead': ['{n} dead {letter|letters} of {kind}', '{n} {mensagem morta|mensagens mortas} de {kind}'],
 
+  'schedule.next': ['next run {when}', 'próxima execução {when}'],
+  'schedule.due': ['next run was due {when}', 'próxima execução pendente {when}'],
+  'schedule.last': ['last run {when}', 'última execução {when}'],
+  'schedule.none': ['no run yet', 'nenhuma execução ainda'],
+  'schedule.state.waiting': [' (not ended)', ' (não terminou)'],
+  'schedule.state.dead': [' (dead)', ' (morta)'],
+  'schedule.state.discarded': [' (discarded)', ' (descartada)'],
+  'schedule.run': ['Run now', 'Executar agora'],
+  'error.code.SCHEDULE_BUSY': [
+    'Another run has not ended. Wait for it, or cancel it.',
+    'Outra execução ainda não terminou. Aguarde ou cancele-a.',
+  ],
+
   'table.name': ['Table {table} of {source}', 'Tabela {table} de {source}'],
   'table.rows': ['{n} {row|rows}', '{n} {linha|linhas}'],
   'table.copied': ['{n} published so far', '{n} {publicada|publicadas} até agora'],
@@ -63,6 +76,7 @@ export const overviewTexts = {
     '{n} {tentativa falhou|tentativas falharam} no último minuto, e nenhuma deu certo.',
   ],
   'problem.late': ['A message has waited for {age}.', 'Uma mensagem aguarda há {age}.'],
+  'problem.schedule_overdue': ['The next run is {age} overdue.', 'A próxima execução está {age} atrasada.'],
   'problem.not_configured': [
     '{n} {message waits|messages wait}, but the config does not have this kind.',
     '{n} {mensagem aguarda|mensagens aguardam}, mas a configuração não tem este tipo.',

@@ -21,6 +21,7 @@ export const texts = {
 
   // Messages received over HTTP are stored under this source name.
   'source.storefront': ['HTTP', 'HTTP'],
+  'source.ingestion:schedule': ['Schedules', 'Agendamentos'],
   'source.follow-up': ['Follow-ups', 'Mensagens derivadas'],
 
   'outcome.succeeded': ['Stored', 'Gravada'],
