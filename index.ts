@@ -63,6 +63,7 @@ export {
   type AttemptContext,
   Ended,
   type HandlerContext,
+  type JobContext,
   notYet,
   type Query,
   type Row,

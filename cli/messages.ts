@@ -26,7 +26,16 @@ withLimit(subcommand(messages, 'scheduled', 'lists the messages that were sent f
     inTerminal(options, async (terminal) => (await load()).listScheduled(terminal, options)),
   );
 
-const CHANGES = { cancel: 'cancels a waiting message for good', run: 'makes a waiting message due now' };
+withLimit(subcommand(messages, 'running', 'lists the running jobs of kinds that have a timeout, with their progress'))
+  .option('--kind <name>', 'only this kind of message')
+  .action((options: FindOptions) =>
+    inTerminal(options, async (terminal) => (await load()).listRunning(terminal, options)),
+  );
+
+const CHANGES = {
+  cancel: 'cancels a waiting message or a running job for good',
+  run: 'makes a waiting message due now',
+};
 for (const [change, description] of Object.entries(CHANGES))
   subcommand(messages, `${change} <id>`, description).action((id: string, options: WebOptions) =>
     inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, change, id)),

@@ -11,14 +11,17 @@ import type { Named } from './in-flight.ts';
 import { judge, probablyHasRow, type Verdicts } from './judge.ts';
 import { repeatAfterLateAttempts, type Strays } from './late-attempts.ts';
 import { type AcceptContext, createAccept, isForScheduler } from './scheduler/accept.ts';
+import { createJobs, type JobsContext } from './scheduler/jobs.ts';
 import { holdGroups, type Leases } from './scheduler/leases.ts';
 import type { Events } from './observers/events.ts';
 import { createOtherKinds, passOnOtherKinds } from './other-kinds.ts';
+import { countCrashesOfLongJobs } from './quarantine/long-jobs.ts';
 import type { SettleContext } from './settle.ts';
 import { recordReplacedVersions } from './supersede.ts';
 import type { Tables } from './tables.ts';
 
-export interface AttemptsContext extends PublishContext, HandlerOptions, AcceptContext, Omit<SettleContext, 'kinds'> {
+export interface AttemptsContext
+  extends PublishContext, HandlerOptions, AcceptContext, JobsContext, Omit<SettleContext, 'kinds'> {
   tables: Tables;
   events: Events;
   claims?: Claims;
@@ -41,11 +44,14 @@ interface Concluded {
  * Implements the steps of every attempt: `examine`, `run`, `conclude`. The pipeline and the quarantine share these steps, and differ only
  * in timing and batch size. `leases` manages the leases for messages that come from the scheduler.
  */
-export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'holdGroup'>) {
+export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'get' | 'holdGroup'>) {
   const { pool, hold, kinds, lanes, tables, events, claims } = context;
   const otherKinds = createOtherKinds(context, context.lane.name);
+  const jobs = createJobs(context, leases);
   const extensions: Extension[] = [
+    jobs.extension,
     readLargeBodies(context),
+    countCrashesOfLongJobs(context, leases),
     replaceCanceledMessages(context, otherKinds),
     holdGroups(leases),
     repeatAfterLateAttempts(context),
@@ -55,7 +61,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   ];
   const runHandler = extensions.reduce<RunHandler>(
     (next, extension) => extension.aroundHandler?.(next) ?? next,
-    createHandlers({ ...context, startLease: leases.start }),
+    createHandlers({ ...context, startLease: leases.start, jobOf: jobs.get }),
   );
 
   const report = <T>(message: Message, end: End, onEnd: (message: Message, end: End) => T): T => {
@@ -84,6 +90,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
 
   return {
     otherKinds,
+    countSteadyJobs: jobs.countSteady,
 
     /** Loads the messages' rows and decides what to do with each message. */
     async examine(messages: readonly Named[]): Promise<Verdicts> {

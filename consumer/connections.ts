@@ -1,7 +1,8 @@
 import { once, setMaxListeners } from 'node:events';
 import type { ConsumeMessage } from 'amqplib';
 import { MAX_IN_LIST } from '../messages/body.ts';
-import { hasTotal, type Lane, laneOf, PRIMARY_LANE } from '../messages/lanes.ts';
+import { type Lane, laneOf, PRIMARY_LANE } from '../messages/lanes.ts';
+import { usesScheduler } from '../messages/placement.ts';
 import {
   type BrokerConnection,
   BrokerUnavailableError,
@@ -142,7 +143,9 @@ async function subscribe(
 
 /** Drops the concurrency and rate of a lane that only forwards its deliveries to the scheduler, because forwarding runs no handlers. */
 function limitsOfQueue(lane: Lane, { kinds, lanes }: ConnectionsContext): Lane {
-  const onlyAccepts = hasTotal(lane) || lanes.kindsIn(lane.name).every((kind) => kinds.get(kind)?.group !== undefined);
+  const onlyAccepts = [...kinds.values()].every(
+    (kind) => lanes.of(kind.name) !== lane.name || usesScheduler(kind, lanes),
+  );
   return onlyAccepts ? laneOf(lane.name) : lane;
 }
 

@@ -12,10 +12,11 @@ import {
 } from '../messages/follow-ups.ts';
 import type { Send } from '../messages/send.ts';
 import { type GroupHold, groupHoldOf } from '../messages/group-hold.ts';
+import { timeoutOf } from '../messages/job-options.ts';
 import type { AnyKind, Kinds } from '../messages/message-kind.ts';
-import { MessageLog } from '../messages/log.ts';
+import { type Log, MessageLog } from '../messages/log.ts';
 import type { Attempt, Deletion, Message, Outcome } from '../messages/message.ts';
-import { type HandlerContext, isStepDone, nextAttempt, type StepDone } from '../messages/steps.ts';
+import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../messages/steps.ts';
 import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { rememberingLast } from '../runtime/remembering.ts';
@@ -27,14 +28,22 @@ import type { Decide } from './outcome.ts';
 /** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
 export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | undefined;
 
+/** Connects a handler to whoever watches it. */
+export interface Job {
+  /** Aborts the handler's signal. Unlike an interruption, this waits for the handler to end. */
+  canceled: AbortController;
+  onProgress: (fraction: number) => void;
+}
+
 export interface HandlerOptions {
   kinds: Kinds;
-  /** Handler timeout in milliseconds. A timeout counts as a transient error. */
+  /** Handler timeout in milliseconds, for kinds without their own. A timeout counts as a transient error. */
   timeout: number;
   /** Aborts running handlers. Aborted attempts are not counted. */
   cutOff: AbortSignal;
   /** Called when a leased message's handler starts. The returned signal aborts the handler, like `cutOff`. */
-  startLease?: (messageId: string) => AbortSignal;
+  startLease?: (messageId: string, timeout?: number) => AbortSignal;
+  jobOf?: (messageId: string) => Job | undefined;
   decide: Decide;
   /** Opens a database session for one attempt. When `signal` aborts, queries that are still waiting for a connection are canceled. */
   openSession: (signal: AbortSignal) => UserSession;
@@ -96,7 +105,9 @@ export function createHandlers(options: HandlerOptions) {
       if (error instanceof DestinationOutageError) throw error;
       const isStuck = deadline.signal.aborted && !cutOff.aborted && !run.lost?.aborted && run.pendingQueries > 0;
       if (isStuck && !(await options.isAnswering()))
-        throw new DestinationOutageError(`the destination database did not answer a handler within ${timeout} ms`);
+        throw new DestinationOutageError(
+          `the destination database did not answer a handler within ${timeoutOf(run.kind) ?? timeout} ms`,
+        );
       return failed(run, error);
     } finally {
       leave(run);
@@ -104,7 +115,8 @@ export function createHandlers(options: HandlerOptions) {
   };
 
   return function runHandler(message: Message): End | Promise<End> {
-    const lost = message.placement && options.startLease?.(message.messageId);
+    const ownTimeout = timeoutOf(kinds.get(message.kind));
+    const lost = message.placement && options.startLease?.(message.messageId, ownTimeout);
     if (lost?.aborted) return undefined;
     const content = contentOf(message, kinds);
     if ('unreadable' in content)
@@ -117,7 +129,12 @@ export function createHandlers(options: HandlerOptions) {
     }
     const deletion = 'deletion' in content ? content.deletion : undefined;
     if (deletion && !kind.onDelete) return attemptOf(message, { state: 'deleted', kind, deletion });
-    const deadline = lost ? joinDeadlineOf(lost) : joinDeadline();
+    const joinOwn = ownTimeout && createDeadlines(ownTimeout, lost ? [cutOff, lost] : [cutOff]);
+    const deadline = joinOwn ? joinOwn() : lost ? joinDeadlineOf(lost) : joinDeadline();
+    const job = options.jobOf?.(message.messageId);
+    // Both signals end with the attempt, so the listeners need no release.
+    const { signal } = job ? follow(deadline.signal, job.canceled.signal) : deadline;
+    if (job) setMaxListeners(0, signal);
     turns += 1;
     const run: Run = {
       message,
@@ -132,9 +149,9 @@ export function createHandlers(options: HandlerOptions) {
       sent: undefined,
       hasEnded: false,
     };
-    const query: HandlerContext['query'] = (text, values) => {
+    const query: JobContext['query'] = (text, values) => {
       run.pendingQueries += 1;
-      run.session ??= options.openSession(deadline.signal);
+      run.session ??= options.openSession(signal);
       if (run.hasEnded) run.session.end();
       return run.session.query<never>(text, values).finally(() => (run.pendingQueries -= 1));
     };
@@ -148,10 +165,10 @@ export function createHandlers(options: HandlerOptions) {
     const log = new MessageLog(logger, message);
     let working: unknown;
     try {
-      const { signal } = deadline;
-      const about: HandlerContext = version
-        ? { messageId, attempt, results, signal, query, log, send, version: version.number }
-        : { messageId, attempt, results, signal, query, log, send };
+      const report = job ? progressOf(job, log) : ignoreProgress;
+      const about: JobContext = version
+        ? { messageId, attempt, results, signal, query, log, send, progress: report, version: version.number }
+        : { messageId, attempt, results, signal, query, log, send, progress: report };
       working =
         'deletion' in content
           ? kind.onDelete?.(content.deletion.keyData ?? content.deletion.key, about)
@@ -185,6 +202,21 @@ interface Run {
   /** Created by the first call to `send`. */
   sent: Collector | undefined;
   hasEnded: boolean;
+}
+
+const ignoreProgress = () => undefined;
+
+/** An invalid fraction, such as that of 0 / 0, is only logged, because it must not cost hours of work. */
+function progressOf({ onProgress }: Job, log: Log): JobContext['progress'] {
+  let hasWarned = false;
+  return (fraction) => {
+    const rounded = typeof fraction === 'number' ? Math.round(fraction * 10_000) / 10_000 : NaN;
+    if (rounded >= 0 && rounded <= 1) onProgress(rounded);
+    else if (!hasWarned) {
+      hasWarned = true;
+      log.warn(`ignoring progress(${rounded}). Pass a number from 0 to 1`);
+    }
+  };
 }
 
 function leave(run: Run): void {

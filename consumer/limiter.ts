@@ -140,6 +140,14 @@ export function createLimiter<Item>(options: {
     allowed = Math.min(concurrency, running + 1);
     options.onHold(undefined);
   };
+  const noteSuccess = (item: Item): void => {
+    if (held?.probe === item && !needsService(item) && (held.isForScheduler || waiting.some(needsService))) {
+      // This probe did not call the service, so the next item becomes the probe.
+      [held.probe, held.isDue] = [undefined, true];
+    } else if (held?.probe === item) endHold();
+    else if (!held && allowed < concurrency) allowed = allowed + 1 < RAMP_UP_LIMIT ? allowed + 1 : concurrency;
+    startNext();
+  };
 
   return {
     /** Queues items. Those leased from the scheduler are interleaved with those from the broker, so that neither can starve the other. */
@@ -167,16 +175,13 @@ export function createLimiter<Item>(options: {
     /** Returns the leased items that won't start soon. During a hold, one item is kept back as the next probe. */
     excess: (): Item[] =>
       isPaused || isClosed ? waiting.filter(isLeased) : held ? waiting.filter(isLeased).slice(1) : [],
+    /** Call this when a handler has run for so long that its service must be available. Otherwise, a long probe would hold the lane for hours. */
+    steady: noteSuccess,
     /** Call this when a handler finishes without hitting an unavailable service. */
     ended(item: Item): void {
       running -= 1;
       refusedItems.delete(item);
-      if (held?.probe === item && !needsService(item) && (held.isForScheduler || waiting.some(needsService))) {
-        // This probe did not call the service, so the next item becomes the probe.
-        [held.probe, held.isDue] = [undefined, true];
-      } else if (held?.probe === item) endHold();
-      else if (!held && allowed < concurrency) allowed = allowed + 1 < RAMP_UP_LIMIT ? allowed + 1 : concurrency;
-      startNext();
+      noteSuccess(item);
     },
     /**
      * Call this when an item's service is unavailable. The item moves to the back of the queue, in case only this item is affected. After a second

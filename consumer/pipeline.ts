@@ -21,6 +21,7 @@ import type { Held } from './scheduler/leases.ts';
 import { createPump, type PumpContext } from './scheduler/pump.ts';
 import type { Link } from './link.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
+import { DestinationOutageError } from './outage/hold.ts';
 import { addNeighbor } from './quarantine/isolation.ts';
 import { supersede } from './supersede.ts';
 
@@ -52,6 +53,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const interruption = new AbortController();
   const cutOff = follow(given.cutOff, interruption.signal);
   const { link } = given;
+  const hasTimeouts = [...lanes.all.values()].some((one) => one.hasTimeouts);
   /** A message that the broker has requeued must not start, because another consumer may have received it. */
   const isReturned = (messageId: string): boolean =>
     link !== undefined && inFlight.isOnlyFor(messageId, link.isReturned);
@@ -73,7 +75,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     receive: (leased) => judgeAndStart(inFlight.take(leased)),
     done,
   });
-  const attempts = createAttempts(context, pump.leases);
+  const attempts = createAttempts({ ...context, onSteady: limiter.steady }, pump.leases);
   given.onLimiter(limiter);
   given.onBacklog?.(inFlight.countWithoutRows);
   /** Process one batch at a time during ramp-up, and while the broker is blocking publishes. */
@@ -195,7 +197,16 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
     if (!isLeased(message)) inFlight.noteRunning(message.messageId, message);
     const running = attempts.run(message, onEnd);
-    if (running instanceof Promise) activities.run(running);
+    if (running instanceof Promise)
+      activities.run(hasTimeouts ? running.catch((error: unknown) => runAgain(message, error)) : running);
+  }
+
+  /** Repeats an attempt that an outage has broken off. Ending the session would do that too, but would interrupt all long jobs. */
+  async function runAgain(message: Message, error: unknown): Promise<void> {
+    if (!(error instanceof DestinationOutageError) || kinds.get(message.kind)?.onDelete) throw error;
+    limiter.dropped(message);
+    if (isLeased(message)) pump.giveBack([message]);
+    else await judgeAndStart(inFlight.again([message.messageId]));
   }
 
   function onEnd(message: Message, end: End): void {
@@ -250,7 +261,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }, CLAIM_INTERVAL);
   const removeNeighbor = addNeighbor({
     suspend: limiter.suspend,
-    isQuiet: () => limiter.running() === 0 && commits.isIdle(),
+    // Waiting for long jobs would only stall the other lanes.
+    isQuiet: () => limiter.running() === attempts.countSteadyJobs() && commits.isIdle(),
   });
 
   try {

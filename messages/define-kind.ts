@@ -34,7 +34,7 @@ import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
 import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
-import { type HandlerContext, type Row, runSteps, type Step } from './steps.ts';
+import { type JobContext, type Row, runSteps, type Step } from './steps.ts';
 import type { Store, StoreContext, StoreDeadContext, StoreMany } from './store.ts';
 
 /** A message whose kind was created by `defineKind`. `data` is the sender's input after the schema's defaults and transformations. */
@@ -54,6 +54,7 @@ type Passed =
   | 'ordered'
   | 'onDead'
   | 'retries'
+  | 'timeout'
   | 'keep'
   | 'hide'
   | 'sample'
@@ -65,7 +66,7 @@ type Passed =
 type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
 
 /** Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type. */
-type TypeHandler<Data, Result> = { handle(data: Data, context: HandlerContext): Result }['handle'];
+type TypeHandler<Data, Result> = { handle(data: Data, context: JobContext): Result }['handle'];
 
 /** The awaited result type of a kind's handler. For kinds that use the `on` option, `Results` maps each event type to its handler's result. */
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
@@ -110,7 +111,7 @@ export interface KindDefinition<
   /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */
   handle?: (
     data: OutputOf<Schema>,
-    context: HandlerContext,
+    context: JobContext,
   ) => [Column] extends [never] ? Result : Promise<RowWith<Column>> | RowWith<Column>;
   /**
    * An alternative to `handle` that maps event types, such as `invoice.paid`, to handlers. Other event types are counted and ignored unless
@@ -123,7 +124,7 @@ export interface KindDefinition<
     >;
   };
   /** An alternative to `handle` that runs several steps in declaration order. The last step returns the result. */
-  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, HandlerContext>>>;
+  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, JobContext>>>;
   /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
   store?: Store<ResultOf<Result, Results>>;
   /** A faster alternative to `store` that writes the results of many messages in one call. */
@@ -133,7 +134,7 @@ export interface KindDefinition<
    * receives. Reading any other field throws. Setting this option also guards against races: if an attempt for an older version of a row
    * finishes late, the current version is processed again, so that its effects come last.
    */
-  onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
+  onDelete?: (key: Readonly<OutputOf<Schema>>, context: JobContext) => unknown;
   /** Runs instead of `store` or `storeMany` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
   storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
   /**
@@ -159,20 +160,8 @@ type MessageOf<Schema> = DataMessage<OutputOf<Schema>, InputOf<Schema>>;
 type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<string, unknown>>;
 
 const OPTIONS = optionsOf<AnyDefinition>({
-  ...{
-    name: 1,
-    aliases: 1,
-    data: 1,
-    upgrade: 1,
-    title: 1,
-    check: 1,
-    handle: 1,
-    on: 1,
-    steps: 1,
-    store: 1,
-    schedule: 1,
-  },
-  ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
+  ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
+  ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1, schedule: 1, timeout: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1, storeDead: 1 },
   ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1, priority: 1, debounce: 1 },
 });
@@ -200,7 +189,7 @@ export function defineKind(given: object): AnyKind {
   if (on && (steps ?? definition.handle))
     throw new TypeError(`kind "${name}" has both on and ${steps ? 'steps' : 'handle'}. Remove one of them`);
   const router = on && routerOf(name, on);
-  const handle: Step<unknown, HandlerContext> | undefined = router
+  const handle: Step<unknown, JobContext> | undefined = router
     ? (data, context) => router.handlerOf(context)(data, context)
     : steps
       ? runSteps(steps)
@@ -222,7 +211,7 @@ export function defineKind(given: object): AnyKind {
   const titleOf = (data: unknown, body: unknown) => title?.(data) ?? defaultTitle(receivedOf(body));
   const kind: Kind<DataMessage<unknown>, unknown> = {
     name,
-    ...withoutUndefined({ table, sample, lane, ordered, onDead, keep, hide }),
+    ...withoutUndefined({ table, sample, lane, ordered, onDead, keep, hide, timeout: definition.timeout }),
     ...(aliases && { aliases }),
     ...(columns && { columns }),
     ...(hasNoMessageId && { hasNoMessageId }),
@@ -274,7 +263,7 @@ export function defineKind(given: object): AnyKind {
           : whole;
       return { ...(message.origin && { origin: message.origin }), title: text as string };
     },
-    handle: (message, context: HandlerContext) => handle(message.data, context),
+    handle: (message, context: JobContext) => handle(message.data, context),
     ...(check && { check: (message: DataMessage<unknown>) => check(message.data) }),
     ...(steps && { steps: Object.keys(steps) }),
     ...(http && {
@@ -317,7 +306,7 @@ function deletersOf(definition: AnyDefinition, data: DataSchema): Pick<AnyKind, 
     throw new TypeError(`onDelete and storeDeletion of kind "${name}" must be functions`);
   const readKey = keyReaderOf(data);
   return {
-    ...(onDelete && { onDelete: (key: RowKey, context: HandlerContext) => onDelete(readKey(key), context) }),
+    ...(onDelete && { onDelete: (key: RowKey, context: JobContext) => onDelete(readKey(key), context) }),
     ...(storeDeletion && {
       storeDeletion: (key: RowKey, context: StoreContext) => storeDeletion(readKey(key), context),
     }),

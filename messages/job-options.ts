@@ -10,7 +10,7 @@ type Unchecked = Partial<Record<keyof AnyKind, unknown>>;
 
 /** Returns the first error. */
 export const faultOfJobOptions = (kind: Unchecked): string | undefined =>
-  [faultOfSchedule, faultOfPriority, faultOfDebounce, faultOfStoreDead]
+  [faultOfSchedule, faultOfPriority, faultOfDebounce, faultOfStoreDead, faultOfTimeout]
     .map((check) => check(kind))
     .find((fault) => fault !== undefined);
 
@@ -46,6 +46,14 @@ function faultOfDebounce({ debounce, ordered }: Unchecked): string | undefined {
 
 const faultOfStoreDead = ({ storeDead }: Unchecked): string | undefined =>
   storeDead === undefined || typeof storeDead === 'function' ? undefined : 'storeDead must be a function';
+
+function faultOfTimeout({ timeout }: Unchecked): string | undefined {
+  return timeout === undefined ? undefined : faultOfTime('timeout', timeout, '1ms', '48h');
+}
+
+/** Returns a kind's own timeout in milliseconds. */
+export const timeoutOf = (kind: AnyKind | undefined): number | undefined =>
+  kind?.timeout === undefined ? undefined : parseDuration(kind.timeout);
 
 function faultOfTime(path: string, given: unknown, shortest: string, longest: string): string | undefined {
   if (typeof given !== 'string' || !isDuration(given)) return `${path} must be a duration such as '5s', '10m' or '2h'`;

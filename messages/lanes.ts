@@ -16,6 +16,8 @@ export interface Lane extends Limits {
   perGroup: Limits;
   /** Set if any kind has a `priority`. The other kinds then wait in the scheduler too, or they would overtake it. */
   hasPriorities?: true;
+  /** Set if any kind has a `timeout`. */
+  hasTimeouts?: true;
 }
 
 export const hasTotal = ({ total }: Pick<Lane, 'total'>): boolean =>
@@ -32,6 +34,7 @@ export function laneOf(name: string, users: readonly AnyKind[] = []): Lane {
     total: limitsOf(options.map(({ total }) => total)),
     perGroup: limitsOf(options.map(({ perGroup }) => perGroup)),
     ...(users.some((kind) => kind.priority !== undefined) && { hasPriorities: true }),
+    ...(users.some((kind) => kind.timeout !== undefined) && { hasTimeouts: true }),
   };
 }
 

@@ -94,6 +94,8 @@ export interface KindOptions {
   /** Whether a dead letter blocks the rest of its ordered group until it is redriven or discarded. Defaults to `block`. */
   onDead?: 'block' | 'pass';
   retries?: RetryOptions;
+  /** Replaces `HANDLER_TIMEOUT` for this kind: up to `48h` for each attempt or step. Operators can watch and cancel its running jobs. */
+  timeout?: string;
   /** How long finished messages are kept. Omitted fields fall back to the config's `keep`. */
   keep?: KeepOptions | 'forever' | undefined;
   /** Fields to redact from the desk, the feed, notifications and logs, such as `email` or `card.number`. Names match at any depth. */

@@ -110,6 +110,8 @@ export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, a
 export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   const lane = lanes.all.get(lanes.of(kind.name));
   if (lane && (hasTotal(lane) || lane.hasPriorities)) return true;
+  // Long jobs can fill a limited lane for hours, and the broker would not let the deliveries of other kinds wait that long.
+  if (kind.timeout !== undefined || (lane?.hasTimeouts && lane.concurrency !== Infinity)) return true;
   return kind.group !== undefined || kind.debounce !== undefined;
 }
 

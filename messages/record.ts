@@ -44,7 +44,10 @@ export function recordOf(
     cycle: message.cycle,
     processing: {
       processing_attempts: attempt,
-      processing_info: infoOf(outcome, attempt, maxAttempts, content.step, delay > 0),
+      processing_info:
+        error?.kind === 'canceled'
+          ? `Canceled at the ${attempt} attempt.`
+          : infoOf(outcome, attempt, maxAttempts, content.step, delay > 0),
       processing_times: content.processing_times,
     },
     processed_at: textOfEnd(settledAt.getTime()),
@@ -95,6 +98,13 @@ type Recorded = Pick<KeptMessage, 'kind' | 'attempt' | 'error' | 'followsFailure
 
 export const recordsOnlyFailures = (kind: AnyKind | undefined): boolean => kind?.copying?.record === 'failures';
 
+/** The error of a job that was canceled while it ran begins with this text. */
+export const ABORTED_BY = 'aborted by ';
+
+/** The row of such a message no longer describes its last attempt. That of an aborted job does. */
+export const wasCanceledWaiting = ({ reason, error }: KeptMessage): boolean =>
+  reason === 'canceled' && !error.message.startsWith(ABORTED_BY);
+
 export interface RecordContext {
   kinds: Kinds;
   maxAttemptsOf: (kind: string) => number;
@@ -105,7 +115,7 @@ export interface RecordContext {
 /**
  * Writes each message's last attempt from its row to the attempt log, in case the consumer crashed before doing so. Await this before
  * updating the row, which overwrites the attempt. Skips attempts that are at least `maxAge` ms old or that the kind does not log. Also
- * skips messages that have no attempt in this cycle, are canceled (already logged), or are erased (a record would restore their content).
+ * skips messages that have no attempt in this cycle, were canceled while waiting (already logged), or are erased (a record would restore their content).
  */
 export function recordLastAttempts(
   messages: readonly KeptMessage[],
@@ -114,7 +124,7 @@ export function recordLastAttempts(
 ): Promise<void> {
   const since = Date.now() - maxAge;
   const records = messages
-    .filter(({ reason, isErased }) => reason !== 'canceled' && !isErased)
+    .filter((message) => !wasCanceledWaiting(message) && !message.isErased)
     .filter((message) => message.attempt > 0 && message.settledAt.getTime() > since && isRecorded(message, kinds))
     .map((message) => recordOf(message, maxAttemptsOf(message.kind), recordedOf(message, kinds)));
   return records.length > 0 ? record(records) : Promise.resolve();

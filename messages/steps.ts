@@ -9,7 +9,7 @@ export type Row = Readonly<Record<string, Value>>;
 
 export type Query = <Result extends object>(text: string, values: readonly unknown[]) => Promise<Result[]>;
 
-/** The minimal context that a test needs to call a handler directly. Consumers pass a full `HandlerContext`. */
+/** The minimal context that a test needs to call a handler directly. Consumers pass a full `JobContext`. */
 export interface AttemptContext extends Metadata {
   /** Stable across attempts. Use it as the idempotency key for side effects. */
   messageId: string;
@@ -29,17 +29,24 @@ export interface AttemptContext extends Metadata {
    * Transactions, settings and locks last only until the attempt ends.
    */
   query: Query;
-  /** Aborted on timeout or shutdown. The handler's result is then ignored. */
+  /** Aborted on timeout, at shutdown, and when an operator cancels the job. The handler's result is then ignored. */
   signal: AbortSignal;
   /** `log` and `send` are optional here. Type the context as `HandlerContext` if you need them. */
   log?: Log;
   send?: Send;
+  progress?: JobContext['progress'];
 }
 
-/** The context passed to handlers, steps and `onDelete`. */
+/** A context with `log` and `send`. */
 export interface HandlerContext extends AttemptContext {
   log: Log;
   send: Send;
+}
+
+/** The context passed to handlers, steps and `onDelete`. */
+export interface JobContext extends HandlerContext {
+  /** Reports how much of this attempt is done, from 0 to 1. The desk shows it if the kind has a `timeout`. Calls are cheap and never throw. */
+  progress: (fraction: number) => void;
 }
 
 /** Identifies the last finished attempt. Each redrive starts a new `cycle` and resets `attempt` to 0. */

@@ -21,6 +21,7 @@ import {
   type Outcome,
   type FollowUp,
 } from '../messages/message.ts';
+import { faultOfJobOptions } from '../messages/job-options.ts';
 import { envelopeOf, SCHEDULE_SOURCE } from '../messages/outgoing.ts';
 import { type Metadata, metadataOf } from '../messages/received.ts';
 import { policiesOf } from '../messages/retries.ts';
@@ -96,7 +97,12 @@ type Ending<Result> =
   | In<'postponed', Result, 'step'>;
 
 /** The state that a real consumer would leave the message in after this attempt. */
-export type Tried<Result = unknown> = Ending<Result> & { logs: LogLine[]; followUps: TriedFollowUp[] };
+export type Tried<Result = unknown> = Ending<Result> & {
+  logs: LogLine[];
+  followUps: TriedFollowUp[];
+  /** The fractions that the handler has passed to `progress`, if any. */
+  progress?: number[];
+};
 
 const SOURCE = 'test';
 
@@ -111,9 +117,10 @@ export async function tryKind<Input, Result>(
 ): Promise<Tried<Result>> {
   const logs: LogLine[] = [];
   const sent: FollowUp[] = [];
-  const ending = (await attempt(kind, data, options, { logs, sent })) as Ending<Result>;
+  const progress: number[] = [];
+  const ending = (await attempt(kind, data, options, { logs, sent, progress })) as Ending<Result>;
   const created = sent.filter((one) => one === sent.find(({ messageId }) => messageId === one.messageId));
-  return { ...ending, logs, followUps: created.map(triedFollowUpOf) };
+  return { ...ending, logs, followUps: created.map(triedFollowUpOf), ...(progress.length > 0 && { progress }) };
 }
 
 const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp): TriedFollowUp => ({
@@ -131,7 +138,7 @@ async function attempt(
   given: AnyKind,
   data: unknown,
   options: TryOptions,
-  { logs, sent }: { logs: LogLine[]; sent: FollowUp[] },
+  { logs, sent, progress }: { logs: LogLine[]; sent: FollowUp[]; progress: number[] },
 ): Promise<Ending<unknown>> {
   if (options.type !== undefined && given.handles?.(options) === false) return { state: 'ignored' };
   let result: unknown;
@@ -142,6 +149,8 @@ async function attempt(
       return (result = await given.handle(message, context));
     },
   };
+  const fault = faultOfJobOptions(kind);
+  if (fault !== undefined) throw new TypeError(`kind "${kind.name}": ${fault}`);
   const kinds = kindsOf(kind);
   const { policy, handlerTimeout, storeTimeout } = readConsumerConfiguration({});
   const decide = createDecide(kinds, policiesOf(kinds, policy));
@@ -154,6 +163,7 @@ async function attempt(
   const runHandler = createHandlers({
     ...{ kinds, decide, sending, logger, cutOff, timeout: handlerTimeout },
     openSession: () => ({ query: queryOf(options), finish: () => Promise.resolve(), end: () => undefined }),
+    jobOf: () => ({ canceled: new AbortController(), onProgress: (fraction) => progress.push(fraction) }),
     isAnswering: () => Promise.resolve(true),
   });
 

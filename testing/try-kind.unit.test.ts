@@ -142,3 +142,15 @@ test('a test can still call a handler with the context of release 1.2.0', async 
   const context: AttemptContext = { messageId, attempt: 2, results: {}, signal, query: () => Promise.resolve([]) };
   expect(await mail.handle({ message_id: messageId, data: { to, subject: 'Hi' } }, context)).toBe('Hi 2');
 });
+
+test('progress is listed, and an invalid fraction is only logged, once', async () => {
+  const kind = defineKind({ name: 'mail', data, handle: (_, { progress }) => [0.4, NaN, 40, 1].forEach(progress) });
+  expect(await tryKind(kind, { to })).toMatchObject({ state: 'stored', progress: [0.4, 1], logs: [{ level: 'warn' }] });
+});
+
+test("a kind's timeout applies, and an invalid one is refused", async () => {
+  const run = (timeout: string) =>
+    tryKind(defineKind({ name: 'mail', data, timeout, handle: () => new Promise(() => undefined) }), { to });
+  expect((await run('5ms')).error?.message).toBe('no result after 5 ms');
+  for (const timeout of ['49h', '0s', 'long']) await expect(run(timeout)).rejects.toThrow('kind "mail": timeout');
+});

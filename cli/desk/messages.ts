@@ -4,7 +4,7 @@ import { EXIT } from './client.ts';
 import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/details.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
-import type { ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
+import type { RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { QueuePosition } from '../../apis/web/scheduler/queue-position.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
@@ -87,6 +87,19 @@ export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions):
       { title: 'ID', of: ({ message_id: id }) => id },
       { title: 'due', of: ({ due_at: at }) => moment(at) },
       { title: 'kind', of: (message) => message.kind },
+      { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+    ],
+  });
+
+export const listRunning = (terminal: Terminal, { kind, limit }: FindOptions): Promise<number> =>
+  list<Static<typeof RunningPage>['jobs'][number]>(terminal, {
+    ...{ path: '/v0/running-jobs', field: 'jobs', query: { kind }, limit, none: 'No job with a timeout is running.' },
+    columns: [
+      { title: 'ID', of: ({ message_id: id }) => id },
+      { title: 'started', of: ({ started_at: at }) => ago(at), isRight: true },
+      { title: 'kind', of: (job) => job.kind },
+      { title: 'progress', of: ({ progress }) => (progress === null ? null : `${Math.round(progress * 100)}%`) },
+      { title: 'state', of: ({ canceled }) => (canceled ? 'stopping' : null), isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
     ],
   });

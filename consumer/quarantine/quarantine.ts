@@ -1,10 +1,8 @@
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
-import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { readPausedLanes } from '../../db/destination/lanes.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
-import { contentOf } from '../../messages/content.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
@@ -18,16 +16,14 @@ import { CLAIM_INTERVAL } from '../claims.ts';
 import { type Delivery, type Member, readDelivery } from '../deliveries.ts';
 import { finishMessages } from '../after-settling.ts';
 import { PROBES } from '../limiter.ts';
-import { attemptOf, type End } from '../handlers.ts';
+import type { End } from '../handlers.ts';
 import { createInFlight } from '../in-flight.ts';
 import type { LeaseKeeper } from '../scheduler/keeper.ts';
 import { createSuspectLeases } from '../scheduler/suspects.ts';
-import { afterFailedStore } from '../stores.ts';
 import { supersede } from '../supersede.ts';
+import { crashed, CRASHES_ALLOWED } from './crashed.ts';
 import { aloneInQuarantine, originalOf } from './suspects.ts';
 
-/** A message is dead-lettered once it has crashed the process this many times while running alone. */
-const CRASHES_ALLOWED = 3;
 /** How long to spend running a quarantined delivery's messages as one batch, in ms. Any that remain are quarantined individually. */
 const TIME_FOR_DELIVERY = 2_000;
 
@@ -209,18 +205,4 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }
-}
-
-/** Ends a message without running its handler. Its `storeDead` gets one chance, because that function may be what crashes the process. */
-async function crashed(
-  given: Message,
-  crashes: number,
-  { decide, kinds, pool, hold }: QuarantineContext,
-): Promise<Attempt> {
-  const text = `the consumer crashed ${crashes} times while it was processing only this message`;
-  const attempt = attemptOf(given, decide(given, { kind: 'consumer_crashed', message: text }));
-  if (!kinds.get(given.kind)?.storeDead) return attempt;
-  if (crashes > CRASHES_ALLOWED) return afterFailedStore(attempt, 'the consumer crashed again', decide);
-  const message = await hold(() => withLargeBody(pool, given));
-  return { ...attempt, message: { ...message, content: contentOf(message, kinds) } };
 }

@@ -25,7 +25,7 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
   return {
     leaseTime,
     /** If an attempt is still not settled this many milliseconds after its handler started, its lease is returned to the scheduler. */
-    longestRun: times.handlerTimeout + times.outageHold,
+    longestRun: (timeout = times.handlerTimeout): number => timeout + times.outageHold,
     endedIn(lane: string): Ended {
       const known = ended.get(lane) ?? { release: [], giveBack: [] };
       ended.set(lane, known);

@@ -123,11 +123,11 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     get: (messageId: string): Held | undefined => held.get(messageId),
     all: (): Held[] => [...held.values()],
     /** Call when a message's handler starts. Returns a signal that aborts if the lease is lost. */
-    start: (messageId: string): AbortSignal => {
+    start: (messageId: string, timeout?: number): AbortSignal => {
       const lease = held.get(messageId);
       if (!lease) return AbortSignal.abort();
       const now = performance.now();
-      lease.endsAt = now + keeper.longestRun;
+      lease.endsAt = now + keeper.longestRun(timeout);
       // After a stall, treat the lease as lost: another consumer may already have finished this message and later ones.
       if (now - lease.confirmed.time > leaseTime) {
         lease.lost = new AbortController();

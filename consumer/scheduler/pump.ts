@@ -1,5 +1,6 @@
 import type { Pool } from '../../db/pool.ts';
 import type { Lane } from '../../messages/lanes.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Message } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Activities } from '../activities.ts';
@@ -7,6 +8,7 @@ import type { BatchSize } from '../batch-size.ts';
 import type { Delivery } from '../deliveries.ts';
 import type { Limiter } from '../limiter.ts';
 import type { OutageHold } from '../outage/hold.ts';
+import { withoutLongJobs } from '../quarantine/long-jobs.ts';
 import type { WakeUps } from './wake-ups.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
@@ -14,6 +16,7 @@ import { handOver, isSuspect, type SuspectsContext } from './suspects.ts';
 
 export interface PumpContext extends SuspectsContext {
   lane: Lane;
+  kinds: Kinds;
   pool: Pool;
   hold: OutageHold;
   wakeUps: WakeUps;
@@ -103,9 +106,9 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     if (wakeIn === 0) isWakeUpPending = true;
     else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
       alarm = setTimeout(wakeUp, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
-    const suspects = granted.filter(isSuspect);
+    const suspects = await withoutLongJobs(granted.filter(isSuspect), context);
     if (suspects.length > 0) activities.run(handOver(suspects, context));
-    if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !isSuspect(lease))));
+    if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !suspects.includes(lease))));
   }
 
   async function deliver(granted: readonly Held[]): Promise<void> {

@@ -3,6 +3,7 @@ import type { MessageState } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import type { Death } from './dead-letters/dead-letters.ts';
 import { TOTALS_NOW } from './totals.ts';
+import { IS_RUNNING_JOB } from './scheduler/jobs.ts';
 import { IS_DEFERRED } from './scheduler/scheduled.ts';
 
 export interface StateCount {
@@ -25,7 +26,7 @@ export interface WaitingCount {
   retries: number;
   scheduled: number;
   blocked: number;
-  /** The earliest due time among the messages that are due and not blocked. */
+  /** The earliest due time among the messages that are due, except for blocked ones and running jobs. */
   dueSince: Date | null;
 }
 
@@ -41,8 +42,9 @@ export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
                 from ${TOTALS_NOW} t where state = 'waiting'
               union all
               select kind, count(*) filter (where not is_blocked), count(*) filter (where is_blocked),
-                     -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred), min(due_at) filter (where not is_blocked)
-                from (select m.kind, m.due_at, ${IS_DEFERRED} as is_deferred,
+                     -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred),
+                     min(due_at) filter (where not is_blocked and message_id not in (select message_id from ingestion.line e where ${IS_RUNNING_JOB}))
+                from (select m.message_id, m.kind, m.due_at, ${IS_DEFERRED} as is_deferred,
                              m.lane is not null and m.group_key <> '' and exists (
                                select from ingestion.groups g
                                 where g.lane = m.lane collate "C" and g.key = m.group_key and g.ready_at = 'infinity') as is_blocked

@@ -37,7 +37,7 @@ const ROUTES = {
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
-    ...['GET /v0/lanes', 'GET /v0/scheduled-messages', 'GET /v0/held-groups'],
+    ...['GET /v0/lanes', 'GET /v0/scheduled-messages', 'GET /v0/running-jobs', 'GET /v0/held-groups'],
     ...['GET /v0/blocked-groups', 'GET /v0/blocked-groups/:message_id/messages'],
     ...['GET /v0/balance', 'GET /v0/balance/:source/unaccounted'],
   ],

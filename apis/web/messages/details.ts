@@ -4,7 +4,13 @@ import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
 import { type FailedAttempt, readTrail, type Trail } from '../../../db/destination/messages/failures.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { AttemptOutcome, StepRecord, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
-import { isRecorded, outcomeOf, recordedOf, recordsOnlyFailures } from '../../../messages/record.ts';
+import {
+  isRecorded,
+  outcomeOf,
+  recordedOf,
+  recordsOnlyFailures,
+  wasCanceledWaiting,
+} from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -312,7 +318,7 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
 /** Reconstructs an attempt missing from the log. The message's row has the last outcome. Earlier attempts must have failed, unless they ran steps. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
   // The row of a canceled or erased message no longer describes its last attempt.
-  const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
+  const isLast = attempt === message.attempt && !wasCanceledWaiting(message) && message.reason !== 'erased';
   const ofEarlier = message.progress ? null : ('retrying' as const);
   return {
     cycle: message.cycle,

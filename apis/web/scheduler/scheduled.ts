@@ -1,5 +1,6 @@
 import Type from 'typebox';
-import { cancelMessage, runMessageNow } from '../../../db/destination/scheduler/later.ts';
+import { readRunningJobs } from '../../../db/destination/scheduler/jobs.ts';
+import { cancelOrAbort, runMessageNow } from '../../../db/destination/scheduler/later.ts';
 import { readScheduled } from '../../../db/destination/scheduler/scheduled.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
@@ -7,7 +8,7 @@ import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { namesAsked } from '../by-kind.ts';
 import { onDestination, pageOf, writeCursor } from '../requests.ts';
-import { After, Limit, MessageParams, named, Next, strict, Time } from '../schemas.ts';
+import { After, Limit, MessageParams, named, Next, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { GroupKey, keysFor, LISTED_FIELDS, readTimeCursor, shownListed } from './listed.ts';
 
@@ -42,14 +43,31 @@ const listSchema = {
   response: { 200: ScheduledPage },
 };
 
+export const RunningPage = named('RunningPage', {
+  jobs: Type.Array(
+    named('RunningJob', {
+      ...LISTED_FIELDS,
+      started_at: Time('When its handler started'),
+      progress: nullable(Type.Number(), 'From 0 to 1. Null until the handler calls `progress`.'),
+      canceled: Type.Boolean({ description: 'True if it was canceled or erased, and its handler has not ended yet.' }),
+    }),
+  ),
+  next: Next,
+});
+const runningSchema = {
+  ...listSchema,
+  summary: 'List the running jobs of kinds that have a timeout, oldest first',
+  response: { 200: RunningPage },
+};
+
 export const WaitingChange = named('WaitingChange', {
   message_id: Type.String(),
   result: Type.Enum(['canceled', 'due']),
 });
 const CHANGES = {
   cancel: {
-    change: cancelMessage,
-    summary: 'Cancel a waiting message',
+    change: cancelOrAbort,
+    summary: 'Cancel a waiting message, or a running one whose kind has a timeout',
     description: 'It becomes discarded with the reason `canceled`, and cannot be restored.',
   },
   run: {
@@ -63,7 +81,7 @@ const response = {
   200: WaitingChange,
   ...errorAnswers({
     404: 'There is no such message.',
-    409: 'The message is running, no longer waits, or brings a row of a table.',
+    409: 'The message is running and its kind has no timeout, or it no longer waits, or brings a row of a table.',
   }),
 };
 
@@ -72,7 +90,7 @@ type ScheduledServices = Pick<
   'pool' | 'kinds' | 'lanes' | 'guard' | 'readSchedulerCounts' | 'record' | 'maxAttempts'
 >;
 
-/** `GET /v0/scheduled-messages`; `POST /v0/messages/{message_id}/cancel` and `run`. */
+/** `GET /v0/scheduled-messages` and `running-jobs`; `POST /v0/messages/{message_id}/cancel` and `run`. */
 export function registerScheduled(app: HttpServer, services: ScheduledServices): void {
   const { pool, kinds, lanes, guard, readSchedulerCounts, record, maxAttempts } = services;
 
@@ -96,6 +114,20 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
       next,
       kinds: [...counts].map(([name, count]) => ({ kind: name, count })),
     };
+  });
+
+  app.get('/v0/running-jobs', { onRequest: guard.reading, schema: runningSchema }, async (request) => {
+    const { kind, limit } = request.query;
+    const asked = { kinds: namesAsked(kind, kinds), limit: limit + 1, after: readTimeCursor(request.query.after) };
+    const rows = await onDestination(() => readRunningJobs(pool, asked));
+    const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.at, last.messageId));
+    const jobs = page.map((job) => ({
+      ...shownListed(job, kinds),
+      started_at: job.startedAt.toISOString(),
+      progress: job.progress,
+      canceled: job.isCanceled,
+    }));
+    return { jobs, next };
   });
 
   const context = {

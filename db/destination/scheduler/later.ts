@@ -1,4 +1,5 @@
 // Commands for waiting messages. The rules are in ../functions/commands.sql and holds.sql.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import { titleOf } from '../../../messages/content.ts';
@@ -6,11 +7,13 @@ import { escapeUnicode } from '../../../messages/failure.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { NO_LANE } from '../../../messages/placement.ts';
 import type { Message, Placement } from '../../../messages/message.ts';
-import { type RecordContext, recordLastAttempts } from '../../../messages/record.ts';
+import { ABORTED_BY, type RecordContext, recordLastAttempts } from '../../../messages/record.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
+import { inTime } from '../../../runtime/abort.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { readMessages } from '../messages/messages.ts';
+import { REPORT_INTERVAL } from './jobs.ts';
 
 export interface LaterContext extends RecordContext {
   pool: Pool;
@@ -37,6 +40,31 @@ export async function cancelMessage(
   const title = message && body && titleOf(message.kind, parsedOfKept(messageId, body), context.kinds);
   const values = [messageId, message?.cycle, message?.attempt, actor, issued, title, CAUSE];
   return outcomeOf(context.pool, 'ingestion.cancel_message($1, $2, $3, $4, $5, $6, $7)', values);
+}
+
+/** Like `cancelMessage`, but also cancels a running job of a kind with `timeout`. Only operators may do that. */
+export async function cancelOrAbort(
+  messageId: string,
+  actor: string,
+  context: LaterContext,
+): ReturnType<typeof cancelMessage> {
+  const { pool, kinds } = context;
+  // A job that has just started can only be aborted after its first report.
+  const deadline = performance.now() + 3 * REPORT_INTERVAL;
+  for (;;) {
+    const outcome = await cancelMessage(messageId, actor, context);
+    if (outcome !== 'too_late') return outcome;
+    const values = [messageId, actor, ABORTED_BY + actor, CAUSE];
+    const isAborted = await outcomeOf<boolean>(pool, 'ingestion.abort_job($1, $2, $3, $4)', values);
+    const message = (await readMessages(pool, [messageId])).get(messageId);
+    // Best effort, for the case that no consumer runs. Whoever has the lease, or gets it next, records the attempt too.
+    if (isAborted && message)
+      await inTime(recordLastAttempts([message], context), REPORT_INTERVAL).catch(() => undefined);
+    if (isAborted || message?.reason === 'canceled') return 'canceled';
+    if (message?.state !== 'waiting' || !kinds.get(message.kind)?.timeout || performance.now() > deadline)
+      return outcome;
+    await sleep(REPORT_INTERVAL / 5);
+  }
 }
 
 /**

@@ -56,7 +56,7 @@ describeDesk((desk) => {
     expect(allErrors()).toEqual([]);
   });
 
-  test('shows a blocked group with the messages behind it, and lets an operator release a held group and cancel or run scheduled messages', async () => {
+  test('shows a blocked group with the messages behind it, and lets an operator release a held group and cancel or run messages', async () => {
     const at = '2026-01-01T10:00:00Z';
     const group = `<img src=x>${'k'.repeat(240)}`;
     const message = (title: string) => ({
@@ -72,12 +72,18 @@ describeDesk((desk) => {
       held: [
         { lane: 'accounts', group: 'acme', message_id: randomUUID(), service: null, since: at, until: at, waiting: 1 },
       ],
+      running: [0.4, null].map((progress, n) => ({
+        ...message(`Export ${n}`),
+        started_at: at,
+        progress,
+        canceled: false,
+      })),
       behind: [message('Account closed')],
       scheduled: ['First', 'Second'].map((title) => ({ ...message(title), lane: 'accounts', group, due_at: at })),
     });
     const line = {
       ...{ ordered: true, total: { concurrency: 50, rate: '100/s' }, per_group: { concurrency: null, rate: null } },
-      ...{ running: 0, backlog: 0, ready_since: null, scheduled: 2, held_groups: 1 },
+      ...{ running: 2, backlog: 0, ready_since: null, scheduled: 2, held_groups: 1 },
       ...{ blocked: 1, blocked_groups: 1, blocked_since: at },
     };
     desk.state.lanes.push({ ...calmLane('accounts'), line });
@@ -92,6 +98,10 @@ describeDesk((desk) => {
     await loggedIn(page);
     await page.getByRole('button', { name: 'Release group acme' }).click();
     await page.locator('#held').waitFor({ state: 'detached' });
+    expect(await page.getByRole('progressbar', { name: 'Export 0' }).getAttribute('aria-valuenow')).toBe('40');
+    await page.getByRole('button', { name: 'Cancel Export 1' }).click();
+    await page.getByRole('button', { name: 'Cancel message' }).click();
+    await page.locator('#running').getByText('Stopping').waitFor();
     await page.locator('#scheduled').getByRole('button', { name: 'Show' }).click();
     await page.getByRole('button', { name: 'Run now First' }).waitFor();
     await expectAccessible(page);

@@ -7,7 +7,7 @@ import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { groupKey, schedulerText, queuePositionNote } from '../view/standing.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
-import { linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } from './waiting.js';
+import { createRunningJobs, linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } from './waiting.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @import { Lane } from './lanes.js' */
@@ -24,7 +24,7 @@ const SHOWN = 5;
 export function createSchedulerLists(page, lanes) {
   const { formats } = page;
   startWaitingDialog(page);
-  const sumOf = (/** @type {'blocked_groups' | 'held_groups' | 'scheduled'} */ field) =>
+  const sumOf = (/** @type {'blocked_groups' | 'held_groups' | 'running' | 'scheduled'} */ field) =>
     lanes().reduce((sum, { line }) => sum + (line?.[field] ?? 0), 0);
   const timeOf = (/** @type {string} */ at) => html`<time datetime=${at}>${formats.dateTime(at)}</time>`;
 
@@ -174,6 +174,7 @@ export function createSchedulerLists(page, lanes) {
   return {
     groups: () => [blocked(), held()],
     scheduled,
+    running: createRunningJobs(page, () => sumOf('running') > 0),
     /** Renders a lane's backlog and shared limits. @param {Line} line */
     laneNotes(line) {
       const depths = [

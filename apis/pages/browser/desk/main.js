@@ -83,7 +83,9 @@ startDrawing(
     ${balance.view(searchBox)}
     <div class="columns">
       <div class="column stack">${line()?.groups()} ${filter.view()} ${groups.view()} ${letters.view()}</div>
-      <div class="column stack">${lanes.view()} ${line()?.scheduled()} ${operations.view()} ${queue.view()}</div>
+      <div class="column stack">
+        ${line()?.running()} ${lanes.view()} ${line()?.scheduled()} ${operations.view()} ${queue.view()}
+      </div>
     </div>
   `,
 );

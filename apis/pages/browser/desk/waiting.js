@@ -4,17 +4,19 @@ import { repeat } from 'lit-html/directives/repeat.js';
 import { openDialog } from '../view/dialog.js';
 import { openForm } from '../view/forms.js';
 import { messageLink } from '../view/hash-link.js';
-import { foreignText, icon, withValue } from '../view/html.js';
+import { foreignText, icon, panel, stateOf, wideButton, withValue } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { messageView } from '../view/message-view.js';
+import { createPoll } from '../view/poll.js';
 import { ask, post, whyItFailed } from '../view/request.js';
 import { groupKey, schedulerText, queuePositionNote } from '../view/standing.js';
 import { createMessageDialog } from '../view/timeline.js';
-import { operatorButton } from './components.js';
+import { bar, operatorButton, whyStale } from './components.js';
 
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { Desk } from './components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/scheduled.ts').ScheduledPage>} ScheduledPage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/scheduled.ts').RunningPage>} RunningPage */
 /** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
 
 const { text, count } = schedulerText;
@@ -57,9 +59,9 @@ export const releaseButton = (page, id, group) =>
 
 /**
  * Renders the "Run now" and "Cancel" buttons for a waiting message.
- * @param {Desk} page @param {Named} message @param {{ isRunning?: boolean, isDue?: boolean }} [state]
+ * @param {Desk} page @param {Named} message @param {{ isRunning?: boolean, isDue?: boolean, isJob?: boolean }} [state]
  */
-function waitingButtons(page, message, { isRunning = false, isDue = false } = {}) {
+function waitingButtons(page, message, { isRunning = false, isDue = false, isJob = false } = {}) {
   const send = (/** @type {'cancel' | 'run'} */ change) =>
     sendChange(page, `/v0/messages/${message.message_id}/${change}`, text(`scheduled.done.${change}`));
   const cancel = () =>
@@ -70,7 +72,7 @@ function waitingButtons(page, message, { isRunning = false, isDue = false } = {}
       cancel: page.text.text('operation.cancel.keep'),
       view: () =>
         html`<p class="firm clamp">${foreignText(nameOf(message))}</p>
-          <p>${text('scheduled.cancel.lead')}</p>`,
+          <p>${text(isJob ? 'running.cancel.lead' : 'scheduled.cancel.lead')}</p>`,
       submit: () =>
         html`<button type="submit" class="button is-danger">
           ${icon('close')}${text('scheduled.cancel.submit')}
@@ -109,6 +111,59 @@ export function startWaitingDialog(page) {
     },
   });
   reloads.add(dialog.hurry);
+}
+
+/** The panel of running jobs. It only polls while `hasLeases` returns true. @param {Desk} page @param {() => boolean} hasLeases */
+export function createRunningJobs(page, hasLeases) {
+  /** @type {RunningPage | undefined} */
+  let answer;
+  let [isOn, limit] = [false, '10'];
+  const poll = createPoll(page, {
+    read: async (signal) => /** @type {RunningPage} */ (await ask('/v0/running-jobs', { limit }, signal)),
+    every: () => 2_000,
+    onAnswer: (next) => (answer = next),
+  });
+  reloads.add(() => isOn && poll.now());
+  function showMore() {
+    limit = '200';
+    poll.now();
+  }
+
+  /** @param {RunningPage['jobs'][number]} job */
+  function row(job) {
+    const percent = Math.round((job.progress ?? 0) * 100);
+    const since = text('running.since', { time: page.formats.dateTime(job.started_at) });
+    return html`<li class="entry">
+      <div class="cluster">
+        <p class="firm">${linkTo(job)}</p>
+        <div class="to-end">
+          ${job.canceled ? text('running.stopping') : waitingButtons(page, job, { isDue: true, isJob: true })}
+        </div>
+      </div>
+      <p class="note">${foreignText(job.kind)} · ${since}${job.progress === null ? '' : ` · ${percent}%`}</p>
+      <div role="progressbar" aria-label=${nameOf(job)} aria-valuenow=${percent} ?hidden=${job.progress === null}>
+        ${bar([
+          { name: 'in_flight', count: percent },
+          { name: 'waiting', count: 100 - percent },
+        ])}
+      </div>
+    </li>`;
+  }
+
+  return () => {
+    if (isOn !== hasLeases()) {
+      [isOn, answer] = [!isOn, undefined];
+      (isOn ? poll.now : poll.stop)();
+    }
+    if (!answer?.jobs.length) return nothing;
+    const failure = whyStale(page, poll);
+    const content = html`<ul class="list">
+        ${repeat(answer.jobs, (job) => job.message_id, row)}
+      </ul>
+      ${answer.next && limit === '10' ? wideButton(page.text.text('more'), showMore) : nothing}
+      ${stateOf('running-state', failure)}`;
+    return panel('running', text('running.title'), { isStale: failure !== '' }, content);
+  };
 }
 
 /** Lists the scheduled messages, soonest first. @param {Desk} page */

@@ -70,6 +70,14 @@ export const schedulerTexts = {
   'held.why': ['Reason', 'Motivo'],
   'held.until': ['Next try: {time}.', 'Próxima tentativa: {time}.'],
 
+  'running.title': ['Running jobs', 'Tarefas em execução'],
+  'running.since': ['since {time}', 'desde {time}'],
+  'running.stopping': ['Stopping', 'Parando'],
+  'running.cancel.lead': [
+    'Its handler is aborted, and its result is not stored. It cannot be restored.',
+    'O handler é interrompido, e o resultado não é gravado. Ela não poderá ser restaurada.',
+  ],
+
   'scheduled.title': ['Scheduled messages', 'Mensagens agendadas'],
   'scheduled.lead': [
     '{n} {message is|messages are} not due yet.',

@@ -1,0 +1,148 @@
+import { defineConfig, defineKind, startWeb, Unavailable } from 'order-ingestion';
+import { pino } from 'pino';
+import { expect, onTestFinished, test } from 'vitest';
+import { countWaiting } from '../../db/destination/by-kind.ts';
+import { eraseMessages } from '../../db/destination/erasure/erase.ts';
+import { createDestinationPool } from '../../db/destination/pool.ts';
+import { logIn } from '../../test/harness/desk-login.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { deskSettings } from '../../test/harness/processes.ts';
+import { openConsumers } from '../consumers.fixture.ts';
+import { createJobKind, data, RESULTS } from './jobs.fixture.ts';
+
+const logger = pino({ level: 'silent' });
+const mail = defineKind({ name: 'mail', data, handle: () => undefined });
+
+async function setUp(options: Parameters<typeof createJobKind>[0] = {}, settings = {}) {
+  const system = await openConsumers();
+  const { urls, query, publisher } = system;
+  await query(RESULTS);
+  const job = createJobKind(options);
+  const kinds = [mail, job.kind];
+  const start = () => system.start(kinds, { STOP_TIMEOUT: '4s', ...settings });
+  const consumer = await start();
+  const pool = createDestinationPool(urls.endput, { name: 'test', logger });
+  onTestFinished(() => pool.end());
+  async function openDesk() {
+    const env = {
+      ...{
+        ...deskSettings(),
+        WEB_HTTP_PORT: '0',
+        RABBITMQ_URL: urls.rabbitmq,
+        RABBITMQ_MANAGEMENT_URL: urls.management,
+      },
+      ...{ DESTINATION_DATABASE_URL: urls.endput, ATTEMPT_LOG_URL: urls.attemptLog },
+    };
+    const web = await startWeb(defineConfig({ kinds }), { env, logger });
+    onTestFinished(() => web.stop());
+    const headers = { authorization: `Bearer ${(await logIn(web)).token}` };
+    const ask = async (path: string, method = 'GET') =>
+      (await fetch(`${web.url}/v0/${path}`, { method, headers })).json();
+    return {
+      ask,
+      cancel: async (id: string) =>
+        expect(await ask(`messages/${id}/cancel`, 'POST')).toMatchObject({ result: 'canceled' }),
+      untilListed: (...jobs: object[]) =>
+        eventually(async () => expect(await ask('running-jobs')).toMatchObject({ jobs })),
+    };
+  }
+  return {
+    ...{ ...system, ...job, consumer, start, pool, openDesk },
+    send: (...names: string[]) => Promise.all(names.map((name) => publisher.send('export', { name }, { key: name }))),
+    untilRows: (text: string, ...rows: object[]) => eventually(async () => expect(await query(text)).toEqual(rows)),
+  };
+}
+const RECORDED_CANCELS = `select attempt from ingestion_log.attempts where document -> 'error' ->> 'kind' = 'canceled'`;
+
+test('a timeout can be shorter than HANDLER_TIMEOUT', async () => {
+  const { send, untilRows } = await setUp({ timeout: '50ms', retries: { attempts: 2 } });
+  await send('a');
+  await untilRows(`select attempt, error_message from messages where state = 'dead'`, {
+    attempt: 2,
+    error_message: 'no result after 50 ms',
+  });
+});
+
+test('the desk shows progress, and a cancel or an erasure aborts one job and stores nothing of it', async () => {
+  const { send, started, runs, openDesk, untilRows, untilStates, publisher, pool } = await setUp();
+  const desk = await openDesk();
+  await send('a', 'b', 'c');
+  const [a, b, c] = await Promise.all([started('a'), started('b'), started('c')]);
+  a.send(mail, { name: 'never' });
+  b.progress(0.4);
+  await desk.cancel(a.messageId);
+  expect(await publisher.cancel('export', { key: 'b' })).toBe('too_late');
+  const by = { actor: 'ana', comment: '' };
+  await eraseMessages(pool, { messageIds: [c.messageId], orphans: [], backlogged: [], withFollowUps: true, by });
+  await eventually(() => expect([a, b, c].map(({ signal }) => signal.aborted)).toEqual([true, false, true]));
+  a.finish();
+  c.fail(new Error('aborted'));
+  await desk.untilListed({ message_id: b.messageId, progress: 0.4, canceled: false });
+  expect(await countWaiting(pool)).toMatchObject([{ due: 1, dueSince: null }]);
+  b.finish();
+  await untilRows('select from line');
+  await untilStates({ stored: 1, discarded: 2 });
+  await untilRows('table results', { name: 'b' });
+  await untilRows(RECORDED_CANCELS, { attempt: 1 });
+  expect(await desk.ask(`messages/${a.messageId}`)).toMatchObject({ timeline: [{ error: { kind: 'canceled' } }] });
+  expect(runs).toHaveLength(3);
+});
+
+test('a canceled job holds up its group until it is abandoned, and a success right after a cancel is dropped', async () => {
+  const { send, started, openDesk, untilRows, untilStates } = await setUp(
+    { ordered: true, group: () => 'one' },
+    { HANDLER_TIMEOUT: '2s' },
+  );
+  const desk = await openDesk();
+  await send('a', 'b');
+  const a = await started('a');
+  const before = performance.now();
+  await desk.cancel(a.messageId);
+  const b = await started('b');
+  expect(performance.now() - before).toBeGreaterThan(2_000);
+  b.send(mail, { name: 'never' });
+  await desk.cancel(b.messageId);
+  b.finish();
+  await untilRows('select from line');
+  await untilStates({ discarded: 2 });
+  await untilRows('table results');
+});
+
+test('a stop hands jobs over without using an attempt, and they can be canceled in between', async () => {
+  const { send, started, runs, consumer, start, openDesk, untilRows } = await setUp();
+  const desk = await openDesk();
+  await send('a', 'b');
+  await desk.untilListed({}, {});
+  await consumer.stop();
+  await desk.untilListed();
+  await desk.cancel((await started('a')).messageId);
+  await start();
+  (await started('b', 1)).finish();
+  await untilRows('select from line');
+  await untilRows(RECORDED_CANCELS, { attempt: 1 });
+  expect(runs.map(({ attempt }) => attempt)).toEqual([1, 1, 1]);
+});
+
+test.for(['lane', 'group'] as const)('a long probe ends the hold on its %s', async (scope) => {
+  const { send, started, untilStates } = await setUp({ group: () => 'one' }, { HANDLER_TIMEOUT: '100ms' });
+  await send('a');
+  (await started('a')).fail(new Unavailable('storage', scope === 'group' ? { scope } : {}));
+  const probe = await started('a', 1);
+  await send('b');
+  (await started('b')).finish();
+  probe.finish();
+  await untilStates({ stored: 2 });
+});
+
+test('a stop does not count as a crash of a suspected job', async () => {
+  const { send, started, consumer, start, query, untilRows } = await setUp();
+  await send('a');
+  await started('a');
+  await consumer.stop();
+  await query('update line set lapses = 5');
+  const next = await start();
+  await started('a', 1);
+  await untilRows('select deaths from messages', { deaths: 1 });
+  await next.stop();
+  await untilRows('select deaths, attempt from messages', { deaths: 0, attempt: 0 });
+});

@@ -1,0 +1,53 @@
+-- Tracks and aborts the running attempts of kinds with `timeout`. Call these functions outside a transaction.
+
+-- Stores the progress of running attempts. Returns the messages that were canceled or erased, even if their key has been used again.
+create or replace function ingestion.report_jobs(
+  lane_name text, ids uuid[], leases bigint[], cycles integer[], attempts integer[], elapsed_ms integer[], fractions real[], steady boolean[]
+) returns setof uuid language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  l ingestion.lanes := ingestion.lock_lane(lane_name);
+  probes record;
+begin
+  update ingestion.line e
+     set job_lease = j.lease, job_cycle = j.cycle, job_attempt = j.attempt, job_progress = j.fraction,
+         job_started_at = case when e.job_lease = j.lease then e.job_started_at else now() - j.elapsed * interval '1 ms' end
+    from unnest(ids, leases, cycles, attempts, elapsed_ms, fractions) as j (id, lease, cycle, attempt, elapsed, fraction)
+   cross join lateral (select ctid as spot from ingestion.line where message_id = j.id limit 1) found_entry
+   where e.ctid = spot and e.lease is not distinct from j.lease and e.lane = l.name
+     and (e.job_lease, e.job_progress) is distinct from (j.lease, j.fraction);
+  -- A probe that keeps running has reached its service, so its group need not stay held for hours.
+  select array_agg(j.id) as ids, array_agg(j.lease) as leases, array_agg(g.key) as keys into probes
+    from unnest(ids, leases, steady) as j (id, lease, is_steady)
+   cross join lateral (select * from ingestion.line where message_id = j.id limit 1) e
+   cross join lateral (select * from ingestion.groups where lane = e.lane and key = e.group_key limit 1) g
+   where j.is_steady and g.probe_lease = j.lease;
+  if probes.ids is not null then
+    perform ingestion.end_holds(l, probes.ids, probes.leases);
+    perform ingestion.refresh_groups(l, clock_timestamp(), probes.keys, null, null);
+  end if;
+  return query select j.id from unnest(ids, cycles) as j (id, cycle)
+   cross join lateral (select * from ingestion.messages where message_id = j.id limit 1) m
+   where m.state = 'discarded' or m.version is null and m.cycle <> j.cycle;
+end
+$$;
+
+-- Cancels a message whose next attempt is known to have started, and counts that attempt. The handler's outcome can then no longer be
+-- settled. The lease stays with the consumer, which learns of the cancel from its next report.
+create or replace function ingestion.abort_job(id uuid, actor text, error_text text, cause uuid) returns boolean language plpgsql as $$
+begin
+  with aborted as (
+    update ingestion.messages m
+       set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = error_text, cause_key = cause, deaths = 0,
+           attempt = attempt + 1, error_stack = null, title = coalesce(title, kind),
+           due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
+     where message_id = id and state = 'waiting' and version is null
+       and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id)
+    returning kind
+  )
+  insert into ingestion.audit (actor, action, detail)
+  select actor, 'cancel_message', jsonb_build_object('message_id', id, 'kind', kind) from aborted;
+  return found;
+end
+$$;

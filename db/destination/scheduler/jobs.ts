@@ -1,0 +1,49 @@
+// Reports and lists the running attempts of kinds with `timeout`. See ../functions/jobs.sql.
+import type { Position } from '../../../messages/steps.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
+import type { Lease } from './poll.ts';
+
+/** How often a lane reports its running jobs, in milliseconds. */
+export const REPORT_INTERVAL = 1_000;
+
+export interface JobReport extends Lease, Position {
+  /** Milliseconds since the handler started. */
+  elapsed: number;
+  fraction: number | undefined;
+  /** True once the job has run for longer than `HANDLER_TIMEOUT`. */
+  isSteady: boolean;
+}
+const FIELDS = ['messageId', 'number', 'cycle', 'attempt', 'elapsed', 'fraction', 'isSteady'] as const;
+
+/** Resolves with the IDs of the messages whose handlers must be aborted. */
+export async function reportJobs(pool: Pool, lane: string, jobs: readonly JobReport[]): Promise<Set<string>> {
+  const text = 'select ingestion.report_jobs($1, $2, $3, $4, $5, $6, $7, $8) as id';
+  const rows = await rowsOf<{ id: string }>(pool, text, [lane, ...FIELDS.map((name) => jobs.map((job) => job[name]))]);
+  return new Set(rows.map(({ id }) => id));
+}
+
+/** SQL condition: entry `e` of the queue is a running job. */
+export const IS_RUNNING_JOB = 'e.lease is not null and e.lease = e.job_lease and e.until > now()';
+
+interface RunningJob extends ListedMessage, TimePlace {
+  startedAt: Date;
+  progress: number | null;
+  isCanceled: boolean;
+}
+
+/** Oldest first. Omit `kinds` to list all kinds. */
+export const readRunningJobs = (
+  pool: Pool,
+  { kinds, limit, after }: { kinds: readonly string[] | undefined; limit: number; after: TimePlace | undefined },
+): Promise<RunningJob[]> =>
+  rowsOf(
+    pool,
+    `select ${LISTED_COLUMNS}, e.job_started_at as "startedAt", ${microsecondsOf('e.job_started_at')} as at,
+            e.job_progress as progress, m.state = 'discarded' as "isCanceled"
+       from ingestion.line e join ingestion.messages m using (message_id)
+      where ${IS_RUNNING_JOB} and (m.state = 'discarded' or m.state = 'waiting' and m.attempt <= e.job_attempt)
+        and ($3::text[] is null or m.kind = any ($3)) and (e.job_started_at, e.message_id) > ${AFTER}
+      order by e.job_started_at, e.message_id limit $4`,
+    [...valuesOf(after), kinds ?? null, limit],
+  );
