@@ -24,7 +24,7 @@ x-postgres: &postgres
   <<: *server
   image: postgres:18.6
   # Enough for 50 consumers and 2 storefronts, or for 20 consumers and 8 storefronts.
-  command: [postgres, -c, max_connections=320]
+  command: [postgres, -c, max_connections=370]
   # Parallel queries and vacuums use shared memory. Docker's default is 64 MB.
   shm_size: 256mb
   configs: [{ source: postgres-user, target: /postgres-user.sql }]

@@ -71,8 +71,10 @@ export {
 } from './messages/steps.ts';
 export { deadLettersOf } from './plugins/queues/dead-letters/kind.ts';
 export type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport };
-export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
-export { createPublisher, type Publisher } from './plugins/preset/publisher.ts';
+export type { Publisher as CompletePublisher, PublisherOptions } from './rabbitmq/app-publisher.ts';
+export { createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
+export type { SendInOptions } from './db/destination/send-in.ts';
+export type { SqlClient } from './db/foreign-client.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
 export type { Webhook } from './plugins/webhooks/hook.ts';
 

@@ -47,7 +47,7 @@ declare module '../messages/plugin.ts' {
 const TIMEOUT = 30_000;
 
 /** The maximum number of database connections per process. See docs/operations.md. */
-const MAX_CONNECTIONS = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
+const MAX_CONNECTIONS = { consumer: 6, web: 26, attemptLog: 5, source: 10 };
 
 /** The oldest supported PostgreSQL major versions. Every database needs at least 13, which introduced `gen_random_uuid`. */
 const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };

@@ -61,7 +61,7 @@ test('a user without permissions gets the statements that an administrator has t
   expect(await explain(url)).toBe('');
 
   await asAdministrator('alter role clerk connection limit 20');
-  expect(await explain(url)).toContain('only 20 connections are allowed, but a consumer and a web process can open 31');
+  expect(await explain(url)).toContain('only 20 connections are allowed, but a consumer and a web process can open 32');
 });
 
 test('a table that lacks a column of its message kind is reported', async () => {

@@ -8,10 +8,10 @@ import { STORE_QUERY } from './store-check.ts';
 import type { Part, Runner } from './supervise.ts';
 
 /**
- * Returns PostgreSQL's `max_connections`. Each consumer opens 5 connections, and everything else needs fewer than 100 in total. Keep the
+ * Returns PostgreSQL's `max_connections`. Each consumer opens 6 connections, and everything else needs fewer than 100 in total. Keep the
  * limit low, because macOS reserves a file descriptor for each allowed connection.
  */
-export const connectionsFor = (consumers: number): number => 100 + 5 * Math.max(consumers - 1, 0);
+export const connectionsFor = (consumers: number): number => 100 + 6 * Math.max(consumers - 1, 0);
 
 /** A server to supervise. PostgreSQL servers also have a `check` function, which reads their storage format before they start. */
 type ServerPart = Part & { check?: () => Promise<string> };

@@ -27,6 +27,8 @@ export interface Outgoing {
   scheduledAt?: Date | undefined;
   /** When the message entered the outbox, in epoch milliseconds. */
   sentAt?: number | undefined;
+  /** Only for an outbox entry with a key: its time in microseconds, which tells a new message after a cancel from a redelivery. */
+  issued?: number;
   /** If set, this is a command that targets the earlier message with the same `id`. Commands carry no data. */
   command?: 'cancel';
 }
@@ -51,6 +53,18 @@ export const HTTP_SOURCE = 'storefront';
 
 /** The source name of the runs of schedules. The prefix keeps it apart from the names of users' systems. */
 export const SCHEDULE_SOURCE = 'ingestion:schedule';
+
+/** The source name of messages that `sendIn` writes to the destination. */
+export const SEND_IN_SOURCE = 'ingestion:send-in';
+
+/** The source name of a publisher without the option `system`. */
+export const DEFAULT_SYSTEM = 'application';
+
+/**
+ * Outbox entries with a key get this prefix before the name of their source, which does not count them. It cannot know which ones are
+ * duplicates, so the balance would report those as lost.
+ */
+export const KEYED_PREFIX = 'keyed:';
 
 /** Derives an ID for an HTTP request, so that repeats can be detected. `name` holds the idempotency key, or the body if there is no key. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>

@@ -9,7 +9,7 @@ import type { DataMessage } from '../messages/define-kind.ts';
 import { type AnyKind, type Kind, needsSendOrder } from '../messages/message-kind.ts';
 import { laneNameOf } from '../messages/lanes.ts';
 import { timeOf, type When } from '../messages/later.ts';
-import { envelopeOf, idOfKey } from '../messages/outgoing.ts';
+import { DEFAULT_SYSTEM, envelopeOf, idOfKey } from '../messages/outgoing.ts';
 import { unlessAborted } from '../runtime/abort.ts';
 import { ConfigurationError, faultOfPrefix, faultOfUrls } from '../runtime/configuration.ts';
 import { retry } from '../runtime/keep-running.ts';
@@ -33,13 +33,14 @@ export interface PublisherOptions {
   prefix?: string;
 }
 
-type SendOptions = { key: string; traceparent?: string } & When;
+type SendOptions = { key?: string | undefined; traceparent?: string } & When;
 
 export interface Publisher {
   /**
    * Sends a message and resolves with its ID once the broker has stored it. Reconnects if necessary. Concurrent calls are batched.
    *
    * `key` identifies the message, like the ID of a row: a message with the same kind and key is processed once, however often it is sent.
+   * Without a key, each call sends a new message.
    *
    * Messages of an ordered kind take effect in the order of the calls, if you wait for each one, or as long as the connection holds.
    *
@@ -56,7 +57,7 @@ export interface Publisher {
   send<Input = object>(
     kind: Kind<DataMessage<unknown, Input>, unknown> | string,
     data: NoInfer<Input>,
-    options: SendOptions,
+    options?: SendOptions,
   ): Promise<string>;
   /**
    * Sends messages of one kind, and resolves with their IDs in the same order. Each entry has `data` and the options of `send`.
@@ -92,7 +93,7 @@ const SHARED_WITH_FOLLOW_UPS = `publisher.send: the system "${FOLLOW_UP_SOURCE}"
 /** Creates a publisher for your application. It connects on first use. `url` can be a comma-separated list of cluster nodes. */
 export function createPublisher(
   url: string,
-  { system = 'application', timeout = 30_000, prefix = process.env.RABBITMQ_PREFIX ?? '' }: PublisherOptions = {},
+  { system = DEFAULT_SYSTEM, timeout = 30_000, prefix = process.env.RABBITMQ_PREFIX ?? '' }: PublisherOptions = {},
 ): Publisher {
   const fault = faultOfUrls(url, 'amqps?');
   if (fault !== undefined) throw new ConfigurationError(`createPublisher: the URL of the broker ${fault}`);
@@ -199,7 +200,10 @@ export function createPublisher(
 
   /** Validates a message, and builds what is published. */
   function prepare(kind: AnyKind | string, data: unknown, options: SendOptions, method: string) {
-    const messageId = idOfKey({ system, kind: firstNameOf(kind), key: keyOf(method, options) });
+    const isKeyless = fieldsOf(options) === options && options.key === undefined;
+    const messageId = isKeyless
+      ? randomUUID()
+      : idOfKey({ system, kind: firstNameOf(kind), key: keyOf(method, options) });
     checkOptions(options);
     if (system === FOLLOW_UP_SOURCE && !hasSent) process.emitWarning(SHARED_WITH_FOLLOW_UPS);
     hasSent = true;
@@ -247,7 +251,7 @@ export function createPublisher(
   }
 
   return {
-    async send(kind, data, options) {
+    async send(kind, data, options = {}) {
       const { message, route } = prepare(kind, data, options, 'send');
       await sendAll([message], route);
       return message.messageId;
@@ -259,6 +263,8 @@ export function createPublisher(
       if (!Array.isArray(given)) throw new TypeError('sendMany needs an array of entries like { data, key }');
       const all = Array.from(entries, (entry, n) => {
         const { data, ...options } = { ...entry };
+        if (data === undefined && options.key === undefined)
+          throw new TypeError(`entry ${n} of sendMany must be like { data, key }`);
         return namingEntry(n, () => prepare(kind, data, options, `entry ${n} of sendMany`));
       });
       const sending = [false, true].flatMap((needsIntake) => {
@@ -306,7 +312,7 @@ function namingEntry<T>(index: number, validate: () => T): T {
   }
 }
 
-/** Checks the key at run time, because JavaScript callers may omit it. */
+/** Checks the key at run time, because JavaScript callers may pass anything. */
 function keyOf(method: string, options: { key?: unknown } | undefined): string {
   const key = options?.key;
   if (typeof key === 'string' && key !== '') return key;

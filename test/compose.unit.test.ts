@@ -166,6 +166,9 @@ function connectionsOf(path: string): number {
   return pools.reduce((sum, connections) => sum + connections, 0);
 }
 
+/** One more listens for the wake-ups of `sendIn`. */
+const CONSUMER_CONNECTIONS = connectionsOf('consumer/process.ts') + 1;
+
 /** Matches a management client with these addresses. */
 const managed = (...addresses: string[]): unknown => expect.objectContaining({ addresses });
 
@@ -248,7 +251,7 @@ describe('images', () => {
   });
 
   test('PostgreSQL allows enough connections for the maximum number of consumers and two storefronts', () => {
-    const most = 50 * connectionsOf('consumer/process.ts') + 2 * connectionsOf('apis/web/process.ts');
+    const most = 50 * CONSUMER_CONNECTIONS + 2 * connectionsOf('apis/web/process.ts');
     for (const name of ['db1', 'db2', 'endput']) {
       const [program, , setting = ''] = compose.services[name]?.command ?? [];
       expect(program).toBe('postgres');
@@ -260,7 +263,7 @@ describe('images', () => {
 
   test('docs/operations.md states how many connections each process opens', () => {
     const said = read('docs/operations.md').replaceAll(/\s+/g, ' ');
-    const consumer = connectionsOf('consumer/process.ts');
+    const consumer = CONSUMER_CONNECTIONS;
     const storefront = connectionsOf('apis/web/process.ts');
     expect(said).toContain(`each consumer opens at most ${consumer} connections to the destination database`);
     expect(said).toContain(

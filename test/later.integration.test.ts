@@ -5,7 +5,16 @@ import { countOutbox, readOutbox } from '../tables/capture/outbox.ts';
 import { runPlan } from '../tables/capture/steps.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
-import { createPublisher, defineConfig, defineKind, RetryLater, startConsumer, startSource, Type } from '../index.ts';
+import {
+  createPublisher,
+  defineConfig,
+  defineKind,
+  RetryLater,
+  sendIn,
+  startConsumer,
+  startSource,
+  Type,
+} from '../index.ts';
 import { traceparentOf } from '../messages/body.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { inLists } from '../rabbitmq/lists.ts';
@@ -235,6 +244,53 @@ test('a retry that waits in the broker can be run now, or canceled and replaced'
   await reaches(hurried, { state: 'stored', attempt: 2 });
   await reaches(canceled, { state: 'stored', cycle: 1, attempt: 1 });
   expect(ranOf('retry').sort()).toEqual(['fails retry 1', 'fails retry 1', 'fails retry 2', 'retry 3']);
+});
+
+test('the publisher sends a new message for each call without a key', async () => {
+  const { publisher, reminder } = system;
+  const data = { text: 'keyless' };
+  const ids = [
+    await publisher.send(reminder, data),
+    ...(await publisher.sendMany(reminder, [{ data }, { data, delay: '1ms' }])),
+  ];
+  for (const id of ids) await reaches(id, { state: 'stored' });
+  expect(ranOf('keyless')).toHaveLength(3);
+});
+
+test('sendIn uses the outbox of an attached database, with keys, times, order and cancels', async () => {
+  const { source, pool, reminder, event, ran, stop } = await start();
+  onTestFinished(stop);
+  const texts = ['a', 'b', 'a', '"data":é}', 'd'].map((text) => ({ text }));
+  await withClient(source, async (client) => {
+    await client.query('begin');
+    await sendIn(client, event, { text: 'rolled back' });
+    await client.query('rollback; begin');
+    await sendIn(client, event, [{ text: 'first' }, { text: 'second' }]);
+    await sendIn(client, event, texts, { key: ({ text }) => text });
+    await expect(sendIn(client, event, { text: 'x'.repeat(255_000) })).rejects.toThrow('at most 250000 bytes');
+    await client.query('commit');
+  });
+  await eventually(() => expect(ran).toEqual(['first', 'second', 'a', 'b', '"data":é}', 'd']));
+  await withClient(source, async (client) => {
+    await client.query('begin');
+    const id = await sendIn(client, reminder, { text: 'old' }, { key: 'new', delay: '1d' });
+    await client.query(`select ingestion.cancel('reminder', $1)`, [id]);
+    await sendIn(client, reminder, [{ text: 'other' }, { text: 'new' }], { key: ({ text }) => text });
+    await client.query('commit');
+  });
+  await eventually(async () => {
+    expect(await countOutbox(source, 'app')).toEqual({ rows: 2, unpublished: 0 });
+    expect(
+      await rowsOf(
+        pool,
+        `select source, count(*)::int from ingestion.messages where state = 'stored' group by 1 order by 1`,
+      ),
+    ).toEqual([
+      { source: 'app', count: 2 },
+      { source: 'keyed:app', count: 6 },
+    ]);
+  });
+  expect(ran.slice(6).sort()).toEqual(['new', 'other']);
 });
 
 test('SQL schedules and cancels messages, and the books count only the messages', async () => {

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { defineConfig, defineKind, InvalidMessageError, RetryLater, Type } from 'order-ingestion';
+import { defineConfig, defineKind, InvalidMessageError, RetryLater, sendIn, Type } from 'order-ingestion';
 import { startForTest } from 'order-ingestion/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connects } from '../local/services/process.ts';
@@ -58,6 +58,9 @@ test('a private system runs the handlers of the test, reports outcomes, and leav
   );
   onTestFinished(() => system.stop());
   const slowly = { timeout: 60_000 };
+
+  const sent = await system.transaction((client) => sendIn(client, mail, { to: 'a@example.com' }));
+  expect(await system.outcome(sent, slowly)).toEqual({ state: 'stored', attempts: 1 });
 
   const stored = await system.outcome(await system.send(deposit, { amount: 10 }), slowly);
   expect(stored).toEqual({ state: 'stored', attempts: 2 });

@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { PoolClient } from 'pg';
 import { pino } from 'pino';
 import type { Config } from '../config/define.ts';
 import type { Settings } from '../config/settings.ts';
-import { Client } from '../db/client.ts';
-import type { Pool } from '../db/pool.ts';
+import { Client, withApplicationParsers } from '../db/client.ts';
+import { inTransaction, type Pool } from '../db/pool.ts';
 import { createPublisher, type Publisher, startConsumer, startWeb } from '../index.ts';
 import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
@@ -56,6 +57,8 @@ export interface TestSystem {
   /** Resolves with the follow-ups that a message has committed so far, in send order. */
   followUps(messageId: string): Promise<{ messageId: string; kind: string }[]>;
   query: TestQuery;
+  /** Runs `work` in a transaction on the destination, for example to call `sendIn`. Commits unless `work` rejects. */
+  transaction<Result>(work: (client: PoolClient) => Promise<Result>): Promise<Result>;
   /** Stops the system and deletes its data. Subsequent calls return the same promise. */
   stop(): Promise<void>;
 }
@@ -125,6 +128,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       ...{ env, url: web?.url, intakeUrl: web?.intake?.url, query, stop },
       send: (kind, data, { key = randomUUID(), ...when } = {}) =>
         publisher.send(kind as Parameters<Publisher['send']>[0], data, { key, ...when }),
+      transaction: (work) => inTransaction(pool, (client) => withApplicationParsers(client, () => work(client))),
       runNow: (messageId, { timeout = DEFAULT_TIMEOUT } = {}) => runNow(pool, config.kinds, messageId, timeout),
       runSchedule: (kind, { scheduledAt = new Date() } = {}) =>
         runSchedule(pool, given.kinds, typeof kind === 'string' ? kind : kind.name, scheduledAt),

@@ -57,7 +57,7 @@ export async function roundsOf(
     }
   }
   const others = publicationsOf({ ...batch, messages: () => unordered }, lanes, user);
-  return [others, ...joinLists(singles).map((list) => publicationsOfList(list, user))];
+  return [others, ...joinLists(singles).map((list) => roundOf(list, user))];
 }
 
 /** Merges messages into as few lists as possible, preserving the order within each lane. */
@@ -85,8 +85,24 @@ function fits(list: List, next: List): boolean {
   const isSameQueue = list.lane === undefined ? list.routingKey === next.routingKey : list.lane === next.lane;
   const all = [...list.messages, ...next.messages];
   if (all.some(({ command }) => command)) return false;
+  if (
+    all.some(({ issued }) => issued) &&
+    (list.routingKey !== INTAKE_KEY || next.routingKey !== INTAKE_KEY || !all.every(({ issued }) => issued))
+  )
+    return false;
   if (!isSameQueue || all.length > MAX_IN_LIST || list.bytes + next.bytes >= MAX_BODY_BYTES) return false;
   return !isMixed(all) || Buffer.byteLength(typesOf(all)) <= LONGEST_TYPES;
+}
+
+/** Only a single message can replace a canceled one, so messages with keys travel singly. They share a round unless they are ordered. */
+function roundOf(list: List, user: string): Publication[] {
+  if (!list.messages[0]?.issued) return publicationsOfList(list, user);
+  return list.messages.flatMap((message) =>
+    publicationsOfList({ ...list, messages: [message] }, user).map((one) => ({
+      ...one,
+      headers: { ...one.headers, [HEADERS.issued]: message.issued ?? 0 },
+    })),
+  );
 }
 
 /** Converts a list to exactly one AMQP message. Commands carry our RabbitMQ user, because only trusted users may address a message by ID. */

@@ -28,6 +28,7 @@ export async function registerKinds(
          from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean) order by name
        on conflict (name) do update set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at
         where excluded.served_at is not null
+       returning ingestion.claim_sent(name, lane)
      ), matching as (
        select s.id, w.name from ingestion.schedules s, json_to_recordset($2) as w (name text, names text[], cron text, "timeZone" text)
         where s.names && w.names and (s.cron, s.time_zone) = (w.cron, w."timeZone") for update of s skip locked

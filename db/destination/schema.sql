@@ -243,6 +243,12 @@ CREATE TABLE ingestion.schedules (
   CONSTRAINT schedules_pkey PRIMARY KEY (id)
 );
 
+CREATE TABLE ingestion.sends (
+  kind text NOT NULL, messages text NOT NULL, has_keys boolean NOT NULL,
+  CONSTRAINT accept_sent TRIGGER DEFERRABLE INITIALLY DEFERRED
+);
+CREATE CONSTRAINT TRIGGER accept_sent AFTER INSERT ON ingestion.sends DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION ingestion.accept_sent();
+
 CREATE TABLE ingestion.sent_letters (
   message_id uuid NOT NULL, cycle integer NOT NULL, body_hash uuid NOT NULL, id_hash uuid, death_hash uuid NOT NULL,
   route bytea NOT NULL,

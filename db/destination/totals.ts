@@ -1,6 +1,7 @@
 import { MAX_IGNORED_TYPES } from '../../messages/ignored.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { MessageState } from '../../messages/message.ts';
+import { SEND_IN_SOURCE } from '../../messages/outgoing.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
 
@@ -171,6 +172,13 @@ async function foldMessages(client: PoolClient): Promise<number> {
           from taken group by 1, 2, 3, 4, 5, 6, 7 having sum(messages) <> 0 or sum(amount) <> 0
         on conflict (kind, source, state, attempt, reason, cause_key, operation) do update
            set messages = t.messages + excluded.messages, amount = t.amount + excluded.amount
+      ), calls as (
+        delete from ingestion.received_totals where ctid = any (array(
+          select ctid from ingestion.received_totals where source = '${SEND_IN_SOURCE}' and slot < 0 limit ${TOTALS_AT_ONCE}))
+        returning *
+      ), merged as (
+        insert into ingestion.received_totals as t select source, 0, sum(received), sum(duplicates), 0 from calls group by source
+        on conflict (source, slot) do update set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates
       )
       select count(*)::int as changes from taken`,
   });

@@ -1,4 +1,10 @@
-import type { AnyKind } from '../../messages/message-kind.ts';
+import { type SendInOptions, sendThrough } from '../../db/destination/send-in.ts';
+import type { SqlClient } from '../../db/foreign-client.ts';
+import { fieldsOf } from '../../messages/body.ts';
+import type { DataMessage } from '../../messages/define-kind.ts';
+import type { When } from '../../messages/later.ts';
+import { readTraceparent } from '../../rabbitmq/headers.ts';
+import type { AnyKind, Kind } from '../../messages/message-kind.ts';
 import { order } from '../orders/kind.ts';
 import {
   createPublisher as create,
@@ -15,9 +21,14 @@ type Omissible<Methods> = { [Name in keyof Partial<Methods>]: Methods[Name] | (M
 
 /** The result of `createPublisher`, or a test double. A double only needs `sendMany`, `cancel` and `runNow` if the code under test calls them. */
 export interface Publisher
-  extends
-    Pick<CompletePublisher, 'send' | 'close'>,
-    Omissible<Pick<CompletePublisher, 'sendMany' | 'cancel' | 'runNow'>> {}
+  extends Pick<CompletePublisher, 'close'>, Omissible<Pick<CompletePublisher, 'sendMany' | 'cancel' | 'runNow'>> {
+  /** Requires a key, because doubles rely on it. In `CompletePublisher`, which `createPublisher` returns, the key is optional. */
+  send<Input = object>(
+    kind: Kind<DataMessage<unknown, Input>, unknown> | string,
+    data: NoInfer<Input>,
+    options: { key: string; traceparent?: string } & When,
+  ): Promise<string>;
+}
 
 /** Creates a publisher for your application's messages. It connects on the first send. `url` may be a comma-separated list of cluster nodes. */
 export function createPublisher(url: string, { ...options }: PublisherOptions = {}): CompletePublisher {
@@ -33,6 +44,37 @@ export function createPublisher(url: string, { ...options }: PublisherOptions = 
       return publisher.sendMany(kind, ...rest);
     },
   };
+}
+
+/** Sends a message for each entry, in order, and resolves with their IDs. If an entry is invalid, none is sent. */
+export function sendIn<Input>(
+  client: SqlClient,
+  kind: Kind<DataMessage<unknown, Input>, unknown>,
+  data: readonly NoInfer<Input>[],
+  options?: SendInOptions<(data: NoInfer<Input>) => string>,
+): Promise<string[]>;
+/**
+ * Sends a message in the transaction of `client`, and resolves with its ID. The message exists if and only if that transaction commits.
+ * The database must be the destination or an attached one. Rejects with an `InvalidMessageError` before it writes anything if the data or
+ * the options are invalid.
+ */
+export function sendIn<Input>(
+  client: SqlClient,
+  kind: Kind<DataMessage<unknown, Input>, unknown>,
+  data: NoInfer<Exclude<Input, readonly unknown[]>>,
+  options?: SendInOptions,
+): Promise<string>;
+export async function sendIn(
+  client: SqlClient,
+  kind: AnyKind,
+  data: unknown,
+  options: SendInOptions<unknown> = {},
+): Promise<unknown> {
+  if (!fieldsOf(kind).read)
+    throw new TypeError('the second argument of sendIn must be a kind, as defineKind returns it');
+  refuseOrders(kind);
+  const ids = await sendThrough(client, kind, data, options, readTraceparent(fieldsOf(options)));
+  return Array.isArray(data) ? ids : ids[0];
 }
 
 /** Orders have their own format, so consumers would dead-letter one sent in the standard envelope. */

@@ -20,6 +20,10 @@ export interface Sent {
 /** Defaults for columns that an outbox from release 1.2.0 lacks. If the outbox is read in a subquery, SQL looks up missing columns in this row. */
 const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
 
+/** Whether `sendIn` has derived the ID from a key, which gives a UUID of version 8. See `KEYED_PREFIX`. */
+export const hasKey = ({ messageId }: Sent): boolean => messageId[14] === '8';
+const HAS_KEY = `substr(message_id::text, 15, 1) = '8'`;
+
 export const hasOutbox = (client: Database): Promise<boolean> => onSource(() => relationExists(client, OUTBOX));
 
 /** Dry run: rejects if publishing the outbox would fail. Does not read or modify any rows. */
@@ -66,9 +70,9 @@ export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<
   const text = `
     with gone as (delete from ingestion.outbox where n = any ($1::bigint[]) and message_id = any ($2::uuid[]) returning n)
     update ingestion.outbox_sent set messages = messages + (select count(*) from gone where n <> all ($3::bigint[]))`;
-  const commands = sent.filter(({ cancels }) => cancels).map(({ n }) => n);
+  const uncounted = sent.filter((one) => hasKey(one) || one.cancels).map(({ n }) => n);
   await withSettings(pool, (client) =>
-    client.query(text, [sent.map(({ n }) => n), sent.map(({ messageId }) => messageId), commands]),
+    client.query(text, [sent.map(({ n }) => n), sent.map(({ messageId }) => messageId), uncounted]),
   );
 }
 
@@ -80,7 +84,7 @@ export async function countOutbox(pool: Pool, source: string): Promise<{ rows: n
     unsent: number;
   }>(
     pool,
-    `select to_jsonb(s) as sent, (select count(*)::float8 from ingestion.outbox where not cancels) as unsent
+    `select to_jsonb(s) as sent, (select count(*)::float8 from ingestion.outbox where not cancels and not ${HAS_KEY}) as unsent
        from ingestion.outbox_sent s, ${ADDED_COLUMNS}`,
   );
   if (!row) return { rows: 0, unpublished: 0 };

@@ -1,4 +1,6 @@
-import { confirmOutbox, countOutbox, lastSent, readOutbox } from '../capture/outbox.ts';
+import { MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
+import { KEYED_PREFIX, type Outgoing } from '../../messages/outgoing.ts';
+import { confirmOutbox, countOutbox, hasKey, lastSent, readOutbox, type Sent } from '../capture/outbox.ts';
 import type { SourceContext, SourceInlet } from './inlet.ts';
 import { messageOfSent } from './outgoing.ts';
 
@@ -17,7 +19,7 @@ export const outboxInlet = ({
         yield {
           size: sent.length,
           isSequence: true,
-          messages: () => sent.map((one) => messageOfSent(one, system)),
+          messages: () => sent.map((one) => (hasKey(one) ? messageOfKeyed : messageOfSent)(one, system)),
           confirm: () => confirmOutbox(pool, sent),
         };
       if (sent.length < pageSize) return;
@@ -26,3 +28,9 @@ export const outboxInlet = ({
   hasWork: async () => (await lastSent(pool)) !== undefined,
   counts: () => countOutbox(pool, system),
 });
+
+/** A send time routes the message through the intake queue, so that it cannot overtake the cancel that frees its key. */
+function messageOfKeyed(sent: Sent, system: string): Outgoing {
+  const source = sent.cancels ? system : (KEYED_PREFIX + system).slice(0, MAX_SYSTEM_LENGTH);
+  return { ...messageOfSent({ ...sent, sendAt: sent.sendAt ?? new Date(0) }, source), issued: Number(sent.n) };
+}

@@ -1,5 +1,6 @@
 // SQL for retention. The statements scan by page range, because an index on the message timestamp would slow down every insert.
 import { PRIMARY_LANE } from '../../../messages/lanes.ts';
+import { KEYED_PREFIX } from '../../../messages/outgoing.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { IS_EDITED } from '../dead-letters/dead-letters.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
@@ -74,7 +75,8 @@ const AGE_OF_MESSAGE = `
 
 const IS_OLD_MESSAGE = `
   m.changed_at < ${ago(AGE_OF_MESSAGE)}
-  and not exists (select from horizons h where h.lane = coalesce(r.lane, '${PRIMARY_LANE}') and h.source in ('', m.source) and h.at <= m.changed_at)
+  and not exists (select from horizons h where h.lane = coalesce(r.lane, '${PRIMARY_LANE}') and h.source in ('', replace(m.source, '${KEYED_PREFIX}', ''))
+                                           and h.at <= m.changed_at)
   and (m.lane is null or not exists (select from ingestion.line e where e.message_id = m.message_id offset 0))
   and (m.version is null or not exists (
         select from ingestion.message_bodies b where b.message_id = m.message_id and b.late_attempt_at >= ${ago('r.deleted')} offset 0))

@@ -22,6 +22,7 @@ export const texts = {
   // Messages received over HTTP are stored under this source name.
   'source.storefront': ['HTTP', 'HTTP'],
   'source.ingestion:schedule': ['Schedules', 'Agendamentos'],
+  'source.ingestion:send-in': ['Sent in transactions', 'Enviadas em transações'],
   'source.follow-up': ['Follow-ups', 'Mensagens derivadas'],
 
   'outcome.succeeded': ['Stored', 'Gravada'],

@@ -1,0 +1,136 @@
+// Sends messages in an application's transaction. See functions/send.sql for what happens in the destination.
+import { randomUUID } from 'node:crypto';
+import { BodyError, parseBody } from '../../messages/body.ts';
+import { writeBody } from '../../messages/content.ts';
+import { escapeUnicode, InvalidMessageError } from '../../messages/failure.ts';
+import { timeOf, type When } from '../../messages/later.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import { DEFAULT_SYSTEM, envelopeOf, idOfKey, SEND_IN_SOURCE } from '../../messages/outgoing.ts';
+import { placementOfBody } from '../../messages/placement.ts';
+import { keptTitleOfBody } from '../../messages/title.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { faultOfOptions } from '../../runtime/options.ts';
+import { queryValue, type SqlClient, UNKNOWN_CLIENT } from '../foreign-client.ts';
+
+export interface SendInOptions<Key = string> extends When {
+  /** A message with the same kind and key is processed once. For an array, pass a function that returns the key of each entry. */
+  key?: Key | undefined;
+  /** The W3C Trace Context that the message continues. An outbox does not keep it. */
+  traceparent?: string | undefined;
+}
+
+/** The limit for all bodies of a call. They travel in one statement, so that the call is atomic even outside a transaction. */
+const MAX_MEBIBYTES = 64;
+/** The limit of `ingestion.send`, in bytes. */
+const LARGEST_IN_OUTBOX = 250_000;
+
+/** Resolves with the IDs of the messages. Only an error of the database itself aborts the transaction. */
+export async function sendThrough(
+  client: SqlClient,
+  kind: AnyKind,
+  data: unknown,
+  options: SendInOptions<unknown>,
+  traceparent: string | undefined,
+): Promise<string[]> {
+  try {
+    const messages = prepareAll(kind, data, options);
+    if (messages.length === 0) return [];
+    if (destinations.has(client) || (await isDestination(client))) {
+      const entries = JSON.stringify(messages.map((message) => ({ ...forDestination(kind, message), traceparent })));
+      const keys = options.key === undefined ? 0 : messages.length;
+      await queryValue(client, TO_DESTINATION, [kind.name, entries, String(keys)]);
+    } else await queryValue(client, TO_OUTBOX, [kind.name, JSON.stringify(messages.map(forOutbox))]);
+    return messages.map(({ id }) => id);
+  } catch (error) {
+    if (!(error instanceof BodyError)) throw error;
+    throw new InvalidMessageError(`cannot send a message of kind "${kind.name}": ${error.message}`);
+  }
+}
+
+function prepareAll(kind: AnyKind, data: unknown, options: SendInOptions<unknown>): Prepared[] {
+  if (kind.verbatim) throw new BodyError('it copies a table, so only a source can send its messages');
+  const fault = faultOfOptions('options', options, ['key', 'delay', 'at', 'traceparent']);
+  if (fault !== undefined) throw new BodyError(fault);
+  const { key } = options;
+  const at = timeOf(options);
+  if (!Array.isArray(data)) return [prepare(kind, data, key, at)];
+  if (key !== undefined && typeof key !== 'function')
+    throw new BodyError('each entry of an array needs its own key. Pass a function, as in key: (data) => data.id');
+  let bytes = 0;
+  return Array.from(data, (entry, index) => {
+    try {
+      const message = prepare(kind, entry, key, at);
+      if ((bytes += message.body.length) <= MAX_MEBIBYTES * 1024 * 1024) return message;
+      throw new BodyError(`a call can send at most ${MAX_MEBIBYTES} MiB. Split the array`);
+    } catch (error) {
+      if (!(error instanceof BodyError)) throw error;
+      throw new BodyError(
+        `each entry of the array is a message, and none was sent because of entry ${index}: ${error.message}`,
+      );
+    }
+  });
+}
+
+function prepare(kind: AnyKind, data: unknown, key: unknown, at: Date | undefined) {
+  const id = key === undefined ? randomUUID() : idOf(kind, typeof key === 'function' ? key.call(undefined, data) : key);
+  return { id, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data })) };
+}
+type Prepared = ReturnType<typeof prepare>;
+
+/** Uses the keys of a publisher with the default `system`, so that it can cancel the message. */
+function idOf({ name, aliases }: AnyKind, key: unknown): string {
+  if (typeof key !== 'string' || key === '') throw new BodyError('key must be a text that is not empty');
+  return idOfKey({ system: DEFAULT_SYSTEM, kind: aliases?.[0] ?? name, key });
+}
+
+/** The messages are ASCII text, which every library and every database encoding leaves as it is. */
+const TO_DESTINATION = 'select ingestion.send_in($1::text, $2::text, $3::text::integer)::text';
+
+function forDestination(kind: AnyKind, { id, at, body }: Prepared) {
+  const parsed = parseBody(body);
+  const { group, ...timing } = placementOfBody(kind, parsed);
+  const title = keptTitleOfBody(kind, parsed);
+  return { ...timing, id, at, body: body.toString('base64'), group: quoted(group), title: quoted(title) };
+}
+
+const quoted = (text: string | undefined) => (text ? escapeUnicode(JSON.stringify(text)) : undefined);
+
+/** Only a cancel can set the ID of an entry, so each entry becomes a cancel and then a message again. `case` enforces that order. */
+const TO_OUTBOX = `
+  select count(case when ingestion.complete_entry(ingestion.send($1::text, data::json), null, id)::text is not null
+                    then ingestion.complete_entry(id, at, null)::text end)::text
+    from json_to_recordset($2::text::json) as (id uuid, data text, at timestamptz)`;
+
+function forOutbox({ id, at, body }: Prepared) {
+  // `data` is the last field of the envelope. Parsing it would turn large numbers into strings.
+  const data = /"data":(.*)\}$/s.exec(body.toString())?.[1] ?? 'null';
+  if (Buffer.byteLength(data) <= LARGEST_IN_OUTBOX) return { id, at, data };
+  throw new BodyError(`the data of a message in an outbox may have at most ${LARGEST_IN_OUTBOX} bytes`);
+}
+
+/** Clients that need no further check. An attached database is checked every time, because it may become the destination. */
+const destinations = new WeakSet<SqlClient>();
+
+/** Cannot fail, whatever the database contains and whatever the role may do. */
+const FIND_TARGET = `
+  select case when not has_schema_privilege(to_regnamespace('ingestion')::oid, 'usage') then 'forbidden'
+              when has_table_privilege(to_regclass('ingestion.sends')::oid, 'insert') then 'destination'
+              when to_regclass('ingestion.sends') is not null then 'forbidden'
+              when to_regclass('ingestion.messages') is null and to_regproc('ingestion.complete_entry') is not null then 'outbox'
+              else 'unprepared' end as target`;
+
+/** Resolves with false for an attached database, and rejects for one that is neither. */
+async function isDestination(client: SqlClient): Promise<boolean> {
+  const target = await queryValue(client, FIND_TARGET);
+  if (target === 'forbidden')
+    throw new ConfigurationError(
+      'sendIn lacks a permission. Grant its database role usage on schema ingestion and, in the destination, insert on ingestion.sends',
+    );
+  if (target === 'unprepared')
+    throw new ConfigurationError(
+      'this database is not prepared for sendIn. If it is the destination, run order-ingestion migrate or start a consumer. Otherwise, run order-ingestion attach',
+    );
+  if (target === 'destination') destinations.add(client);
+  else if (target !== 'outbox') throw new TypeError(UNKNOWN_CLIENT);
+  return target === 'destination';
+}
