@@ -49,7 +49,7 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
   }
 
   async function runRound(entry: Entry): Promise<void> {
-    const pause = row.name === 'latency' ? PAUSE : 0;
+    const pause = row.isLowLoad ? PAUSE : 0;
     const count = pause > 0 ? (plan.seconds * 1_000) / pause : (plan.messages ?? entry.rate * plan.seconds);
     const round = await entry.session.run(Math.ceil(count), { pause });
     entry.rate = round.rate;
@@ -65,7 +65,7 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
     const { megabytes = {} } = rounds.at(-1) ?? {};
     const rates = rounds.map(({ count, rate }) => `${inWords(count)} at ${inWords(rate)}/s`).join(', ');
     outcome.details = `${rates}; CPU µs per message: ${listOf(median?.cpu)}; peak MB: ${listOf(megabytes)}`;
-    if (row.name === 'latency') {
+    if (row.isLowLoad) {
       const latencies = rounds.flatMap((round) => round.latencies);
       for (const percent of [50, 99]) figures[`${row.title}, p${percent}, ms`] = quantile(latencies, percent / 100);
     } else figures[`${row.title}, ${RATE_UNIT}`] = median?.rate ?? NaN;

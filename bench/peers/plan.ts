@@ -16,13 +16,15 @@ export type Contender = keyof typeof CONTENDERS;
 /** The work that the programs in `programs/` do for a row. */
 export interface Workload {
   /** `bulk` sends 1,000 messages per call. `queue` does the same with a plain AMQP client. */
-  via: 'call' | 'bulk' | 'http' | 'webhook' | 'queue';
+  via: 'call' | 'bulk' | 'http' | 'webhook' | 'queue' | 'transaction';
   /** The number of calls in flight, by default 1. */
   senders?: number;
   /** The option with which our kind inserts a row per message. Peers use a statement per message for `store`, and otherwise one per batch. */
   writes?: 'store' | 'storeMany' | 'table';
   /** One in this many messages fails its first attempt. */
   failEvery?: number;
+  /** Pauses between messages, and measures their latency instead of their rate. */
+  isLowLoad?: boolean;
   isOrdered?: boolean;
   /** The number of kinds or queues, by default 1. Only the first one gets messages. */
   kinds?: number;
@@ -43,7 +45,15 @@ export const ROWS = {
   send: row('100 senders, one message per call', QUEUES, { via: 'call', senders: 100 }),
   single: row('one sender that waits for each call', QUEUES, { via: 'call' }),
   bulk: row('1,000 messages per call (`sendMany`)', QUEUES, { via: 'bulk' }),
-  latency: row('from call to handler at low load', QUEUES, { via: 'call' }),
+  latency: row('from call to handler at low load', QUEUES, { via: 'call', isLowLoad: true }),
+  'send-in': row('20 senders, one message per transaction (`sendIn`)', IN_POSTGRES, {
+    via: 'transaction',
+    senders: 20,
+  }),
+  'send-in-latency': row('from transaction to handler at low load', IN_POSTGRES, {
+    via: 'transaction',
+    isLowLoad: true,
+  }),
   http: row('HTTP, 100 senders', ['ours', 'bullmq'], { via: 'http', senders: 100 }),
   webhooks: row('signed webhooks, 100 senders', ['ours', 'bullmq'], { via: 'webhook', senders: 100 }),
   store: row('one insert per message (`store`)', QUEUES, { via: 'bulk', writes: 'store' }),

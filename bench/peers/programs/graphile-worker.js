@@ -24,6 +24,7 @@ export async function connect() {
   const utils = await makeWorkerUtils({ connectionString, logger });
   return {
     send: (payload) => utils.addJob(NAME, payload),
+    sendIn: (client, payload) => client.query('select id from graphile_worker.add_job($1, $2)', [NAME, payload]),
     sendMany: (payments) => utils.addJobs(payments.map((payload) => ({ identifier: NAME, payload }))),
   };
 }

@@ -3,12 +3,12 @@
  *
  * - `consume(handle)`, which calls `handle(payment)` for each attempt. It resolves with `isCompleted(round)`, which is polled once all
  *   handlers have succeeded, and says whether their results are saved.
- * - `connect()`, which resolves with `send(payment)` and `sendMany(payments)`.
+ * - `connect()`, which resolves with `send(payment)` and `sendMany(payments)`, and `sendIn(client, payment)` if it uses PostgreSQL.
  * - `serve()`, if it accepts HTTP requests.
  */
 import { Agent, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ACCOUNTS, env, now, PATH, paymentOf, signatureOf, workload } from './workload.js';
+import { ACCOUNTS, env, now, PATH, paymentOf, pool, signatureOf, workload } from './workload.js';
 
 const [contender, role] = process.argv.slice(2);
 const load = (name = contender) => import(`./${name}.js`);
@@ -82,6 +82,7 @@ async function runSender() {
         if (pause > 0) await sleep(pause * (0.5 + Math.random()));
         // A call has one message per account, because pg-boss does not order the jobs of one insert.
         if (isBulk) await client.sendMany(Array.from({ length: Math.min(ACCOUNTS, end - id) }, next));
+        else if (via === 'transaction') await sendInTransaction(client, next());
         else await client.send(next());
       }
     };
@@ -90,6 +91,14 @@ async function runSender() {
     stopWatching();
     process.send({ startedAt });
   });
+}
+
+async function sendInTransaction({ sendIn }, payment) {
+  const connection = await pool.connect();
+  await connection.query('begin');
+  await sendIn(connection, payment);
+  await connection.query('commit');
+  connection.release();
 }
 
 /** Uses `node:http`, because `fetch` would take most of the CPU. */

@@ -1,5 +1,5 @@
 /** The built package, with its default settings and the config that `init` writes. */
-import { createPublisher, defineConfig, defineKind, startConsumer, startWeb } from '../../../dist/index.js';
+import { createPublisher, defineConfig, defineKind, sendIn, startConsumer, startWeb } from '../../../dist/index.js';
 import { github } from '../../../dist/webhooks.js';
 import { env, insertMany, insertOne, NAMES, Payment, valueOf, workload } from './workload.js';
 
@@ -55,6 +55,7 @@ export function connect() {
   const withKey = (data) => ({ data, key: String(data.id) });
   return {
     send: (data) => publisher.send(kind, data, { key: String(data.id) }),
+    sendIn: (client, data) => sendIn(client, kind, data),
     sendMany: (payments) => publisher.sendMany(kind, payments.map(withKey)),
   };
 }

@@ -6,7 +6,7 @@ import { connectionString, jobOf, NAME, NAMES, pool, workload } from './workload
 const batchSize = 1_000;
 const { isOrdered } = workload;
 const isBulk = workload.via === 'bulk';
-const isLowLoad = workload.name === 'latency' || workload.name === 'idle';
+const isLowLoad = workload.isLowLoad || workload.name === 'idle';
 const start = (options) => new PgBoss({ connectionString, schedule: false, ...options }).start();
 
 export async function consume(handle) {
@@ -49,6 +49,8 @@ export async function connect() {
   let calls = 0;
   return {
     send: (data) => boss.send(NAME, data),
+    sendIn: (client, data) =>
+      boss.send(NAME, data, { db: { executeSql: (text, values) => client.query(text, values) } }),
     async sendMany(payments) {
       const jobs = payments.map((data) => ({ data, ...(isOrdered && { singletonKey: data.account }) }));
       await boss.insert(NAME, jobs);
