@@ -65,7 +65,7 @@ export function createAccept(context: AcceptContext) {
     logger.warn(
       { kind, message_id: messageId },
       state === 'new'
-        ? `messages of an ordered kind have arrived through the queue of a lane, and may be out of order. Update their sender, or publish them with the routing key ${orderedKey(kind)}`
+        ? `messages of an ordered or debounced kind have arrived through the queue of a lane, and may be out of order. Update their sender, or publish them with the routing key ${orderedKey(kind)}`
         : 'messages of an ordered kind were stored without a group, for example before the kind was ordered. They join the end of their groups, and may be out of order',
     );
   }
@@ -83,11 +83,12 @@ export function createAccept(context: AcceptContext) {
     /** The first accepted message per lane, used to build that lane's wake-up. */
     const firsts = new Map<string, Message>();
     for (const message of placed) {
-      const { lane, group, at } = message.placement;
+      const { lane, group, at, debounce } = message.placement;
       if (!accepted.has(message.messageId)) continue;
       if (!firsts.has(lane)) firsts.set(lane, message);
       // Ordering does not apply to a scheduled message until it is due.
-      if (kinds.get(message.kind)?.ordered && group !== NO_GROUP && !at) reportUnordered(message);
+      const needsOrder = debounce ? message.state === 'new' : kinds.get(message.kind)?.ordered && group !== NO_GROUP;
+      if (needsOrder && !at) reportUnordered(message);
     }
     for (const lane of firsts.keys()) wakeUps.wakeUp(lane);
     firsts.delete(context.lane.name);
