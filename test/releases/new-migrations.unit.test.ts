@@ -22,15 +22,27 @@ function blockingBuildsIn(sql: string): string[] {
     );
 }
 
+const released = releases.flatMap((release) => {
+  const hashes = readFileSync(join(import.meta.dirname, release, 'sql-files.json'), 'utf8');
+  return Object.values(JSON.parse(hashes) as Record<string, string>);
+});
+const unreleased = Object.entries(hashSqlFiles()).flatMap(([file, hash]) => (released.includes(hash) ? [] : file));
+
 test('unreleased migrations index existing tables with "create index concurrently if not exists", in a file of its own', () => {
-  const released = releases.flatMap((release) => {
-    const hashes = readFileSync(join(import.meta.dirname, release, 'sql-files.json'), 'utf8');
-    return Object.values(JSON.parse(hashes) as Record<string, string>);
-  });
-  const blocking = Object.entries(hashSqlFiles())
-    .filter(([, hash]) => !released.includes(hash))
-    .flatMap(([file]) => blockingBuildsIn(readFileSync(file, 'utf8')).map((statement) => `${file}: ${statement}`));
+  const blocking = unreleased.flatMap((file) =>
+    blockingBuildsIn(readFileSync(file, 'utf8')).map((statement) => `${file}: ${statement}`),
+  );
   expect(blocking).toEqual([]);
+});
+
+// A lock that is requested later loses the deadlock with every running process that has already waited for a second.
+test('the first unreleased migration of the destination locks every existing table that the upgrade alters', () => {
+  const files = unreleased.filter((file) => file.startsWith('db/destination/migrations/')).sort();
+  const texts = files.map((file) => withoutComments(readFileSync(file, 'utf8')));
+  const tablesAfter = (words: string) => texts.join('\n').match(new RegExp(`(?<=${words} )[\\w.]+`, 'g')) ?? [];
+  const locked = /lock table ([^;]+)/.exec(texts[0] ?? '')?.[1]?.split(/,\s*/) ?? [];
+  const safe = new Set([...locked, ...tablesAfter('create (?:unlogged )?table')]);
+  expect(tablesAfter('alter table').filter((table) => !safe.has(table))).toEqual([]);
 });
 
 test.each([
