@@ -66,6 +66,10 @@ export const DEFAULT_SYSTEM = 'application';
  */
 export const KEYED_PREFIX = 'keyed:';
 
+/** Returns the system from which a source's messages derive their IDs. `sendIn` shares the keys of the default publisher. */
+export const systemOfKeys = (source: string): string =>
+  source === SEND_IN_SOURCE || source.startsWith(KEYED_PREFIX) ? DEFAULT_SYSTEM : source;
+
 /** Derives an ID for an HTTP request, so that repeats can be detected. `name` holds the idempotency key, or the body if there is no key. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
   idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));

@@ -8,9 +8,11 @@ import { openConsumers } from '../consumer/consumers.fixture.ts';
 import { listenTask } from '../consumer/scheduler/listen.ts';
 import { createWakeUps } from '../consumer/scheduler/wake-ups.ts';
 import { registerKinds } from '../db/destination/kinds.ts';
+import { findByKey } from '../db/destination/messages/keys.ts';
 import { forgetPages } from '../db/destination/retention/parts.ts';
 import { foldTotals, readReceivedBalance } from '../db/destination/totals.ts';
 import { createPool, inTransaction, rowsOf } from '../db/pool.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { createTasks } from '../runtime/tasks.ts';
 import { planAttach } from '../tables/capture/attach.ts';
 import { runPlan } from '../tables/capture/steps.ts';
@@ -85,6 +87,13 @@ test('invalid calls write nothing, and leave the transaction usable', async () =
   await sendIn(client, list, [[1, 2]]);
   await client.query('commit');
   expect(await titles()).toEqual(['1,2']);
+});
+
+test.each(['ingestion:send-in', 'keyed:shop'])('search and erasure find a key of source %s', async (source) => {
+  const { pool } = await open();
+  const id = await sendIn(pool, note, { text: 'a' }, { key: 'welcome:7' });
+  await pool.query('update ingestion.messages set source = $1', [source]);
+  expect(await findByKey(pool, kindsOf(note), 'welcome:7')).toEqual([id]);
 });
 
 test('an unprepared database gets advice, and an attached destination counts as the destination', async () => {

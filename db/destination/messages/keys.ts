@@ -1,7 +1,14 @@
 // Looks up messages by key. Message IDs are derived from keys, so the primary key is the only index needed.
 import { timeOrderedId } from '../../../messages/body.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
-import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '../../../messages/outgoing.ts';
+import {
+  HTTP_SOURCE,
+  idOfKey,
+  idOfReceived,
+  idOfRequest,
+  numberOfRow,
+  systemOfKeys,
+} from '../../../messages/outgoing.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
@@ -33,7 +40,7 @@ export async function possibleIdsOf(
     namesFor(stored, kinds).flatMap((kind) =>
       source === HTTP_SOURCE
         ? [undefined, ...owners].map((owner) => idOfRequest(kind, owner, { key }))
-        : [idOfKey({ system: source, kind, key }), idOfReceived(kind, key)],
+        : [idOfKey({ system: systemOfKeys(source), kind, key }), idOfReceived(kind, key)],
     ),
   );
   return [...new Set(candidates)];
