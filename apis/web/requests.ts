@@ -35,6 +35,7 @@ export const isMessageId = (text: string): boolean => MESSAGE_ID.test(text);
 const SORTS = {
   id: isMessageId,
   number: (text: string) => /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)),
+  bigint: (text: string) => /^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text),
   /** Uses PostgreSQL's timestamp format, because a JavaScript date would lose the microseconds. */
   time: (text: string) => /^\d{4}-\d{2}-\d{2} \d{2}:\d{2}:\d{2}(?:\.\d{1,6})?[+-]\d{2}(?::\d{2})?$/.test(text),
 };

@@ -115,7 +115,7 @@ export function registerGroups(app: HttpServer, services: Pick<Services, 'pool' 
 
   app.get('/v0/held-groups', { onRequest, schema: heldSchema }, async (request) => {
     const { limit } = request.query;
-    const after = readCursor(request.query.after, ['number', 'number'], (held, place) => ({ held, place }));
+    const after = readCursor(request.query.after, ['number', 'bigint'], (held, place) => ({ held, place }));
     const keyOf = await keysFor(request, services);
     const rows = await onDestination(() => readHeldGroups(pool, limit + 1, after));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.held, last.place));

@@ -238,6 +238,16 @@ test('lists held groups, and says that their messages wait for the service', asy
   expect(await positionOf(waiting)).toMatchObject({ status: 'held', service: 'the bank' });
 });
 
+test('pages through held groups whose messages have the highest priority', async () => {
+  const { accept, run, get, sql } = await setUp();
+  await sql('update ingestion.lanes set ordered = false, group_concurrency = 1');
+  await accept(['a', 'b', 'a', 'b']);
+  await sql('update messages set priority = 10000');
+  await run({ service: 'the bank' });
+  const { next } = await get<Static<typeof HeldGroupPage>>('/v0/held-groups?limit=1');
+  expect(await get(`/v0/held-groups?after=${next}`)).toMatchObject({ groups: [{ group: 'b' }], next: null });
+});
+
 test('an operator releases one held group, and the audit log shows it', async () => {
   const { accept, run, get, post, sql } = await setUp();
   const [first] = await accept(['a', 'b', 'a']);
