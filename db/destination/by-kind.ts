@@ -26,7 +26,7 @@ export interface WaitingCount {
   retries: number;
   scheduled: number;
   blocked: number;
-  /** The earliest due time among the messages that are due, except for blocked ones and running jobs. */
+  /** The earliest due time among the messages that are due, except for blocked ones, running jobs, and those behind another of their debounce key. */
   dueSince: Date | null;
 }
 
@@ -43,8 +43,12 @@ export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
               union all
               select kind, count(*) filter (where not is_blocked), count(*) filter (where is_blocked),
                      -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred),
-                     min(due_at) filter (where not is_blocked and message_id not in (select message_id from ingestion.line e where ${IS_RUNNING_JOB}))
+                     min(due_at) filter (where not is_blocked and not is_behind
+                                           and message_id not in (select message_id from ingestion.line e where ${IS_RUNNING_JOB}))
                 from (select m.message_id, m.kind, m.due_at, ${IS_DEFERRED} as is_deferred,
+                             m.debounce is not null and exists (
+                               select from ingestion.debounced d join ingestion.debounced o on o.key = d.key and o.n < d.n
+                                where d.message_id = m.message_id) as is_behind,
                              m.lane is not null and m.group_key <> '' and exists (
                                select from ingestion.groups g
                                 where g.lane = m.lane collate "C" and g.key = m.group_key and g.ready_at = 'infinity') as is_blocked

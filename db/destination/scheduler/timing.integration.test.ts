@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { laneOf } from '../../../messages/lanes.ts';
 import { inTransaction, rowsOf } from '../../pool.ts';
+import { countWaiting } from '../by-kind.ts';
 import { eraseMessages } from '../erasure/erase.ts';
 import { cancelMessage, runMessageNow } from './later.ts';
 import { readQueuePosition } from './queue-position.ts';
@@ -132,6 +133,18 @@ describe('debounce', () => {
       expect([await lane.poll(), await lane.replaced()]).toEqual([['_3'], ['_2']]);
     },
   );
+
+  test('a message that waits for an earlier one of its key is not late', async () => {
+    const [lane, key] = [await open(), { ...keyOf(), kind: 'patient' }];
+    const count = async () => (await countWaiting(pool)).find(({ kind }) => kind === key.kind);
+    await lane.accept(['_1'], key);
+    await lane.poll({ room: 0 });
+    expect((await count())?.dueSince).toBeInstanceOf(Date);
+    await lane.poll();
+    await lane.accept(['_2'], key);
+    await lane.finish('_1', 'retry');
+    expect(await count()).toMatchObject({ due: 1, retries: 1, dueSince: null });
+  });
 
   test('a message whose lease has expired is not replaced, because it may have half run', async () => {
     const [lane, key] = [await open(), keyOf()];
