@@ -66,6 +66,7 @@ const BALANCE_COLUMNS: Column<Balance['sources'][number]>[] = [
   { title: 'scheduled', of: ({ scheduled = 0 }) => scheduled, isOptional: true },
   { title: 'blocked', of: ({ blocked = 0 }) => blocked, isOptional: true },
   { title: 'filtered', of: ({ filtered = 0 }) => filtered, isOptional: true },
+  { title: 'replaced', of: ({ replaced = 0 }) => replaced, isOptional: true },
   { title: 'stored', of: ({ stored }) => stored },
   { title: 'dead', of: ({ dead }) => dead },
   { title: 'discarded', of: ({ discarded }) => discarded },

@@ -1,5 +1,7 @@
 import { defineConfig, defineKind, startWeb, Type } from 'order-ingestion';
 import { expect, onTestFinished, test } from 'vitest';
+import { showStatus } from '../../cli/desk/status.ts';
+import { runAction } from '../../cli/desk/terminal.fixture.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { deskSettings } from '../../test/harness/processes.ts';
 import { openConsumers } from '../consumers.fixture.ts';
@@ -66,6 +68,7 @@ test('a repeated body is a new request, and replaced messages are in the balance
   ];
   await eventually(async () => expect(await get('/v0/balance')).toMatchObject({ balanced: true, sources }));
   expect(await get('/v0/dead-letters?state=discarded')).toMatchObject({ dead_letters: [] });
+  expect((await runAction(web.url, (terminal) => showStatus(terminal, {}))).text).toMatch(/BALANCE\n.* replaced /);
 });
 
 test('a kind without a priority has 0 in a shared lane', async () => {
