@@ -92,7 +92,9 @@ begin
   with added as (
     insert into ingestion.debounced (message_id, key, since)
     select i.id, (m.debounce ->> 'key')::uuid, moment from unnest(ids) with ordinality as i (id, nth)
-     cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m where m.debounce is not null order by i.nth
+     cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m where m.debounce is not null
+     -- Merges the delayed messages with the others by time, and keeps the order within both.
+     order by max(m.due_at) over (partition by m.due_at > m.changed_at order by i.nth), i.nth
         on conflict do nothing returning n
   )
   select min(n) into first_new from added;

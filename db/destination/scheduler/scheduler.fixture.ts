@@ -72,7 +72,7 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
       await rowsOf(
         pool,
         `with elapsed as (select $2 * interval '1 ms'),
-              m as (update ingestion.messages set due_at = due_at - (table elapsed) where lane = $1),
+              m as (update ingestion.messages set due_at = due_at - (table elapsed), changed_at = changed_at - (table elapsed) where lane = $1),
               a as (update ingestion.arrivals set at = at - (table elapsed), sent_at = sent_at - (table elapsed) where lane = $1),
               d as (update ingestion.debounced d set since = since - (table elapsed)
                       from ingestion.messages m where m.message_id = d.message_id and lane = $1),

@@ -166,6 +166,17 @@ describe('debounce', () => {
     expect(await lane.oneByOne()).toEqual(['_3', '_1 other', '_2 other', '_3 other']);
   });
 
+  test('after downtime, a delayed message counts from its time', async () => {
+    const [lane, first, second] = [await open(), keyOf(), keyOf()];
+    const at = new Date(Date.now() + HOUR);
+    await lane.accept(['_before'], first);
+    await lane.accept(['_delayed'], { ...first, at });
+    await lane.accept(['_outdated'], { ...second, at });
+    await lane.pass(2 * HOUR);
+    await lane.accept(['_after'], second);
+    expect(await lane.poll()).toEqual(['_after', '_delayed']);
+  });
+
   test('a burst that takes several polls to admit runs once', async () => {
     const lane = await open();
     await lane.accept(many('_', 2_100), keyOf());
