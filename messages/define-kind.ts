@@ -105,7 +105,8 @@ export interface KindDefinition<
   debounce?: DebounceTimes & { key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey };
   /** Creates one message for each time of a cron expression. These runs never overlap. */
   schedule?:
-    NoInfer<Schedule<InputOf<Schema>> & (object extends InputOf<Schema> ? unknown : { data: unknown })> | undefined;
+    | NoInfer<Schedule<InputOf<Schema>> & (Record<string, never> extends InputOf<Schema> ? unknown : { data: unknown })>
+    | undefined;
   /** Schedules webhooks and queue messages, since their senders cannot specify a time. Return undefined to process the message immediately. */
   later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
   /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */

@@ -1,10 +1,12 @@
 import Type from 'typebox';
 import { expect, test } from 'vitest';
+import { z } from 'zod';
 import { writeBody } from './content.ts';
 import { defineKind } from './define-kind.ts';
 import { lanesOf } from './lanes.ts';
 import { kindsOf } from './message-kind.ts';
 import { timingOf } from './placement.ts';
+import { checkRuns } from './runs.ts';
 
 const base = { name: 'job', data: Type.Object({}), handle: () => undefined };
 const kindWith = (options: object) => defineKind({ ...base, ...options });
@@ -40,6 +42,15 @@ test.each([
   [{ debounce: { key: () => undefined, wait: '1s' } }, 'debounce.key has returned undefined'],
 ])('a sender gets an error for an invalid result (%#)', (options, error) => {
   expect(() => writeBody(kindWith(options), { message_id: crypto.randomUUID(), data: {} })).toThrow(error);
+});
+
+test('a schedule only needs data if its schema has required fields', () => {
+  const schedule = { cron: '0 3 * * *' };
+  const empty = defineKind({ ...base, data: z.object({}), schedule });
+  // @ts-expect-error The types refuse it, too.
+  const lacking = defineKind({ ...base, data: z.object({ days: z.number() }), schedule });
+  expect(() => checkRuns(kindsOf(empty))).not.toThrow();
+  expect(() => checkRuns(kindsOf(lacking))).toThrow('schedule.data must be valid');
 });
 
 test('a debounce key belongs to its kind, and survives a rename', () => {
