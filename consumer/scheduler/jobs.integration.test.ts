@@ -75,6 +75,7 @@ test('the desk shows progress, and a cancel or an erasure aborts one job and sto
   const by = { actor: 'ana', comment: '' };
   await eraseMessages(pool, { messageIds: [c.messageId], orphans: [], backlogged: [], withFollowUps: true, by });
   await eventually(() => expect([a, b, c].map(({ signal }) => signal.aborted)).toEqual([true, false, true]));
+  expect(a.signal.reason).toMatchObject({ name: 'AbortError', code: 'CANCELED' });
   a.finish();
   c.fail(new Error('aborted'));
   await desk.untilListed({ message_id: b.messageId, progress: 0.4, canceled: false });

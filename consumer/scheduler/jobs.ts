@@ -72,7 +72,7 @@ export function createJobs({ kinds, lane, pool, timeout, logger, onSteady }: Job
       if (!canceled.has(messageId) || job.abandoning || running.get(messageId) !== job) continue;
       logger.info({ message_id: messageId, kind }, 'aborting a job that was canceled or erased');
       job.abandoning = setTimeout(() => job.lease.lost.abort(), timeout);
-      job.canceled.abort(new DOMException('the job was canceled', 'AbortError'));
+      job.canceled.abort(Object.assign(new Error('the job was canceled'), { name: 'AbortError', code: 'CANCELED' }));
     }
   }
 
