@@ -5,7 +5,15 @@ import { FAULTS } from './features/faults.ts';
 import { startOperator } from './features/operator.ts';
 import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
 import { readRuns } from './features/reports.ts';
-import { deleteRowsOfOfflineTenant, keepChangingRows, outlastLeases } from './features/scenes.ts';
+import {
+  abortJob,
+  deleteRowsOfOfflineTenant,
+  endSchedule,
+  keepChangingRows,
+  keepTransactionOpen,
+  outlastLeases,
+  runLongJob,
+} from './features/scenes.ts';
 import { createSenders } from './features/senders.ts';
 import { startStage } from './features/stage.ts';
 import { createVerdict } from './features/verdict.ts';
@@ -38,10 +46,17 @@ for (const { title, broker, transport } of groundsHere()) {
     ];
 
     // The first round has no faults, so that retention can delete its messages during the others.
-    await verdict.checkAfter([...play(plan.calm), keepChangingRows(stage), deleteRowsOfOfflineTenant(stage)]);
+    await verdict.checkAfter([
+      runLongJob(stage, senders, plan.long),
+      ...plan.aborted.map((job) => abortJob(stage, senders, job)),
+      ...plan.uncommitted.map((series) => keepTransactionOpen(stage, senders, series)),
+      ...play(plan.calm),
+      keepChangingRows(stage),
+      deleteRowsOfOfflineTenant(stage),
+    ]);
     await verdict.checkAfter([outlastLeases(stage, senders, plan.interrupted)]);
     for (const round of plan.rounds) await verdict.checkAfter(play(round));
-    await senders.correctRows();
+    await verdict.checkAfter([senders.correctRows(), endSchedule(stage)]);
     await verdict.untilDrained();
 
     // A message that has waited behind a dead letter all along proves nothing.

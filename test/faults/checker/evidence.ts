@@ -69,6 +69,8 @@ export interface Message extends Position {
   isVersioned: boolean;
   /** If a message of the line is canceled and its key is used again, a new cycle begins. */
   isInLine?: boolean;
+  /** Whether an operator has canceled it during an attempt, which is then recorded as its last one. */
+  wasAborted?: boolean;
   reason: string | null;
   /** Set for a waiting message that is not due before its first attempt, or is behind a dead letter that blocks its group. */
   waitsFor?: 'its time' | 'a dead letter' | null;

@@ -29,7 +29,7 @@ export interface Sent extends Named {
    * How it has to end. `redriven` messages are dead letters at first, and take effect after a redrive or an edit. `restored` messages are
    * also discarded and restored before that.
    */
-  end: 'stored' | 'redriven' | 'restored' | 'dead' | 'discarded' | 'canceled' | 'scheduled';
+  end: 'stored' | 'redriven' | 'restored' | 'dead' | 'discarded' | 'canceled' | 'scheduled' | 'replaced';
   /** The attempt that succeeds. */
   attempt: number;
   /** What its effect has to contain. */
@@ -44,6 +44,15 @@ export interface Sent extends Named {
   discardedAt?: number;
   /** For a follow-up, the name of the message that sends it. It must exist if and only if that message took effect. */
   parent?: string;
+  /** The timeout of its kind, which replaces `handlerTimeout`. */
+  timeout?: number;
+  /** Set if it shares its debounce key with other messages. */
+  debounceKey?: string;
+  /** The messages of a backlog share a group, and reach the destination in one commit. */
+  backlog?: string;
+  priority?: number;
+  /** Set if it is meant to die, and its kind has `storeDead`. */
+  storeDead?: 'writes' | 'fails' | undefined;
 }
 
 export interface Effect {
@@ -127,7 +136,7 @@ function* findStrangers(history: History, sent: readonly Sent[], effects: Effect
 }
 
 function* judgeEffect(message: Sent, { runs, handlerTimeout }: History, effects: Effects): Generator<Violation> {
-  const { name: about, content, attempt, mayRepeat } = message;
+  const { name: about, content, attempt, mayRepeat, timeout = handlerTimeout } = message;
   const [effect, ...others] = effects.get(about) ?? [];
   if (!effect) return;
   if (others.length > 0 && !mayRepeat)
@@ -135,7 +144,7 @@ function* judgeEffect(message: Sent, { runs, handlerTimeout }: History, effects:
   if (effect.content !== content)
     yield { kind: 'wrong_content', about, detail: `${effect.content} instead of ${content}` };
   // The timer of an attempt starts a little before its handler.
-  const hasTimedOut = ({ name, start, end = start }: Run) => name === about && end - start > 0.9 * handlerTimeout;
+  const hasTimedOut = ({ name, start, end = start }: Run) => name === about && end - start > 0.9 * timeout;
   if (effect.attempt !== attempt && !runs.some(hasTimedOut))
     yield { kind: 'wrong_attempt', about, detail: `attempt ${effect.attempt} instead of ${attempt}` };
 }
@@ -197,7 +206,12 @@ function* judgeLimits({ lanes, runs, leaseTime }: History): Generator<Violation>
   }
 }
 
-function* judgeRuns(about: string, runs: readonly Run[], limits: Limits, leaseTime: number): Generator<Violation> {
+export function* judgeRuns(
+  about: string,
+  runs: readonly Run[],
+  limits: Limits,
+  leaseTime: number,
+): Generator<Violation> {
   const { concurrency = Infinity, perSecond } = limits;
   // A run counts only while its lease is sure to last.
   const most = mostAtOnce(runs.map(({ start, end = start }) => [start, Math.min(end, start + leaseTime / 2)]));

@@ -103,6 +103,11 @@ test.each<[string, Partial<History>, Violation['kind'][]]>([
   ['a second effect', pair('aab'), ['effect_doubled']],
   ['an effect without a message', pair('abc'), ['effect_of_nothing']],
   ['a spent attempt', secondAttempt, ['wrong_attempt']],
+  [
+    'a long job that has timed out early',
+    { ...secondAttempt, sent: [message('a', { timeout: 60_000 })], runs: [run('strict', 'g', 0, 5_000)] },
+    ['wrong_attempt'],
+  ],
   ['a lost edit', pair('ab', { content: 'edited' }), ['wrong_content']],
   ['a start in a paused lane', paused(1), ['pause_ignored']],
   [

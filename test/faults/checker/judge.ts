@@ -156,7 +156,8 @@ function cyclesOf(evidence: Evidence, find: Find): Cycle[] {
   }
   const { cycle, attempt, state, hasFailed, settledAt } = message;
   const outcome = state === 'waiting' ? (hasFailed ? 'retrying' : 'advanced') : OUTCOMES[state];
-  return [...cycles, { cycle, attempt, outcome: isCanceled(message) ? 'canceled' : outcome, begunAt, settledAt }];
+  const wasWaiting = isCanceled(message) && !message.wasAborted;
+  return [...cycles, { cycle, attempt, outcome: wasWaiting ? 'canceled' : outcome, begunAt, settledAt }];
 }
 
 /** Compares the log with the message. It must contain each attempt of each cycle exactly once, with the correct outcome. */

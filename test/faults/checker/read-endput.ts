@@ -26,6 +26,7 @@ export async function* readMessages(endput: Snapshot, hasOrders: boolean): Async
   const text = `
     select m.message_id::text as id, m.kind, m.source, m.state, m.cycle, m.attempt, m.reason, m.deaths,
            m.error_kind is not null as "hasFailed", m.version is not null as "isVersioned", m.lane is not null as "isInLine",
+           starts_with(m.error_message, 'aborted by ') is true as "wasAborted",
            ${millis('m.first_seen_at')} as "firstSeenAt", ${millis('coalesce(m.died_at, m.changed_at)')} as "settledAt", b.body,
            case when m.state <> 'waiting' or m.lane is null then null
                 when m.attempt = 0 and m.due_at > now() then 'its time'

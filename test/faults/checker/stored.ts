@@ -42,7 +42,7 @@ export function* judgeStates({ lanes, effects, runs, sent, messages, readAt, del
     const row = rows.get(about);
     // It cannot have finished before its first run began, so this overestimates how long it was kept.
     const age = readAt - Math.min(...(runsOf.get(about)?.map(({ start }) => start) ?? [message.sentAt]));
-    if (!row && age >= keep && (state === 'stored' || state === 'discarded')) continue;
+    if (!row && age >= keep && ['stored', 'discarded', 'deleted'].includes(state)) continue;
     if (!row && state === 'stored') yield { kind: 'deleted_early', about, detail: `within ${age} ms` };
     else if (row?.state !== state)
       yield { kind: 'wrong_state', about, detail: `${row?.state ?? 'missing'} instead of ${state}` };
@@ -62,6 +62,7 @@ export function* judgeStates({ lanes, effects, runs, sent, messages, readAt, del
 }
 
 function stateWithoutEffect(end: Sent['end'], isBlocked: boolean): string {
+  if (end === 'replaced') return 'deleted';
   if (end === 'canceled') return 'discarded';
   return !isBlocked && (end === 'dead' || end === 'discarded') ? end : 'waiting';
 }

@@ -47,6 +47,8 @@ test.each<[string, Violation['kind'][], Iterable<Violation>]>([
   ['a blocked message', [], states({}, { sent: twoDead, messages: [row('a', 'dead'), row('b', 'waiting')] })],
   ['an expired message', [], states({ keep: 50 }, { effects, deleted: { k: 1 } })],
   ['an ignored cancel', ['wrong_state'], states({ end: 'canceled' }, { messages: [row('a', 'waiting')] })],
+  ['a replaced message', [], states({ end: 'replaced' }, { messages: [row('a', 'deleted')] })],
+  ['an outdated message that waits', ['wrong_state'], states({ end: 'replaced' }, { messages: [row('a', 'waiting')] })],
   ['a lost title', ['title_missing'], states({ end: 'scheduled' }, { messages: [row('a', 'waiting', null)] })],
   ['an early deletion', ['deleted_early'], states({ keep: 500 }, { effects, deleted: { k: 1 } })],
   ['a deleted dead letter', ['wrong_state'], states({ keep: 50, end: 'dead' }, { deleted: { k: 1 } })],

@@ -13,6 +13,10 @@ const FINAL = {
   rate: 'too many handlers started',
   deleted_early: 'the message was deleted before its retention had ended',
   not_hidden: 'a hidden field was shown',
+  wrongly_replaced: 'the message was replaced although it had started, or was the last of its key',
+  priority_ignored: 'the message started before others that were ahead of it',
+  wrong_cleanup: 'the writes or the error of storeDead do not match the deaths of the message',
+  time_doubled: 'the schedule has created several messages for one time',
   row_reverted: 'an older version of the row was stored after a newer one',
 } as const;
 
@@ -24,6 +28,7 @@ const UNTIL_DRAINED = {
   title_missing: 'the desk cannot find the message by its title',
   not_erased: 'the content of an erased message is still stored',
   not_deleted: 'retention has deleted nothing',
+  not_replaced: 'debouncing has replaced nothing',
   wrong_count: 'the destination counts more or fewer messages than were sent',
   row_differs: 'the row differs from its source',
   stores_differ: 'the destination, the queues, the attempt log and the balance disagree',

@@ -3,9 +3,10 @@ import { copyOf, defineConfig } from 'order-ingestion';
 import { kindOf } from './kinds.ts';
 import { mirror } from './mirror.ts';
 import type { KindPlan } from './options.ts';
+import { tick } from './tick.ts';
 
 export default defineConfig({
-  kinds: (JSON.parse(process.env.DRAWN_KINDS ?? '[]') as KindPlan[]).map(kindOf),
+  kinds: [...(JSON.parse(process.env.DRAWN_KINDS ?? '[]') as KindPlan[]).map(kindOf), tick],
   sources: {
     shop: {
       url: process.env.SOURCE_DATABASE_URL,

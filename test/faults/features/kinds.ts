@@ -3,10 +3,11 @@ import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   defineKind,
-  type HandlerContext,
   InvalidMessageError,
+  type JobContext,
   RetryLater,
   type StoreContext,
+  type StoreDeadContext,
   type StoreEntry,
   Unavailable,
 } from 'order-ingestion';
@@ -29,6 +30,12 @@ export interface Job {
   untilAllowed?: 'waits' | 'fails' | 'is invalid' | 'is invalid in store';
   /** Its first run reports an unavailable service, or holds its group for a day. */
   holds?: 'briefly' | 'for a day';
+  /** Its handler succeeds as soon as its signal aborts, which must commit nothing. */
+  awaitsAbort?: boolean;
+  failsInStoreDead?: boolean;
+  /** By default, it has a key of its own. */
+  debounceKey?: string | null;
+  priority?: number;
   isEdited?: boolean;
   /** Schedules a webhook or a message from a queue. */
   at?: string;
@@ -38,6 +45,8 @@ export interface Job {
 }
 
 export const RETRIES = { attempts: 4, delays: ['200ms'] };
+export const KEEP = { stored: `${TIMES.keep}ms`, discarded: `${TIMES.keep}ms` };
+export const PROGRESS = 0.5;
 export const WEBHOOK_SECRET = 'the secret of the webhooks';
 const COLUMNS = ['name', 'attempt', 'content', 'run', 'sent_by'] as const;
 
@@ -66,16 +75,30 @@ export function kindOf(plan: KindPlan) {
       ...(perGroup && { perGroup: limitOf(perGroup) }),
     },
     ...(plan.order !== 'none' && { group: (job: Job) => job.group }),
-    ...(onDead && { ordered: true, onDead }),
+    ...(onDead ? { ordered: true as const, onDead } : timingOf(plan)),
     ...(plan.steps ? { steps } : { handle }),
     ...sinks[plan.sink],
-    ...(plan.keep && { keep: { stored: `${TIMES.keep}ms`, discarded: `${TIMES.keep}ms` } }),
+    ...(plan.keep && { keep: KEEP }),
+    ...(plan.timeout && { timeout: `${TIMES.timeout}ms` }),
+    ...(plan.storeDead && { storeDead }),
     ...(plan.hide && { hide: ['secret'] }),
     ...(inlet === 'http' && { http: { path: `/${name}` } }),
     ...(inlet === 'webhook' && { http: { path: `/${name}`, webhook: github({ secret: WEBHOOK_SECRET }) } }),
     ...(inlet === 'queue' && { from: { queue: queueOf(name) } }),
     ...(inlet !== 'http' && { later: ({ at }: Job) => (at === undefined ? undefined : { at }) }),
   });
+}
+
+const timingOf = ({ priority, debounce }: KindPlan) => ({
+  ...(priority && { priority: (job: Job) => job.priority ?? 0 }),
+  ...(debounce !== 'none' && {
+    debounce: { key: ({ name, debounceKey = name }: Job) => debounceKey, wait: debounce, maxWait: '1s' },
+  }),
+});
+
+async function storeDead(job: Job, { client, messageId }: StoreDeadContext): Promise<void> {
+  await client.query('insert into cleanups values ($1)', [messageId]);
+  if (job.failsInStoreDead) throw new Error(`storeDead refuses ${job.secret}`);
 }
 
 export const limitOf = ({ concurrency, perSecond }: Limits) => ({
@@ -85,8 +108,8 @@ export const limitOf = ({ concurrency, perSecond }: Limits) => ({
 
 function handlersOf({ lane, followUps, sink }: KindPlan) {
   const reported =
-    <Result>(step: (job: Job, context: HandlerContext, run: string) => Result | Promise<Result>) =>
-    (job: Job, context: HandlerContext) =>
+    <Result>(step: (job: Job, context: JobContext, run: string) => Result | Promise<Result>) =>
+    (job: Job, context: JobContext) =>
       reporting({ ...job, lane, messageId: context.messageId }, (run) => step(job, context, run));
   const resultOf = (job: Job, attempt: number, run: string) => {
     const row = { name: job.name, attempt, content: contentOf(job), run, sent_by: job.sentBy ?? null };
@@ -122,7 +145,9 @@ const still = (job: Job, behavior: Job['untilAllowed']) =>
   job.untilAllowed === behavior && !job.isEdited && !isAllowed(job.name);
 
 /** Resolves with the number of the attempt. */
-async function work(job: Job, { attempt, signal, log }: HandlerContext): Promise<number> {
+async function work(job: Job, { attempt, signal, log, progress }: JobContext): Promise<number> {
+  progress(PROGRESS);
+  if (job.awaitsAbort) return sleep(TIMES.timeout, attempt, { signal }).catch(() => attempt);
   // A handler that ignored its signal could outlive its lease, and would count against the limits.
   await sleep(job.takes, undefined, { signal });
   while (still(job, 'waits')) await sleep(100, undefined, { signal });

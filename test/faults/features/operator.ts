@@ -1,6 +1,7 @@
 /** An operator who looks at the unfinished messages every second, and does at the desk what their fates call for. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
+import { PROGRESS } from './kinds.ts';
 import type { Fate, Planned } from './plan.ts';
 import { allow } from './reports.ts';
 import type { Stage } from './stage.ts';
@@ -8,14 +9,14 @@ import type { Stage } from './stage.ts';
 interface Row {
   id: string;
   name: string;
-  state: 'waiting' | 'dead' | 'discarded';
+  state: 'waiting' | 'dead' | 'discarded' | 'deleted';
   cycle: number;
   attempt: number;
 }
 
 const UNFINISHED = `
   select message_id as id, split_part(title, ' ', 1) as name, state, cycle, attempt
-    from ingestion.messages where state in ('waiting', 'dead', 'discarded')`;
+    from ingestion.messages where state in ('waiting', 'dead', 'discarded') or reason = 'replaced'`;
 
 /** Works until the test ends. A request that fails is repeated for as long as the state of its message calls for it. */
 export function startOperator({ desk, pools, reports }: Stage, sent: readonly Planned[]) {
@@ -24,6 +25,10 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
   /** The latest action for each message, with its error if it failed. */
   const lastActions = new Map<string, string>();
   const wereDiscarded = new Set<string>();
+
+  /** The IDs of the jobs whose progress the desk has shown. */
+  const wereRunning = new Set<string>();
+  let firstDeadTick: string | undefined;
 
   const select = (id: string) => ({ selection: { message_ids: [id] } });
   const giveUp =
@@ -36,6 +41,11 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
     discard: giveUp('/v0/dead-letters/discard'),
     erase: giveUp('/v0/erasures'),
     cancel: ({ id }) => desk('POST', `/v0/messages/${id}/cancel`),
+    abort({ id }, message) {
+      message.discardedAt ??= Date.now();
+      return desk('POST', `/v0/messages/${id}/cancel`);
+    },
+    redriveInVain: ({ id }) => desk('POST', '/v0/dead-letters/redrive', select(id)),
     run({ id }, message) {
       if (message.notBefore !== undefined) message.notBefore = Math.min(message.notBefore, Date.now());
       return desk('POST', `/v0/messages/${id}/run`);
@@ -58,16 +68,19 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
     },
   } satisfies Record<string, (row: Row, message: Planned) => Promise<unknown>>;
 
-  function actionFor(fate: Fate, { id, state, attempt }: Row) {
+  function actionFor(fate: Fate, { id, state, cycle, attempt }: Row) {
     const byFate: Partial<Record<Fate, Partial<Record<Row['state'], keyof typeof actions>>>> = {
       'canceled at the desk': { waiting: 'cancel' },
       'run now at the desk': { waiting: 'run' },
       'held until released': attempt === 1 ? { waiting: 'run' } : {},
       redriven: { dead: 'redrive' },
+      'redriven twice': { dead: cycle === 0 ? 'redriveInVain' : 'redrive' },
       edited: { dead: 'edit' },
       discarded: { dead: 'discard' },
       restored: { dead: wereDiscarded.has(id) ? 'redrive' : 'discard', discarded: 'restore' },
-      erased: { dead: 'erase' },
+      erased: { dead: 'erase', deleted: 'erase' },
+      'canceled while running': wereRunning.has(id) ? { waiting: 'abort' } : {},
+      'erased while running': wereRunning.has(id) ? { waiting: 'erase' } : {},
     };
     return byFate[fate]?.[state];
   }
@@ -86,14 +99,28 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
     }
   }
 
+  /** The first dead run of the schedule stays. The others are redriven, and erased if they die again. */
+  async function attendToTick(row: Row): Promise<void> {
+    if (row.state !== 'dead' || row.id === (firstDeadTick ??= row.id)) return;
+    if (row.cycle === 0) await actions.redriveInVain(row);
+    else await desk('POST', '/v0/erasures', { ...select(row.id), reason: 'planned' });
+  }
+
+  async function watchJobs(): Promise<void> {
+    const { jobs } = await desk<{ jobs: { message_id: string; progress: number | null }[] }>('GET', '/v0/running-jobs');
+    for (const { message_id, progress } of jobs) if (progress === PROGRESS) wereRunning.add(message_id);
+  }
+
   const stop = new AbortController();
   const working = (async () => {
     while (!stop.signal.aborted) {
+      await watchJobs().catch(() => undefined);
       const { rows } = await pools.destination.query<Row>(UNFINISHED).catch(() => ({ rows: [] }));
       const messages = new Map(sent.map((message) => [message.name, message]));
       for (const row of rows) {
         const message = messages.get(row.name);
         if (message) await attendTo(row, message);
+        else if (row.name === 'tick') await attendToTick(row).catch(() => undefined);
       }
       await sleep(1_000);
     }

@@ -6,7 +6,7 @@ import type { LaneRules } from '../checker/history.ts';
 import type { Random } from '../random.ts';
 
 /** In milliseconds. They are as short as a busy machine allows. `keep` has to cover `handlerTimeout` plus `outageHold`. */
-export const TIMES = { lease: 10_000, handlerTimeout: 30_000, outageHold: 5_000, keep: 35_000 };
+export const TIMES = { lease: 10_000, handlerTimeout: 30_000, outageHold: 5_000, keep: 35_000, timeout: 3_600_000 };
 
 /** The kinds of a lane share these options. A value that is listed twice is dealt twice as often. */
 const LANE_OPTIONS = {
@@ -15,16 +15,28 @@ const LANE_OPTIONS = {
 } as const;
 
 const KIND_OPTIONS = {
-  /** Every kind also accepts messages from the publisher and the outbox. */
+  /** Every kind also accepts messages from the publisher, the outbox and `sendIn`. */
   inlet: ['http', 'webhook', 'queue'],
   sink: ['store', 'storeMany', 'table'],
   steps: [false, false, true],
   followUps: ['none', 'handler', 'store'],
   keep: [false, false, true],
   hide: [false, true],
+  timeout: [false, true, false],
+  storeDead: [true, false],
 } as const;
 
-export const OPTIONS = { ...LANE_OPTIONS, ...KIND_OPTIONS };
+/** Debouncing and priorities rule out order, so they get three more lanes. Two of these have each feature, so every pair of features meets. */
+const JOB_OPTIONS = {
+  debounce: ['none', '0s', '300ms'],
+  priority: [false, true, true],
+  order: ['none', 'grouped', 'grouped'],
+  limit: ['total.concurrency', 'total.concurrency', 'perGroup.concurrency'],
+  keep: [false, true, true],
+  timeout: [false, true, true],
+} as const;
+
+export const OPTIONS = { ...JOB_OPTIONS, ...LANE_OPTIONS, ...KIND_OPTIONS };
 
 const LIMITS = {
   none: {},
@@ -34,7 +46,7 @@ const LIMITS = {
   'perGroup.rate': { perGroup: { perSecond: 2 } },
 };
 
-const [LANES, KINDS] = [6, 9];
+const [LANES, KINDS, JOBS] = [6, 9, 3];
 
 type Options = Readonly<Record<string, readonly unknown[]>>;
 type Dealt<Some extends Options> = { [Name in keyof Some]: Some[Name][number] };
@@ -47,11 +59,11 @@ const isPossible = ({ order, limit, followUps, sink, keep, inlet }: KindPlan): b
   // Idempotency keys would have to expire as quickly as the messages, for all kinds.
   !(keep && inlet === 'http');
 
-/** Every seed uses every value, in other combinations. At least one lane does without the scheduler. */
+/** Every seed uses every value, in other combinations. At least one kind does without the scheduler. */
 export function drawKinds(random: Random): KindPlan[] {
   for (;;) {
     const lanes = deal(random, LANE_OPTIONS, LANES);
-    const own = deal(random, KIND_OPTIONS, KINDS);
+    const own = deal(random, { ...KIND_OPTIONS, debounce: ['none'], priority: [false] } as const, KINDS);
     const kinds = lanes.flatMap((shared, index) =>
       own.flatMap((options, n) =>
         n % LANES === index
@@ -59,7 +71,10 @@ export function drawKinds(random: Random): KindPlan[] {
           : [],
       ),
     );
-    if (kinds.every(isPossible) && lanes.some(({ order, limit }) => order === 'none' && limit === 'none')) return kinds;
+    const jobs = deal(random, { ...KIND_OPTIONS, ...JOB_OPTIONS }, JOBS);
+    const all = [...kinds, ...jobs.map((options, n) => ({ name: `job${n}`, lane: `job${n}`, ...options }))];
+    const isPlain = ({ order, limit, timeout }: KindPlan) => order === 'none' && limit === 'none' && !timeout;
+    if (all.every(isPossible) && all.some(isPlain)) return all;
   }
 }
 

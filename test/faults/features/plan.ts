@@ -7,13 +7,15 @@ import { contentOf, type Job, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
 import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES } from './options.ts';
 
-const WAYS = ['publisher', 'outbox', ...OPTIONS.inlet, 'follow-up'] as const;
+const SEND_IN = ['sendIn', 'sendIn at the source'] as const;
+const COMMON_WAYS = ['publisher', 'outbox', ...SEND_IN] as const;
+const WAYS = [...COMMON_WAYS, ...OPTIONS.inlet, 'follow-up'] as const;
 export type Way = (typeof WAYS)[number];
 
 /** Milliseconds over which a round spreads its messages, row changes and faults. */
 const ROUND = 6_000;
 const FAULTS_PER_ROUND = 3;
-const GROUPS_PER_LANE = isWhole ? 30 : 7;
+const GROUPS_PER_LANE = isWhole ? 20 : 5;
 const MONTH = 30 * 86_400_000;
 
 interface FateRule {
@@ -24,7 +26,9 @@ interface FateRule {
   job?: Partial<Job>;
   needs?: (way: Way, kind: KindPlan) => boolean;
 }
-const byPublisher = (way: Way) => way === 'publisher';
+/** The publisher shares its keys with `sendIn`. */
+const byPublisher = (way: Way) => way === 'publisher' || way === 'sendIn';
+const ABORTED: FateRule = { end: 'discarded', job: { awaitsAbort: true }, needs: (_, { timeout }) => timeout };
 
 /** What can happen to a message. `senders.ts` and `operator.ts` carry it out. */
 const FATES = {
@@ -47,11 +51,14 @@ const FATES = {
   },
   dead: { end: 'dead' },
   redriven: { end: 'redriven' },
+  'redriven twice': { end: 'redriven' },
   // A message cannot be edited once it has finished a step.
   edited: { end: 'redriven', isEdited: true, job: { untilAllowed: 'is invalid' } },
   discarded: { end: 'discarded' },
   restored: { end: 'restored', needs: (_, { keep }) => !keep },
   erased: { end: 'discarded' },
+  'canceled while running': ABORTED,
+  'erased while running': ABORTED,
 } satisfies Record<string, FateRule>;
 export type Fate = keyof typeof FATES;
 
@@ -70,6 +77,8 @@ export interface Planned extends SentMessage {
 export interface Series {
   after: number;
   messages: Planned[];
+  /** Milliseconds before each message. Without them, the messages share a transaction if their way has one. */
+  gaps?: number[];
 }
 
 export interface RowChange extends Pick<Item, 'tenant' | 'name'> {
@@ -87,9 +96,14 @@ export function drawPlan(seed: number) {
   const random = createRandom(seed);
   const kinds = drawKinds(random);
   const lanes = [...new Map(kinds.map((kind) => [kind.lane, kind])).values()];
-  const { mixed, uniform } = createSeriesPlanner(random, kinds);
+  const { mixed, uniform, edits, backlog, single } = createSeriesPlanner(random, kinds);
+  const debounced = kinds.filter(({ debounce }) => debounce !== 'none');
   const round = (faults: Fault[]): Round => ({
-    series: lanes.flatMap(({ lane }) => times(GROUPS_PER_LANE, () => mixed(lane))),
+    series: [
+      ...lanes.flatMap(({ lane }) => times(GROUPS_PER_LANE, () => mixed(lane))),
+      ...debounced.flatMap((kind) => times(3, () => edits(kind))),
+      ...kinds.filter(({ priority }) => priority).map(backlog),
+    ],
     rows: times(40, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
     faults: faults.map((fault) => ({
       after: Math.round(random.between(0.2, 0.6) * ROUND),
@@ -117,10 +131,19 @@ export function drawPlan(seed: number) {
 
   const calm = round([]);
   calm.series.push(...lanes.flatMap(burst));
+  // These arrive together, so some are replaced however slow the machine is.
+  for (const kind of debounced) calm.series.push({ after: 0, messages: edits(kind, 'sendIn').messages });
+  const withTimeout = kinds.filter(({ timeout }) => timeout);
+  const keptForever = kinds.filter(({ keep }) => !keep);
   const faults = times(isWhole ? 2 : 1, () => random.shuffle(Object.keys(FAULTS) as Fault[])).flat();
   return {
     kinds,
     calm,
+    long: single(pick(random, withTimeout), 'stored', { untilAllowed: 'waits' }),
+    aborted: (['canceled while running', 'erased while running'] as const).map((fate) =>
+      single(pick(random, withTimeout), fate),
+    ),
+    uncommitted: SEND_IN.map((way) => uniform(pick(random, keptForever), [{}, {}], way)),
     /** The first handler of each series waits until it is allowed to end. */
     interrupted: lanes
       .filter(({ order, limit }) => order !== 'none' && limit !== 'total.rate')
@@ -172,13 +195,15 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       'is invalid',
       kind.sink !== 'table' ? 'is invalid in store' : 'is invalid',
     ] as const);
+    const dies = end !== 'stored' && !due && !ofFate?.awaitsAbort;
     const job: Job = {
       name,
       group,
       secret: secretOf(name),
       failures: random.chance(0.15) ? random.oneOf([1, 1, 2]) : 0,
       takes: random.oneOf([0, 5, 20, 200]),
-      ...(end !== 'stored' && !due && { untilAllowed: death }),
+      ...(dies && { untilAllowed: death, failsInStoreDead: random.chance(0.3) }),
+      ...(kind.priority && { priority: random.oneOf([-10_000, 0, 1, 10_000]) }),
       ...ofFate,
       ...more,
     };
@@ -195,7 +220,11 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       content: contentOf({ ...job, isEdited }),
       secret: job.secret,
       isHidden: kind.hide,
-      isErased: fate === 'erased',
+      isErased: fate.startsWith('erased'),
+      priority: job.priority ?? 0,
+      ...(job.debounceKey && { debounceKey: job.debounceKey }),
+      ...(kind.timeout && { timeout: TIMES.timeout }),
+      ...(kind.storeDead && dies && { storeDead: job.failsInStoreDead ? 'fails' : 'writes' }),
       keep: kind.keep ? TIMES.keep : Infinity,
       sentAt: 0,
       ...(due && { delay: due === 'soon' ? Math.round(random.between(500, 3_000)) : MONTH }),
@@ -222,7 +251,7 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       const group = `g${(groups += 1)}`;
       const ofLane = kinds.filter((kind) => kind.lane === lane);
       const { inlet, name } = pick(random, ofLane);
-      const way = random.oneOf<Way>(['publisher', 'outbox', inlet, inlet]);
+      const way = random.oneOf<Way>([...COMMON_WAYS, inlet, inlet, inlet]);
       const accepting = ofLane.filter((kind) => way !== inlet || kind.name === name);
       const next = pick(random, kinds);
       const messages = times(random.oneOf([1, 2, 4, 6]), () => {
@@ -234,9 +263,31 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       return { after: random.between(0, ROUND), messages };
     },
     /** Messages of one kind that succeed at their first attempt. */
-    uniform: (kind: KindPlan, jobs: Partial<Job>[]): Series => {
+    uniform: (kind: KindPlan, jobs: Partial<Job>[], way: Way = 'outbox'): Series => {
       const group = `g${(groups += 1)}`;
-      return { after: 0, messages: jobs.map((job) => plan(kind, group, 'outbox', 'stored', { failures: 0, ...job })) };
+      return { after: 0, messages: jobs.map((job) => plan(kind, group, way, 'stored', { failures: 0, ...job })) };
+    },
+    single: (kind: KindPlan, fate: Fate, job?: Partial<Job>) => plan(kind, `g${(groups += 1)}`, 'sendIn', fate, job),
+    /** Messages with one debounce key, which spans two groups. */
+    edits: (kind: KindPlan, way = random.oneOf<Way>([...COMMON_WAYS, kind.inlet])): Series => {
+      const debounceKey = `g${(groups += 1)}`;
+      const fates: Fate[] = ['stored', 'stored', 'stored', 'stored', 'dead', 'erased'];
+      if (kind.timeout) fates.push('canceled while running');
+      const messages = random
+        .shuffle(fates)
+        .map((fate) =>
+          plan(kind, debounceKey + random.oneOf(['a', 'b']), way, fate, { debounceKey, takes: random.oneOf([0, 400]) }),
+        );
+      return { after: random.between(0, ROUND / 2), messages, gaps: fates.map(() => random.oneOf([0, 100, 600])) };
+    },
+    /** Messages with priorities that are sure to wait together. */
+    backlog: (kind: KindPlan): Series => {
+      const group = `g${(groups += 1)}`;
+      const messages = times(12, () => ({
+        ...plan(kind, group, 'sendIn', 'stored', { debounceKey: null }),
+        backlog: group,
+      }));
+      return { after: random.between(0, ROUND), messages };
     },
   };
 }

@@ -48,3 +48,9 @@ export function isFirstTime(name: string): boolean {
   allow(ownFolder(), name);
   return isFirst;
 }
+
+/** Numbers names from 0, in the order of their first calls in any process. */
+export function numberOf(name: string): number {
+  append('numbered', { name });
+  return [...new Set(readLines<{ name: string }>(ownFolder(), 'numbered').map((line) => line.name))].indexOf(name);
+}

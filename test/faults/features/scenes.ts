@@ -2,9 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
+import { despiteOutage } from '../outage.ts';
 import { LONGER_THAN_A_LEASE } from './faults.ts';
 import { OFFLINE } from './mirror.ts';
-import type { Series } from './plan.ts';
+import { TIMES } from './options.ts';
+import type { Planned, Series } from './plan.ts';
 import { allow, readRuns } from './reports.ts';
 import type { Senders } from './senders.ts';
 import type { Stage } from './stage.ts';
@@ -73,4 +75,52 @@ export async function outlastLeases(stage: Stage, senders: Senders, series: read
     runs().filter((run) => !processes.some(({ pid }) => pid === run.pid)),
     'quarantined by the outage',
   ).toEqual([]);
+}
+
+const runsOf = ({ reports }: Stage, { name }: Planned) => readRuns(reports).filter((run) => run.name === name);
+const untilFound = ({ pools }: Stage, what: string, text: string, ...values: string[]) =>
+  until(async () => expect((await pools.destination.query(text, values)).rowCount, what).toBeGreaterThan(0));
+
+/** Keeps a job running for longer than any lease of a kind without `timeout`. A stall may make it start over. */
+export async function runLongJob(stage: Stage, senders: Senders, job: Planned): Promise<void> {
+  const longEnough = TIMES.handlerTimeout + TIMES.outageHold + 1_000;
+  await senders.sendSeries({ after: 0, messages: [job] });
+  await sleep(longEnough);
+  await until(() => {
+    const { start = Infinity, end = Date.now() } = runsOf(stage, job).at(-1) ?? {};
+    expect(end - start, `the duration of ${job.name}`).toBeGreaterThan(longEnough);
+  });
+  allow(stage.reports, job.name);
+}
+
+/** The operator ends this job once the desk shows its progress. Without faults, nothing else aborts its signal. */
+export async function abortJob(stage: Stage, senders: Senders, job: Planned): Promise<void> {
+  await senders.sendSeries({ after: 0, messages: [job] });
+  await until(() => expect(job.discardedAt, `when the desk showed the progress of ${job.name}`).toBeDefined());
+  await until(() => expect(runsOf(stage, job).at(-1)?.end, `when ${job.name} was aborted`).toBeDefined());
+}
+
+/** While a transaction with two messages is open, another sender sends the first one, too. Only that one may run before the commit. */
+export async function keepTransactionOpen(stage: Stage, senders: Senders, { messages }: Series): Promise<void> {
+  const [first, second] = messages as [Planned, Planned];
+  await senders.commit(messages, async () => {
+    await senders.sendSeries({ after: 0, messages: [first] });
+    await untilFound(stage, 'effects beside an open transaction', 'select from effects where name = $1', first.name);
+    expect(runsOf(stage, second), 'runs before the commit').toEqual([]);
+    senders.note(second);
+  });
+}
+
+/** The schedule has to go on after the faults, and despite a dead run. It is then postponed, so that the system can become quiet. */
+export async function endSchedule(stage: Stage): Promise<void> {
+  await untilFound(stage, 'dead runs', `select from ingestion.messages where kind = 'tick' and state = 'dead'`);
+  await untilFound(
+    stage,
+    'runs after the faults',
+    'select from ticks where name::timestamptz > $1',
+    new Date().toISOString(),
+  );
+  await despiteOutage(() =>
+    stage.pools.destination.query(`update ingestion.schedules set next_at = now() + interval '1 day'`),
+  );
 }

@@ -1,11 +1,12 @@
 /** The applications that send messages and change rows. They repeat what fails during an outage, as the manual asks. */
 import { createHmac } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createPublisher } from 'order-ingestion';
+import { createPublisher, sendIn } from 'order-ingestion';
+import type pg from 'pg';
 import { expect, onTestFinished } from 'vitest';
 import { withChannel } from '../../harness/vhosts.ts';
 import { despiteOutage } from '../outage.ts';
-import { kindOf, queueOf, WEBHOOK_SECRET } from './kinds.ts';
+import { type Job, kindOf, queueOf, WEBHOOK_SECRET } from './kinds.ts';
 import type { KindPlan } from './options.ts';
 import type { Fate, Planned, RowChange, Series, Way } from './plan.ts';
 import type { Stage } from './stage.ts';
@@ -34,6 +35,8 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
     async publisher(message, at) {
       message.id = await publisher.send(kindFor(message), message.job, { key: message.name, ...(at && { at }) });
     },
+    sendIn: (message) => commit([message]),
+    'sendIn at the source': (message) => commit([message]),
     http: (message, at) =>
       post(message, at ? `?at=${at}` : '', JSON.stringify(message.job), { 'idempotency-key': message.name }),
     webhook(message, at) {
@@ -55,10 +58,11 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
       }),
   };
 
-  async function send(message: Planned): Promise<void> {
-    await despiteOutage(async () => ways[message.way]?.(message, timeOf(message)));
-    message.mayRepeat = Date.now() - message.sentAt > message.keep;
+  async function repeat(messages: readonly Planned[], request: () => Promise<void>): Promise<void> {
+    await despiteOutage(request);
+    for (const message of messages) message.mayRepeat = Date.now() - message.sentAt > message.keep;
   }
+  const send = (message: Planned) => repeat([message], async () => ways[message.way]?.(message, timeOf(message)));
 
   async function cancel(message: Planned): Promise<void> {
     const outcome = await despiteOutage(() => publisher.cancel(kindFor(message), { key: message.name }));
@@ -94,38 +98,70 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
     if (message.followUp) note(message.followUp);
   }
 
-  async function sendInTransaction(messages: readonly Planned[]): Promise<void> {
-    const client = await pools.source.connect();
-    try {
-      await client.query('begin');
-      for (const message of messages) {
-        note(message);
-        const at = timeOf(message);
+  /** Uses one call of `sendIn` if the messages allow that. */
+  async function write(client: pg.PoolClient, messages: readonly Planned[]): Promise<void> {
+    const [first, second] = messages;
+    if (first && second && first.way !== 'outbox' && messages.every((one) => one.kind === first.kind && !timeOf(one))) {
+      const jobs = messages.map(({ job }) => job);
+      const ids = await sendIn(client, kindFor(first), jobs, { key: ({ name }: Job) => name });
+      for (const [n, message] of messages.entries()) Object.assign(message, { id: ids[n] });
+      return;
+    }
+    for (const message of messages) {
+      const at = timeOf(message);
+      if (message.way === 'outbox') {
         const text = `select ingestion.send($1, $2${at ? ', at => $3' : ''}) as id`;
         const { rows } = await client.query(text, [message.kind, JSON.stringify(message.job), ...(at ? [at] : [])]);
         Object.assign(message, rows[0]);
-      }
+      } else message.id = await sendIn(client, kindFor(message), message.job, { key: message.name, ...(at && { at }) });
+    }
+  }
+
+  /** First sends other data with the same keys, and rolls that back. If it survived, it would take effect instead. */
+  async function commit(messages: readonly Planned[], whileOpen?: () => Promise<unknown>): Promise<void> {
+    const decoys = messages.map((message) => ({ ...message, job: { ...message.job, secret: 'rolled back' } }));
+    const client = await (messages[0]?.way === 'sendIn' ? pools.destination : pools.source).connect();
+    try {
+      await client.query('begin; savepoint decoys');
+      await write(client, decoys);
+      await client.query(messages.length > 2 ? 'rollback to decoys' : 'rollback; begin');
+      await write(client, messages);
+      await whileOpen?.();
       await client.query('commit');
-    } finally {
       client.release();
+    } catch (error) {
+      client.release(true);
+      throw error;
+    }
+  }
+
+  /** Resolves when all its messages are confirmed. */
+  async function sendSeries({ after, messages, gaps }: Series): Promise<void> {
+    await sleep(after);
+    if (gaps) {
+      for (const [n, message] of messages.entries()) await sendSeries({ after: gaps[n] ?? 0, messages: [message] });
+      return;
+    }
+    const way = messages[0]?.way;
+    const isTransaction = way === 'outbox' || way?.startsWith('sendIn');
+    if (isTransaction) {
+      messages.forEach(note);
+      await (way === 'sendIn' ? repeat(messages, () => commit(messages)) : commit(messages));
+    }
+    for (const message of messages) {
+      if (!isTransaction) {
+        note(message);
+        await send(message);
+      }
+      await afterSending[message.fate]?.(message);
     }
   }
 
   return {
     sent,
-    /** Resolves when all its messages are confirmed. */
-    sendSeries: async ({ after, messages }: Series): Promise<void> => {
-      await sleep(after);
-      const usesOutbox = messages[0]?.way === 'outbox';
-      if (usesOutbox) await sendInTransaction(messages);
-      for (const message of messages) {
-        if (!usesOutbox) {
-          note(message);
-          await send(message);
-        }
-        await afterSending[message.fate]?.(message);
-      }
-    },
+    note,
+    commit,
+    sendSeries,
     async changeRows(changes: readonly RowChange[]): Promise<void> {
       const start = Date.now();
       for (const { after, tenant, name, behavior } of changes) {

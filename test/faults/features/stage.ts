@@ -126,8 +126,11 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
 }
 export type Stage = Awaited<ReturnType<typeof startStage>>;
 
-/** Idle connections break when their server is killed. */
-const poolOf = (connectionString: string) => new pg.Pool({ connectionString, max: 3 }).on('error', () => undefined);
+/** Connections break when their server is killed. */
+const poolOf = (connectionString: string) =>
+  new pg.Pool({ connectionString, max: 4 })
+    .on('error', () => undefined)
+    .on('connect', (client) => client.on('error', () => undefined));
 
 /** Injects faults into a process or a server, one at a time. */
 function breakable<Target extends Pick<PrivateServer, 'kill' | 'stop' | 'pause' | 'resume'>>(

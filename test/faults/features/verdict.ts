@@ -4,6 +4,15 @@ import type pg from 'pg';
 import { LONGEST_WAIT } from '../../harness/eventually.ts';
 import type { DeviationKind } from '../checker/deviation.ts';
 import { type Effect, groupBy, judgeHistory } from '../checker/history.ts';
+import {
+  type Deaths,
+  judgeDeaths,
+  judgeDebounce,
+  judgePriorities,
+  judgeSchedule,
+  type Recurring,
+  withReplaced,
+} from '../checker/jobs.ts';
 import { lookOnce } from '../checker/look.ts';
 import { readOptions } from '../checker/options.ts';
 import {
@@ -26,6 +35,7 @@ import { type KindPlan, rulesOf, TIMES } from './options.ts';
 import type { Planned } from './plan.ts';
 import { readIndex, readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
+import { TICK_TIMEOUT } from './tick.ts';
 
 /** A run gives up after this many milliseconds without progress. Retention may wait two minutes for a consumer that was killed. */
 export const MAX_STALL = 180_000;
@@ -34,36 +44,57 @@ const EXAMPLES = 5;
 const WAITS = ['/v0/lanes', '/v0/held-groups'];
 
 const EFFECTS = `select name, attempt, content, run, sent_by as "sentBy", extract(epoch from at)::float8 * 1000 as at from effects order by n`;
-const MESSAGES = `select message_id as id, kind, state, title, concat_ws(' ', title, error_message, error_stack) as shown from ingestion.messages`;
+const MESSAGES = `
+  select message_id as id, kind, state, cycle, title, error_message as error, concat_ws(' ', title, error_message, error_stack) as shown,
+         (select count(*)::int from cleanups where message_id = m.message_id) as writes
+    from ingestion.messages m`;
 const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
 
 export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: readonly Planned[], operator: Operator) {
   const { pools, reports, pauses, desk, urls } = stage;
-  const lanes = { ...Object.fromEntries(kinds.map((kind) => [kind.lane, rulesOf(kind)])), mirror: MIRROR_RULES };
+  const lanes = {
+    ...Object.fromEntries(kinds.map((kind) => [kind.lane, rulesOf(kind)])),
+    mirror: MIRROR_RULES,
+    tick: { total: { concurrency: 1 } },
+  };
   /** The names of messages and rows, by message ID. */
   const names = new Map<string, string>();
   const plannedAs = (name: string | undefined) => sent.find((message) => message.name === name);
 
   async function judgeMessages(): Promise<Violation[]> {
     const effects = await read<Effect>(pools.destination, EFFECTS);
-    const rows = await read<Omit<StoredMessage, 'name'> & { id: string; shown: string }>(pools.destination, MESSAGES);
+    const rows = await read<Omit<StoredMessage & Deaths, 'name'> & { id: string; shown: string }>(
+      pools.destination,
+      MESSAGES,
+    );
     const counts = await read<{ kind: string; count: number }>(pools.destination, DELETED);
+    const ticks = await read<Recurring['effects'][number]>(pools.destination, 'table ticks');
     const runs = readRuns(reports);
     for (const { id, name } of sent) if (id) names.set(id, name);
     for (const { messageId, name } of runs) names.set(messageId, name);
-    const messages = rows.map((row) => ({ ...row, name: names.get(row.id) ?? row.id }));
+    const messages = rows.map((row) => ({ ...row, name: names.get(row.id) ?? row.title?.split(' ')[0] ?? row.id }));
     const deleted = Object.fromEntries(counts.map(({ kind, count }) => [kind, count]));
     const history = {
       lanes,
-      sent,
+      sent: withReplaced(sent, runs),
       effects,
       runs,
       pauses,
       leaseTime: TIMES.lease,
       handlerTimeout: TIMES.handlerTimeout,
     };
+    const replaced = messages.flatMap(({ name, state }) => (state === 'deleted' ? [name] : []));
     return [
       ...judgeHistory(history),
+      ...judgeDebounce(history, replaced),
+      ...judgePriorities(history),
+      ...judgeDeaths(sent, messages),
+      ...judgeSchedule({
+        runs: runs.filter(({ lane }) => lane === 'tick'),
+        effects: ticks,
+        timeout: TICK_TIMEOUT,
+        count: rows.filter(({ kind }) => kind === 'tick').length + (deleted.tick ?? 0),
+      }),
       ...judgeStates({ ...history, messages, deleted, readAt: Date.now() }),
       ...findShownSecrets(sent, {
         'a title or an error': rows.map(({ shown }) => shown).join(),
@@ -87,10 +118,11 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   async function judgeStores(): Promise<Violation[]> {
     const options = readOptions([...whereabouts({ urls, systemName: () => 'shop' }), ...SETTLED_ONCE], {});
     if (options === 'help') throw new Error('the checker has not read its options');
+    const runs = readRuns(reports);
     const isExpected = ({ kind, about }: { kind: DeviationKind; about: string }) => {
       const { keep = Infinity, isErased = false } = plannedAs(names.get(about)) ?? {};
       // Retention deletes a message, its history and its copies in `dlq_queue` at different times, and leaves the attempt log.
-      if (keep < Infinity) return true;
+      if (keep < Infinity || runs.some(({ lane, messageId }) => lane === 'tick' && messageId === about)) return true;
       // An erased message has no body, and a record that a fault has delayed is no longer written.
       return isErased && (kind === 'wrong_content' || kind === 'attempt_missing');
     };
@@ -101,8 +133,19 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     const differences = Object.values(deviations)
       .flatMap(({ kept }) => kept.filter((deviation) => !isExpected(deviation)))
       .map(({ kind, about, detail }) => ({ about: names.get(about) ?? about, detail: `${kind}, ${detail}` }));
-    const balance = await despiteOutage(() => desk<{ balanced: boolean }>('GET', '/v0/balance'));
+    const balance = await despiteOutage(() =>
+      desk<{ balanced: boolean; sources: { replaced?: number }[] }>('GET', '/v0/balance'),
+    );
     if (!balance.balanced) differences.push({ about: 'the balance', detail: JSON.stringify(balance) });
+    const counted = balance.sources.reduce((sum, { replaced = 0 }) => sum + replaced, 0);
+    const extra = counted - withReplaced(sent, runs).filter(({ end }) => end === 'replaced').length;
+    if (extra < 0 || extra > sent.filter(({ mayRepeat }) => mayRepeat).length)
+      differences.push({ about: 'the balance', detail: `${counted} replaced instead of ${counted - extra}` });
+    for (const { id } of await read<{ id: string }>(
+      pools.destination,
+      'select message_id as id from ingestion.debounced',
+    ))
+      differences.push({ about: names.get(id) ?? id, detail: 'it still holds its debounce key' });
     const attemptLog = await dump(pools.attemptLog, 'ingestion_log');
     return [
       ...differences.map((difference): Violation => ({ kind: 'stores_differ', ...difference })),

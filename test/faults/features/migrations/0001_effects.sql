@@ -15,3 +15,8 @@ create table row_writes (
   name     text not null,
   revision integer
 );
+
+create table cleanups (message_id uuid not null);
+create index on cleanups (message_id);
+
+create table ticks (name text not null, takes integer not null);

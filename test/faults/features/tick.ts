@@ -1,0 +1,26 @@
+/** A kind that runs every second, with a short timeout and a short retention. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { defineKind, Type } from 'order-ingestion';
+import { KEEP } from './kinds.ts';
+import { numberOf, reporting } from './reports.ts';
+
+export const TICK_TIMEOUT = 2_000;
+/** Milliseconds that the runs take in turn. One lasts beyond the next time, and one dies of its timeout. */
+const TAKES = [0, 1_300, 0, 3 * TICK_TIMEOUT, 0, 0];
+
+export const tick = defineKind({
+  name: 'tick',
+  data: Type.Object({}),
+  title: () => 'tick',
+  schedule: { cron: '* * * * * *' },
+  timeout: `${TICK_TIMEOUT}ms`,
+  retries: { attempts: 1 },
+  keep: KEEP,
+  handle(_, { scheduledAt, messageId, signal }) {
+    const name = String(scheduledAt?.toISOString());
+    const takes = TAKES[numberOf(name) % TAKES.length];
+    return reporting({ name, lane: 'tick', group: '', messageId }, () => sleep(takes, takes, { signal }));
+  },
+  store: (takes, { client, scheduledAt }) =>
+    client.query('insert into ticks values ($1, $2)', [scheduledAt?.toISOString(), takes]),
+});
