@@ -117,7 +117,7 @@ export function createHandlers(options: HandlerOptions) {
   return function runHandler(message: Message): End | Promise<End> {
     const ownTimeout = timeoutOf(kinds.get(message.kind));
     const lost = message.placement && options.startLease?.(message.messageId, ownTimeout);
-    if (lost?.aborted) return undefined;
+    if (cutOff.aborted || lost?.aborted) return undefined;
     const content = contentOf(message, kinds);
     if ('unreadable' in content)
       return attemptOf(message, decide(message, { kind: 'invalid_message', message: content.unreadable }));

@@ -144,6 +144,16 @@ test('a handler interrupted by shutdown does not count as an attempt', async () 
   expect(await outcomeOf(stopping, { cutOff: stop.signal })).toBeUndefined();
 });
 
+test('a handler does not start once its session has ended', async () => {
+  let starts = 0;
+  const counting = () => {
+    starts += 1;
+    return Promise.resolve(ROW);
+  };
+  expect(await outcomeOf(counting, { cutOff: AbortSignal.abort() })).toBeUndefined();
+  expect(starts).toBe(0);
+});
+
 test('a message can be garbage-collected even if its handler listened to the signal', async () => {
   let given: WeakRef<AbortSignal> | undefined;
   await outcomeOf(
