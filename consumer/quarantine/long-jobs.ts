@@ -14,7 +14,7 @@ import { type CrashContext, crashed, CRASHES_ALLOWED } from './crashed.ts';
 
 /** Kinds whose `timeout` is at most this many milliseconds use the quarantine. */
 const LONGEST_IN_QUARANTINE = 30_000;
-/** A long job is running at most crashes, whatever causes them. Another message can cause this many before it is dead-lettered. */
+/** A long job also loses its lease when another message crashes the process. That message can do so this often before it is dead-lettered. */
 const SUSPICIOUS_EXPIRIES = 5;
 
 /** All consumers of a process share this limit, because a crash ends them all. */

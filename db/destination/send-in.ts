@@ -111,7 +111,7 @@ function forOutbox({ id, at, body }: Prepared) {
 /** Clients that need no further check. An attached database is checked every time, because it may become the destination. */
 const destinations = new WeakSet<SqlClient>();
 
-/** Cannot fail, whatever the database contains and whatever the role may do. */
+/** Never fails because of missing objects or permissions, which would abort the caller's transaction. */
 const FIND_TARGET = `
   select case when not has_schema_privilege(to_regnamespace('ingestion')::oid, 'usage') then 'forbidden'
               when has_table_privilege(to_regclass('ingestion.sends')::oid, 'insert') then 'destination'
