@@ -4,7 +4,7 @@ import { faultOfOptions } from '../runtime/options.ts';
 import { BodyError, fieldsOf, idOfName, parseBody, traceparentOf } from './body.ts';
 import { writeBody } from './content.ts';
 import { InvalidMessageError } from './failure.ts';
-import type { AnyKind, Kinds } from './message-kind.ts';
+import { type AnyKind, firstNameOf, type Kinds } from './message-kind.ts';
 import { lanesOf } from './lanes.ts';
 import { timeOf } from './later.ts';
 import { placementOfBody } from './placement.ts';
@@ -124,7 +124,7 @@ function checkOptions(options: unknown): void {
  * numbers restart if a row reappears after retention has deleted its message.
  */
 function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {
-  if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: kind.aliases?.[0] ?? kind.name, key });
+  if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: firstNameOf(kind), key });
   const { messageId, cycle, progress, version } = parent;
   const step = Object.values(progress?.results ?? {}).filter((result) => result !== undefined).length;
   return idOfName(JSON.stringify({ parent: messageId, cycle, step, index, version: version?.number }));

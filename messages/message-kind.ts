@@ -285,6 +285,10 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
 
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 
+/** Returns the original name of a kind, so that a key identifies the same message before and after a rename. */
+export const firstNameOf = (kind: AnyKind | string): string =>
+  typeof kind === 'string' ? kind : (kind.aliases?.[0] ?? kind.name);
+
 /** Looks up a kind by name or alias and returns all its names. Returns just `name` if the kind is unknown. */
 export function namesFor(name: string, kinds: Kinds): string[] {
   const known = kinds.get(name);

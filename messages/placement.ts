@@ -2,7 +2,7 @@
 import { parseDuration } from '../runtime/configuration.ts';
 import { BodyError, idOfName } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
-import type { AnyKind } from './message-kind.ts';
+import { type AnyKind, firstNameOf } from './message-kind.ts';
 import { hasTotal, type Lanes } from './lanes.ts';
 import type { Content, Placement, Timing } from './message.ts';
 
@@ -29,7 +29,7 @@ const MAX_PRIORITY = 10_000;
 
 /** Calls a kind's `priority` and `debounce.key` with a validated message. Throws a `BodyError` if a result is invalid. */
 export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
-  const { name, aliases, debounce } = kind;
+  const { debounce } = kind;
   const timing: Timing = {};
   if (kind.priority) {
     const priority = resultOf('priority', () => kind.priority?.(message));
@@ -42,7 +42,7 @@ export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
   const key = debounce && keyOf('debounce.key', () => debounce.key(message), 'a message that always runs');
   if (debounce && key !== undefined)
     timing.debounce = {
-      key: idOfName(JSON.stringify(['debounce', aliases?.[0] ?? name, key])),
+      key: idOfName(JSON.stringify(['debounce', firstNameOf(kind as AnyKind), key])),
       wait: parseDuration(debounce.wait),
       maxWait: debounce.maxWait === undefined ? undefined : parseDuration(debounce.maxWait),
     };
@@ -86,7 +86,7 @@ function nameOf(key: unknown): string {
 }
 
 /** The group for the runs of a schedule. The SQL function `is_schedule` recognizes its prefix. */
-export const groupOfRuns = ({ name, aliases }: AnyKind): string => `(schedule) ${aliases?.[0] ?? name}`;
+export const groupOfRuns = (kind: AnyKind): string => `(schedule) ${firstNameOf(kind)}`;
 
 /** The group for deletions of rows whose group is unknown. Without a group, a deletion that should pause only its group would pause the lane. */
 export const DELETED_ROWS = '(deleted rows)';

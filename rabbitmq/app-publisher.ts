@@ -6,7 +6,7 @@ import { writeBody } from '../messages/content.ts';
 import { InvalidMessageError, TransientError } from '../messages/failure.ts';
 import { FOLLOW_UP_SOURCE } from '../messages/follow-ups.ts';
 import type { DataMessage } from '../messages/define-kind.ts';
-import { type AnyKind, type Kind, needsSendOrder } from '../messages/message-kind.ts';
+import { type AnyKind, firstNameOf, type Kind, needsSendOrder } from '../messages/message-kind.ts';
 import { laneNameOf } from '../messages/lanes.ts';
 import { timeOf, type When } from '../messages/later.ts';
 import { DEFAULT_SYSTEM, envelopeOf, idOfKey } from '../messages/outgoing.ts';
@@ -284,10 +284,6 @@ export function createPublisher(
     },
   };
 }
-
-/** Returns the original name of a kind, so that a key identifies the same message before and after a rename. */
-const firstNameOf = (kind: AnyKind | string): string =>
-  typeof kind === 'string' ? kind : (kind.aliases?.[0] ?? kind.name);
 
 interface Call {
   result: Promise<unknown>;

@@ -4,7 +4,7 @@ import { BodyError, parseBody } from '../../messages/body.ts';
 import { writeBody } from '../../messages/content.ts';
 import { escapeUnicode, InvalidMessageError } from '../../messages/failure.ts';
 import { timeOf, type When } from '../../messages/later.ts';
-import type { AnyKind } from '../../messages/message-kind.ts';
+import { type AnyKind, firstNameOf } from '../../messages/message-kind.ts';
 import { DEFAULT_SYSTEM, envelopeOf, idOfKey, SEND_IN_SOURCE } from '../../messages/outgoing.ts';
 import { placementOfBody } from '../../messages/placement.ts';
 import { keptTitleOfBody } from '../../messages/title.ts';
@@ -78,9 +78,9 @@ function prepare(kind: AnyKind, data: unknown, key: unknown, at: Date | undefine
 type Prepared = ReturnType<typeof prepare>;
 
 /** Uses the keys of a publisher with the default `system`, so that it can cancel the message. */
-function idOf({ name, aliases }: AnyKind, key: unknown): string {
+function idOf(kind: AnyKind, key: unknown): string {
   if (typeof key !== 'string' || key === '') throw new BodyError('key must be a text that is not empty');
-  return idOfKey({ system: DEFAULT_SYSTEM, kind: aliases?.[0] ?? name, key });
+  return idOfKey({ system: DEFAULT_SYSTEM, kind: firstNameOf(kind), key });
 }
 
 /** The messages are ASCII text, which every library and every database encoding leaves as it is. */
