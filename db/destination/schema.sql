@@ -51,6 +51,7 @@ CREATE TABLE ingestion.claims (
   seen_at timestamp with time zone NOT NULL, until timestamp with time zone NOT NULL,
   CONSTRAINT claims_pkey PRIMARY KEY (consumer)
 );
+ALTER TABLE ingestion.claims SET UNLOGGED;
 
 CREATE TABLE ingestion.commands (
   message_id uuid NOT NULL, action text NOT NULL, issued bigint NOT NULL, outcome text,
@@ -244,9 +245,9 @@ CREATE TABLE ingestion.schedules (
 );
 
 CREATE TABLE ingestion.sends (
-  kind text NOT NULL, messages text NOT NULL, has_keys boolean NOT NULL,
-  CONSTRAINT accept_sent TRIGGER DEFERRABLE INITIALLY DEFERRED
+  kind text NOT NULL, messages text NOT NULL, has_keys boolean NOT NULL
 );
+ALTER TABLE ingestion.sends SET UNLOGGED;
 CREATE CONSTRAINT TRIGGER accept_sent AFTER INSERT ON ingestion.sends DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION ingestion.accept_sent();
 
 CREATE TABLE ingestion.sent_letters (

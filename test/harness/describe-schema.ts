@@ -34,6 +34,7 @@ export async function sqlOf(url: string, schema: string, withFunctions = true): 
       parts.push(
         [
           `CREATE TABLE ${table} (\n${body.map((line) => `  ${line}`).join(',\n')}\n)${options};`,
+          ...(await lines(LOGGING, [table])).map((text) => `ALTER TABLE ${table} ${text};`),
           ...(await lines(INDEXES, [table])).map((text) => `${text};`),
           ...(await lines(TRIGGERS, [table])).map((text) => `${text};`),
         ].join('\n'),
@@ -76,14 +77,18 @@ const COLUMNS = `
     from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
    where a.attrelid = $1::regclass and a.attnum > 0 and not a.attisdropped order by a.attnum`;
 
-// Since PostgreSQL 18, NOT NULL is a constraint too. It is already printed with its column.
+// Since PostgreSQL 18, NOT NULL is a constraint too. It is already printed with its column, and a constraint trigger with the triggers.
 const CONSTRAINTS = `
   select 'CONSTRAINT ' || conname || ' ' || pg_get_constraintdef(oid) as line
-    from pg_constraint where conrelid = $1::regclass and contype <> 'n'
-   order by array_position(array['p', 'u', 'f', 'c', 'x', 't'], contype::text), conname`;
+    from pg_constraint where conrelid = $1::regclass and contype not in ('n', 't')
+   order by array_position(array['p', 'u', 'f', 'c', 'x'], contype::text), conname`;
 
 const OPTIONS = `
   select array_to_string(reloptions, ', ') as line from pg_class where oid = $1::regclass and reloptions is not null`;
+
+const LOGGING = `
+  select line from pg_class, lateral (values (relpersistence = 'u', 'SET UNLOGGED'), (relreplident = 'f', 'REPLICA IDENTITY FULL')) v (applies, line)
+   where oid = $1::regclass and applies`;
 
 // Indexes of constraints are already printed with them.
 const INDEXES = `

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { createPublisher } from '../../index.ts';
+import { createPublisher, sendIn } from '../../index.ts';
 import { queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call } from '../harness/system.ts';
@@ -109,7 +109,7 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
   });
 
   test('a foreign dead letter returns to its queue with its bytes and properties', async () => {
-    await redrive(`kind <> 'event'`);
+    await redrive(`kind not in ('event', 'reminder')`);
     await eventually(async () => expect(await messagesIn(accounts.vhost.url, 'jobs')).toBe(1));
     expect(await drain(accounts.vhost.url, 'jobs')).toMatchObject([
       { content: Buffer.of(0, 255, 1), properties: { messageId: 'job 1', headers: { tenant: 'acme' } } },
@@ -133,6 +133,45 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
       ]),
     );
   });
+
+  if (release !== '1.3.0') {
+    const untilEffects = (kind: string, numbers: number[]) =>
+      eventually(async () => expect(await accounts.effects(kind)).toEqual(numbers.map((n) => `${kind} ${n}`)));
+    const client = { query: (text: string, values: unknown[]) => accounts.query(text, values) };
+
+    test('a long job that was running starts over, and the waiting ones follow by priority', async () => {
+      await untilEffects('report', [9, 3, 2, 1]);
+    });
+
+    test('a schedule remembers its last run, and can run again', async () => {
+      const [last] = await idsOf(`kind = 'digest'`);
+      expect(await accounts.query('select last_id from ingestion.schedules')).toEqual([{ last_id: last }]);
+      await post('/v0/schedules/digest/run');
+      await untilEffects('digest', [1, 1]);
+    });
+
+    test('a debounced message still waits, and a new one replaces it', async () => {
+      await sendIn(client, accounts.jobs.index, { n: 3 });
+      await eventually(async () => expect(await idsOf(`reason = 'replaced'`)).toHaveLength(2));
+      await runNow(`kind = 'index' and state = 'waiting'`);
+      await untilEffects('index', [3]);
+    });
+
+    test('the keys of sendIn stay taken, except for the canceled one, and its delayed and dead messages can run', async () => {
+      for (const key of ['stored', 'delayed', 'canceled'])
+        await sendIn(client, accounts.jobs.reminder, { n: 5 }, { key });
+      await untilEffects('reminder', [1, 5]);
+      await runNow(`kind = 'reminder' and state = 'waiting'`);
+      await untilEffects('reminder', [1, 5, 2]);
+      await redrive(`kind = 'reminder'`);
+      await untilEffects('reminder', [1, 5, 2, 4]);
+      await untilEffects('failed reminder', [4]);
+    });
+
+    test('a job that waited for a consumer with its kind runs', async () => {
+      await untilEffects('survey', [1]);
+    });
+  }
 
   test('the books balance', async () => {
     await eventually(async () => {

@@ -1,4 +1,4 @@
-// A project with groups, scheduled messages, follow-ups, a webhook, foreign dead letters and a copy. Its services run in the test worker.
+// A project with groups, scheduled messages, follow-ups, jobs, a webhook, foreign dead letters and a copy. Its services run in the test worker.
 // The dumps of all releases since 1.3.0 are opened with this config, so keep the names of its kinds, queues and tables.
 import { sign } from '@octokit/webhooks-methods';
 import { pino } from 'pino';
@@ -13,6 +13,7 @@ import {
   type StoreContext,
   Type,
 } from '../../index.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { github } from '../../plugins/webhooks/index.ts';
 import { redisUrl } from '../harness/context.ts';
@@ -25,13 +26,44 @@ const WEBHOOK_SECRET = 'signs the webhooks of a test';
 
 export const TOKENS = { valid: `oit_${'1'.repeat(64)}`, revoked: `oit_${'2'.repeat(64)}` };
 
-/** Runs in the handler of each event, with a name such as `ana 1`. It may throw or wait. */
+/** Runs in the handler of each event and job, with a name such as `ana 1`. It may throw or wait. */
 type OnEvent = (name: string) => unknown;
 
-function configOf(sourceUrl: string, onEvent: OnEvent) {
-  // The table has no unique key, so it shows duplicates as well as the order.
-  const record = ({ client }: StoreContext, name: string) =>
-    client.query('insert into effects (name) values ($1)', [name]);
+/** The table has no unique key, so it shows duplicates as well as the order. */
+const record = ({ client }: Pick<StoreContext, 'client'>, name: string) =>
+  client.query('insert into effects (name) values ($1)', [name]);
+
+/** Dumps have messages of these kinds since 1.4.0. */
+function jobsOf(onEvent: OnEvent) {
+  const data = Type.Object({ n: Type.Integer() });
+  const job = (name: string) => ({
+    name,
+    data,
+    handle: async (job: { n: number }) => {
+      await onEvent(`${name} ${job.n}`);
+      return job;
+    },
+    store: ({ n }: { n: number }, context: StoreContext) => record(context, `${name} ${n}`),
+  });
+  return {
+    digest: defineKind({ ...job('digest'), schedule: { cron: '0 0 29 2 *', data: { n: 1 } } }),
+    index: defineKind({ ...job('index'), debounce: { key: () => 'page', wait: '12h' } }),
+    report: defineKind({
+      ...job('report'),
+      timeout: '2h',
+      priority: ({ n }) => n,
+      lane: { total: { concurrency: 1 } },
+    }),
+    reminder: defineKind({
+      ...job('reminder'),
+      storeDead: ({ n }, context) => record(context, `failed reminder ${n}`),
+    }),
+    /** Only the consumer that opens the dump has this kind. */
+    survey: defineKind(job('survey')),
+  };
+}
+
+function configOf(sourceUrl: string, onEvent: OnEvent, jobs: readonly AnyKind[]) {
   const mail = defineKind({
     name: 'mail',
     data: Type.Object({ subject: Type.String() }),
@@ -60,7 +92,7 @@ function configOf(sourceUrl: string, onEvent: OnEvent) {
     store: ({ ref }, context) => record(context, `push ${ref}`),
   });
   return defineConfig({
-    kinds: [mail, event, push, deadLettersOf('jobs.dlq', { watch: '0s' })],
+    kinds: [mail, event, push, deadLettersOf('jobs.dlq', { watch: '0s' }), ...jobs],
     sources: {
       crm: { url: sourceUrl, port: 0, tables: { people: { kind: copyOf({ create: true }), deletes: 'follow' } } },
     },
@@ -75,7 +107,7 @@ export async function createAccounts(onEvent: OnEvent) {
   closers.push('stores', async () => {
     await Promise.all([vhost.delete(), source.drop(), destination.drop()]);
   });
-  const config = configOf(source.url, onEvent);
+  const jobs = jobsOf(onEvent);
   const env = {
     RABBITMQ_URL: vhost.url,
     RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
@@ -96,12 +128,18 @@ export async function createAccounts(onEvent: OnEvent) {
     source: source.url,
     destination: destination.url,
     query,
+    jobs,
     /** Resolves with the committed effects whose names start with `prefix`, in the order in which they were written. */
     async effects(prefix: string): Promise<string[]> {
       const text = 'select name from effects where starts_with(name, $1) order by id';
       return (await query<{ name: string }>(text, [prefix])).map(({ name }) => name);
     },
-    async start(settings: Record<string, string> = {}) {
+    async start(settings: Record<string, string> = {}, without?: AnyKind) {
+      const config = configOf(
+        source.url,
+        onEvent,
+        Object.values(jobs).filter((kind) => kind !== without),
+      );
       const options = { env: { ...env, ...settings }, logger };
       const consumer = await startConsumer(config, options);
       closers.push('consumer', () => consumer.stop());

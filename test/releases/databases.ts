@@ -41,7 +41,9 @@ async function dumpSchema(client: pg.Client, url: string, schema: string): Promi
 
 /** Sequences that do not belong to a column. */
 const OWN_SEQUENCES = `
-  select format('CREATE SEQUENCE %I.%I;', $1::text, relname) as line from pg_class c
+  select format('CREATE SEQUENCE %I.%I INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s%s;', $1::text, relname,
+                seqincrement, seqmin, seqmax, seqstart, seqcache, case when seqcycle then ' CYCLE' end) as line
+    from pg_class c join pg_sequence on seqrelid = c.oid
    where relnamespace = $1::regnamespace and relkind = 'S'
      and not exists (select from pg_depend where objid = c.oid and deptype in ('a', 'i')) order by relname`;
 

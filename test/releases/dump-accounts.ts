@@ -5,7 +5,7 @@ import { createToken, revokeToken } from '../../apis/web/access/tokens.ts';
 import { planAttach } from '../../tables/capture/attach.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
 import { withClient } from '../../db/pool.ts';
-import { createPublisher, InvalidMessageError, RetryLater, Unavailable } from '../../index.ts';
+import { createPublisher, InvalidMessageError, RetryLater, sendIn, Unavailable } from '../../index.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call } from '../harness/system.ts';
 import { messagesIn, withChannel } from '../harness/vhosts.ts';
@@ -21,8 +21,10 @@ export async function dumpAccounts() {
   const progress = new EventEmitter();
   const [inFlight, dumped] = [once(progress, 'in flight'), once(progress, 'dumped')];
   // Each group stops at its second event, for a different reason.
-  const { vhost, source, destination, ...accounts } = await createAccounts(async (name) => {
+  const { vhost, source, destination, jobs, ...accounts } = await createAccounts(async (name) => {
     if (name === 'blocked 2') throw new InvalidMessageError('the account is locked');
+    if (name === 'reminder 4') throw new InvalidMessageError('the address is unknown');
+    if (name === 'report 9') await dumped;
     if (name === 'retrying 2') throw new RetryLater('12h');
     if (name === 'ana 2') {
       progress.emit('in flight');
@@ -52,7 +54,7 @@ export async function dumpAccounts() {
   await withClient(application, async (client) => runPlan(client, await planAttach(client, ['people'])));
   await application.query(`select ingestion.send('event', '{"account": "outbox", "n": 1}')`);
   await rejectJob(vhost.url);
-  const { consumer, api, web } = await accounts.start({ LEASE_TIME: '5s' });
+  const { consumer, api, web } = await accounts.start({ LEASE_TIME: '5s' }, jobs.survey);
 
   const expiresAt = new Date(Date.now() + 12 * 3_600_000);
   for (const [name, token] of Object.entries(TOKENS))
@@ -73,8 +75,25 @@ export async function dumpAccounts() {
   await untilRows(`ingestion.messages where state = 'waiting' and due_at > now() + interval '1 hour'`, 4);
   await untilRows('ingestion.line', 12);
   await untilRows('ingestion.groups where held_since is not null', 1);
+
+  await call(web, 'POST', '/v0/schedules/digest/run', undefined, TOKENS.valid);
+  // Otherwise, the dump would be overdue after the next leap day.
+  await pool.query(`update ingestion.schedules set next_at = '2396-02-29Z'`);
+  await sendIn(pool, jobs.index, [{ n: 1 }, { n: 2 }]);
+  await sendIn(pool, jobs.report, { n: 9 });
+  await untilRows('ingestion.line where job_lease is not null', 1);
+  await sendIn(pool, jobs.report, [{ n: 1 }, { n: 3 }, { n: 2 }]);
+  await sendIn(pool, jobs.reminder, { n: 1 }, { key: 'stored' });
+  await sendIn(pool, jobs.reminder, { n: 2 }, { key: 'delayed', delay: '12h' });
+  const canceled = await sendIn(pool, jobs.reminder, { n: 3 }, { key: 'canceled', delay: '12h' });
+  expect(await call(web, 'POST', `/v0/messages/${canceled}/cancel`, {}, TOKENS.valid)).toMatchObject({ status: 200 });
+  await sendIn(pool, jobs.reminder, { n: 4 });
+  await sendIn(pool, jobs.survey, { n: 1 });
+  await untilRows('effects', 9);
+  await untilRows(`ingestion.messages where reason = 'replaced'`, 1);
+  await untilRows(`ingestion.line where lane = 'report'`, 4);
   await Promise.all([api.stop(), web.stop()]);
-  // The handler of `ana 2` still has its lease, as after a crash.
+  // The handlers of `ana 2` and `report 9` still have their leases, as after a crash.
   const destinationDump = await dumpDatabase(destination);
   progress.emit('dumped');
   await consumer.stop();
