@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -32,8 +32,14 @@ check: ## checks the format, style and types of what has changed, and runs the u
 test: ## installs missing requirements, then runs the unit tests, the integration tests and the main job
 	@npm run --silent test
 
-test-more: ## runs the slower tests: processes, the installed package, old releases, other brokers, another Node, faults, every page
+test-more: ## runs the slower tests: processes, the installed package, old releases, every page, random faults
 	@npm run --silent test-more
+
+test-matrix: ## runs the fault matrix, and repeats tests on other brokers and another Node
+	@npm run --silent test-matrix
+
+test-all: ## runs test, test-more and test-matrix; use it after a change of the protocol
+	@npm run --silent test-all
 
 test-docker: ## builds and runs the demonstration and a new project in Docker; needs an engine
 	@npm run --silent test-docker

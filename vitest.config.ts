@@ -9,7 +9,7 @@ const CHECKER = 'test/faults/checker/**';
 const SLOW = [
   // They start their own processes or servers.
   '{test/releases,examples/checkout}/*.integration.test.ts',
-  'test/e2e/*.broker.test.ts',
+  '{test/e2e,local/services}/*.broker.test.ts',
   // They mostly wait for periodic work or for a timeout.
   'test/{erasure,large-rows,overview,prefix,problems,retention,stale-rows}.integration.test.ts',
   'apis/web/{balance/balance,dead-letters/worker,totals/totals}.integration.test.ts',
@@ -22,6 +22,16 @@ const SLOW = [
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };
 /** Here, a wait can include several starts of a process, with a backoff between them. */
 const PROCESSES = { ...SERVERS, env: { ...SERVERS.env, TEST_LONGEST_WAIT: '120000' } };
+/** These tests kill servers and have the timeouts of production, so each file has the machine to itself. */
+const FAULTS = {
+  ...SERVERS,
+  env: { TEST_LONGEST_WAIT: '300000' },
+  // One of the faults lasts ten minutes.
+  testTimeout: 1_800_000,
+  maxWorkers: 1,
+  sequence: { groupOrder: 2 },
+};
+const RANDOM_FAULTS = 'test/faults/features.faults.test.ts';
 
 const project = (name: string, include: string[], more: object) => ({
   test: {
@@ -50,15 +60,8 @@ export default defineConfig({
       project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
       // Most of them run against a fake system.
       project('browser', ['test/browser/**/*.browser.test.ts'], { ...PROCESSES, sequence: { groupOrder: 1 } }),
-      // These tests kill servers and have the timeouts of production, so each file has the machine to itself.
-      project('faults', ['test/faults/*.faults.test.ts'], {
-        ...SERVERS,
-        env: { TEST_LONGEST_WAIT: '300000' },
-        // One of the faults lasts ten minutes.
-        testTimeout: 1_800_000,
-        maxWorkers: 1,
-        sequence: { groupOrder: 2 },
-      }),
+      project('random-faults', [RANDOM_FAULTS], FAULTS),
+      project('faults', ['test/faults/*.faults.test.ts'], { ...FAULTS, exclude: [RANDOM_FAULTS] }),
       // The first run downloads and builds all images.
       project('docker', ['test/docker/*.docker.test.ts'], {
         env: { TEST_LONGEST_WAIT: PROCESSES.env.TEST_LONGEST_WAIT },

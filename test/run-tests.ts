@@ -11,7 +11,8 @@ import { withoutSettings } from './harness/environment.ts';
 /** The projects of `vitest.config.ts` that each command runs. Each project belongs to exactly one command. */
 export const PROJECTS = {
   test: ['unit', 'integration'],
-  'test-more': ['e2e', 'other-brokers', 'browser', 'faults'],
+  'test-more': ['e2e', 'browser', 'random-faults'],
+  'test-matrix': ['other-brokers', 'faults'],
   'test-docker': ['docker'],
 } as const;
 
@@ -22,7 +23,7 @@ interface Selection {
 }
 
 /**
- * What `make test-more` repeats on another version of Node: the unit tests, which are quick, and those that load configs and programs
+ * What `make test-matrix` repeats on another version of Node: the unit tests, which are quick, and those that load configs and programs
  * of users, install the package, or follow the main path.
  */
 export const ON_OTHER_NODE: Selection = {
@@ -59,7 +60,7 @@ async function runTests(form: Form): Promise<number> {
   // These two are meant for the tests: they name a server, and plugins for another one.
   for (const name of ['KAFKA_URL', 'RABBITMQ_PLUGINS_DIR']) if (process.env[name]) env[name] = process.env[name];
   const withOneBroker = { ...env, TEST_RABBITMQ_DIRS: undefined };
-  const otherNode = form === 'test-more' ? findOtherNode(env) : undefined;
+  const otherNode = form === 'test-matrix' ? findOtherNode(env) : undefined;
 
   let vitest: ChildProcess | undefined;
   let stoppedBy: NodeJS.Signals | undefined;
@@ -90,7 +91,7 @@ async function runTests(form: Form): Promise<number> {
   };
   const file = env.TEST_RESULT_FILE;
   const projects = form === 'check' ? ['unit'] : PROJECTS[form];
-  let hasPassed = await passes(process.execPath, { projects }, form === 'test-more' ? env : withOneBroker, file);
+  let hasPassed = await passes(process.execPath, { projects }, form === 'test-matrix' ? env : withOneBroker, file);
   const node = stoppedBy ? undefined : await otherNode;
   if (node === '') console.log(`\nnpm could not install Node ${OTHER_NODE}, so the tests on it are SKIPPED.`);
   if (node) {

@@ -1,16 +1,13 @@
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from 'amqplib';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { allBrokers } from '../../test/harness/vhosts.ts';
 import { freePorts, listenError } from './ports.ts';
 import { DATA_FOLDER_VARIABLE, findLeftovers, runToEnd, startProcess, stopLeftovers, untilReady } from './process.ts';
 import { startPostgres } from './postgres.ts';
-import { startRabbitmq } from './servers.ts';
 import { startRedis } from '../../plugins/orders/local/redis.ts';
 
 const password = 'a1b2c3d4e5f6';
@@ -126,47 +123,6 @@ test('Redis keeps its data when it is killed, and stops cleanly', async () => {
   await second.stop();
   expect(await listenError(port)).toBeUndefined();
 });
-
-for (const { title, broker } of allBrokers()) {
-  test.skipIf(!broker)(`${title} keeps its queues when it is killed, and stops cleanly`, async () => {
-    if (!broker) return;
-    const start = async () => {
-      const [port = 0, managementPort = 0] = await freePorts(2);
-      const { serverDir } = broker;
-      return startRabbitmq({ folder: join(folder, 'rabbitmq'), serverDir, port, managementPort, password, env });
-    };
-    const first = await start();
-    const connection = await connect(first.url);
-    connection.on('error', () => undefined);
-    const channel = await connection.createConfirmChannel();
-    channel.on('error', () => undefined);
-    await channel.assertQueue('kept', { durable: true, arguments: { 'x-queue-type': 'quorum' } });
-    channel.sendToQueue('kept', Buffer.from('42'), { persistent: true });
-    await channel.waitForConfirms();
-    // A message beyond the size limit is refused, because it would delay all others.
-    channel.sendToQueue('kept', Buffer.alloc(1_250_001));
-    await expect(channel.waitForConfirms()).rejects.toThrow('channel closed');
-    await first.stop();
-    expect(await findLeftovers(folder)).toEqual([]);
-
-    // On other ports, as if the old ones were in use.
-    const second = await start();
-    await second.kill();
-    expect(await findLeftovers(folder)).toEqual([]);
-    const third = await start();
-    const again = await connect(third.url);
-    const reading = await again.createChannel();
-    const message = await eventually(async () => {
-      const got = await reading.get('kept');
-      if (got === false) throw new Error('the message is not there');
-      return got;
-    });
-    expect(message.content.toString()).toBe('42');
-    await again.close();
-    await third.kill();
-    expect(await findLeftovers(folder)).toEqual([]);
-  });
-}
 
 test('processes left behind by a killed launcher are found by their data folder and stopped', async () => {
   const [one = 0, two = 0] = await freePorts(2);

@@ -1,5 +1,5 @@
 /**
- * `make test-more` runs the short form: few orders, one transport, and only faults that take seconds. `make faults` runs the whole
+ * `make test-all` runs the short form: few orders, one transport, and only faults that take seconds. `make faults` runs the whole
  * suite: 20,000 orders and every fault, on every available broker and transport.
  */
 export const isWhole = process.env.FAULTS === 'whole';

@@ -16,7 +16,7 @@ import { drain, messagesIn, withChannel } from '../harness/vhosts.ts';
 import { printedBy } from './checker/program.fixture.ts';
 import { SETTLED_ONCE, whereabouts } from './checker/system.fixture.ts';
 
-/** The defaults are for `make test-more`. Use REDRIVE_MESSAGES=10000 REDRIVE_KILLS=20 for a thorough run. */
+/** The defaults are for `make test-all`. Use REDRIVE_MESSAGES=10000 REDRIVE_KILLS=20 for a thorough run. */
 const MESSAGES = Number(process.env.REDRIVE_MESSAGES ?? 2_000);
 const KILLS = Number(process.env.REDRIVE_KILLS ?? 4);
 

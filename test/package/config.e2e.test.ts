@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { withoutSettings } from '../harness/environment.ts';
 
-// `make test-more` repeats these tests on another version of Node, because 20 compiles TypeScript and 24 runs it.
+// `make test-all` repeats these tests on another version of Node, because 20 compiles TypeScript and 24 runs it.
 
 let folder: string;
 beforeEach(async () => {
