@@ -9,8 +9,9 @@ export async function onDatabase<T>(
   what = 'the database',
 ): Promise<T> {
   const { Client } = await import('../db/client.ts');
-  const { closeClient } = await import('../db/pooler.ts');
-  const { reasonOf, withoutPassword } = await import('../runtime/logger.ts');
+  const { closeClient, requireSession } = await import('../db/pooler.ts');
+  const { applySettings } = await import('../db/server-settings.ts');
+  const { CodedError, reasonOf, withoutPassword } = await import('../runtime/logger.ts');
   const fault = faultOfUrls(url, 'postgres(ql)?');
   if (fault !== undefined) throw new ConfigurationError(`The URL of ${what} ${fault}`);
   const client = new Client({
@@ -22,6 +23,13 @@ export async function onDatabase<T>(
     throw new ConfigurationError(`No connection to ${withoutPassword(url)}: ${reasonOf(error)}`);
   });
   try {
+    await requireSession(client, url).then(
+      () => applySettings(client),
+      (error: unknown) => {
+        // Commands also work through a pooler that shares sessions, but settings would leak there.
+        if (!(error instanceof CodedError)) throw error;
+      },
+    );
     return await use(client);
   } finally {
     await closeClient(client);

@@ -3,6 +3,7 @@ import { isProgrammingError } from '../runtime/programming-errors.ts';
 import type { AttemptLog } from './attempt-log/attempt-log.ts';
 import { destinationStore } from './destination/prepare.ts';
 import { withMigrationClient } from './migrate.ts';
+import { findUnsuitable } from './server-settings.ts';
 
 /**
  * Rejects with a `CodedError` if the destination database or the attempt log is incompatible with this release. Programming errors also
@@ -10,7 +11,10 @@ import { withMigrationClient } from './migrate.ts';
  */
 export async function checkStores(destinationUrl: string, attemptLog: AttemptLog, logger: Logger): Promise<void> {
   const checks = await Promise.allSettled([
-    withMigrationClient(destinationUrl, { logger }, destinationStore(new Map()).findSteps),
+    withMigrationClient(destinationUrl, { logger }, async (client) => {
+      await destinationStore(new Map()).findSteps(client);
+      for (const warning of await findUnsuitable(client, 'server')) logger.warn(`destination: ${warning}`);
+    }),
     attemptLog.check(),
   ]);
   for (const check of checks)

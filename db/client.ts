@@ -4,7 +4,8 @@ import pg from 'pg';
 import textParsers from 'pg-types/lib/textParsers.js';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
-import { faultOfLogin, STRAY_PERCENT } from '../runtime/url-login.ts';
+import { faultOfAddress, STRAY_PERCENT } from '../runtime/url-login.ts';
+import { expiryOf } from './expiry.ts';
 
 /** The URL's TLS parameters do not work with the server or on this machine. The error message suggests a fix. */
 export class TlsError extends Error {
@@ -30,12 +31,14 @@ export class Client extends pg.Client {
   readonly binary = false;
   /** True while user-written statements run, so that their results go through the application's type parsers (`pg.types`). */
   usesApplicationParsers = false;
+  /** Resolves when the connection is too old, or may lead to a former primary. */
+  readonly expiry = expiryOf(this);
   readonly #parameters: URLSearchParams;
   readonly #unreadable: Error | undefined;
 
   constructor({ connectionString: url = '', ...config }: pg.ClientConfig = {}) {
     const parameters = new URLSearchParams(/\?([^#]*)/.exec(url)?.[1]);
-    const fault = faultOfLogin(url);
+    const fault = faultOfAddress(url);
     const unreadable = fault ? new ConfigurationError(`the URL of the database ${fault}`) : findUnreadable(parameters);
     const getTypeParser: pg.CustomTypesConfig['getTypeParser'] = (oid, format): unknown =>
       this.usesApplicationParsers ? pg.types.getTypeParser(oid, format) : (PARSERS.get(oid) ?? String);

@@ -11,6 +11,7 @@ import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
 import { hasRow, relationExists, rowsOf, TIMEOUTS, transactionOn } from './pool.ts';
 import { closeClient, requireSession } from './pooler.ts';
+import { applySettings } from './server-settings.ts';
 
 /** @internal */
 declare module '../messages/plugin.ts' {
@@ -121,7 +122,7 @@ export async function withMigrationClient<T>(
   try {
     await requireSession(client, url);
     // If a hung process holds a lock, fail with SQLSTATE 55P03 instead of waiting forever.
-    await client.query(`set lock_timeout to '30s'; set jit to off`);
+    await applySettings(client, { lock_timeout: '30s', statement_timeout: '0' });
     return await use(client);
   } finally {
     await closeClient(client);

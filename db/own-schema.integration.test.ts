@@ -145,7 +145,7 @@ test('the attempt log can be in the same database as the destination, also after
     await Promise.all([opened.prepare(), prepareDestination(url, new Map(), logger)]);
     expect(await opened.attemptsOf('00000000-0000-4000-8000-000000000001')).toEqual([]);
     expect(await queryOnce(url, 'select release from ingestion_log.store_format')).toEqual([{ release: '1.0.0' }]);
-    expect(await queryOnce(url, 'select release from ingestion.store_format')).toEqual([{ release: '1.3.0' }]);
+    expect(await queryOnce(url, 'select release from ingestion.store_format')).toEqual([{ release: '1.5.0' }]);
   }
 });
 

@@ -3,6 +3,7 @@ import type { Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { requireSession } from './pooler.ts';
+import { applySettings, type Settings } from './server-settings.ts';
 
 export type { Pool, PoolClient } from 'pg';
 
@@ -17,8 +18,9 @@ export interface PoolOptions {
   queryTimeout?: number;
   /** Server-side timeout, in milliseconds. */
   statementTimeout?: number;
-  /** Runs on every new connection before the pool hands it out. */
-  prepare?: (client: pg.ClientBase) => unknown;
+  settings?: Settings;
+  /** True if the pool runs a user's statements, which keep the settings of their database. */
+  isForUsers?: boolean;
 }
 
 /** The default pool size. */
@@ -28,8 +30,8 @@ export const CONNECTIONS = 5;
 export const TIMEOUTS = { connection: 5_000, query: 30_000 };
 
 /**
- * Creates a pool with query timeouts, so that a hung server is treated like an unreachable one. A pool that changes session settings
- * refuses to connect through a pooler that shares sessions, because the settings would leak to other applications.
+ * Creates a pool with query timeouts, so that a hung server is treated like an unreachable one. It refuses to connect through a pooler that
+ * shares sessions, because its settings would leak to other applications.
  */
 export function createPool(url: string, options: PoolOptions): pg.Pool {
   const { statementTimeout } = options;
@@ -39,11 +41,11 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
       checking = undefined;
       throw error;
     }));
-  const prepare: PoolOptions['prepare'] = async (client) => {
-    if (statementTimeout !== undefined || options.prepare) await checkOnce(client);
-    // Use SET, because PgBouncer rejects `statement_timeout` as a startup parameter.
-    if (statementTimeout !== undefined) await client.query(`set statement_timeout to ${statementTimeout}`);
-    await options.prepare?.(client);
+  const prepare: (client: pg.ClientBase) => unknown = async (client) => {
+    await checkOnce(client);
+    // Settings cannot be startup parameters, because PgBouncer rejects most of them.
+    const timeout = statementTimeout !== undefined && { statement_timeout: `${statementTimeout}` };
+    await applySettings(client, { ...options.settings, ...timeout }, options.isForUsers);
   };
   const pool = new pg.Pool({
     Client,
@@ -57,8 +59,32 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
   });
   // Emitted when an idle connection breaks, and would crash the process if unhandled. Log only the message, because the error object
   // references the whole client, including its secret cancel key.
-  pool.on('error', (error) => options.logger.warn({ reason: error.message }, 'an idle database connection broke'));
+  pool.on('error', (error) => {
+    if (error !== EXPIRED) options.logger.warn({ reason: error.message }, 'an idle database connection broke');
+  });
+  dropExpired(pool);
   return pool;
+}
+
+const EXPIRED = new Error('the connection has expired');
+
+/** Closes each expired connection as soon as it is not in use. */
+function dropExpired(pool: pg.Pool): void {
+  const [idle, expired] = [new WeakSet(), new WeakSet()];
+  pool.on('acquire', (client) => idle.delete(client));
+  pool.on('remove', (client) => idle.delete(client));
+  pool.on('release', (_error, client) => {
+    // The pool does not take back a connection that is closing.
+    if (expired.has(client)) void (client as unknown as Client).end();
+    else idle.add(client);
+  });
+  pool.on('connect', (client) => {
+    void (client as unknown as Client).expiry.then(() => {
+      expired.add(client);
+      // An error is the only way to make the pool drop an idle connection.
+      if (idle.has(client)) client.emit('error', EXPIRED);
+    });
+  });
 }
 
 /** The maximum UUID, used as the initial cursor for lists sorted newest first. */

@@ -2,11 +2,12 @@ import type pg from 'pg';
 import { Client } from '../db/client.ts';
 import { grantFor } from '../db/grants.ts';
 import { namesOf, requireColumns, type Steps, type Store } from '../db/migrate.ts';
-import { rowsOf, TIMEOUTS } from '../db/pool.ts';
+import { hasRow, rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient, requireSession } from '../db/pooler.ts';
+import { applySettings, findUnsuitable, readServerSettings } from '../db/server-settings.ts';
 import { CodedError, reasonOf } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
-import { faultOfLogin } from '../runtime/url-login.ts';
+import { faultOfAddress } from '../runtime/url-login.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
@@ -31,7 +32,7 @@ export interface Database {
 
 export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, database: Database): Promise<void> {
   const { setting, url, store, whenReady } = database;
-  const fault = faultOfLogin(url);
+  const fault = faultOfAddress(url);
   if (fault) {
     report.problem('connection', `${setting} ${fault}`);
     return;
@@ -53,8 +54,8 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
     const facts = await checkServer(report, client, target, database.oldest);
     checkConnections(report, facts, database.opened);
     if (facts.major < database.oldest || facts.isReadOnly || !(await checkPooler(report, client, url))) return;
-    // JIT compilation of a catalog query can exceed the timeout of the check.
-    await client.query('set jit to off');
+    await checkSettings(report, client);
+    await applySettings(client);
     await database.whenConnected?.(client);
     if (!store) return await whenReady?.(client);
     const steps = await store.findSteps(client);
@@ -136,6 +137,19 @@ function checkConnections(report: Report, { limit, used }: Facts, { connections,
       `${used} of ${limit} connections are in use: raise max_connections, or stop programs that hold many (select * from pg_stat_activity)`,
     );
   else report.ok('connections', `${used} of ${limit} connections are in use; ${by} can open ${connections}`);
+}
+
+async function checkSettings(report: Report, client: pg.Client): Promise<void> {
+  for (const warning of await findUnsuitable(client, 'server')) report.warning('server settings', warning);
+  for (const { name, found, wanted, otherwise, scope, isSuitable } of await readServerSettings(client))
+    if (!isSuitable && scope === 'all')
+      report.ok('server settings', `${name} is ${found}. Our connections set it to ${wanted}, because ${otherwise}`);
+  const skipsStandby = `select where current_setting('synchronous_commit') = 'local' and current_setting('synchronous_standby_names') <> ''`;
+  if (await hasRow(client, skipsStandby))
+    report.warning(
+      'server settings',
+      'with synchronous_commit = local, commits do not wait for the synchronous standby, so a failover can lose them: set it to on for this user',
+    );
 }
 
 /** Resolves with false if the connection goes through an unsupported pooler. */

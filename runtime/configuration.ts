@@ -2,7 +2,7 @@ import ms, { type StringValue } from 'ms';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import { Value } from 'typebox/value';
 import { conflictsIn, nameIn } from './released-names.ts';
-import { faultOfLogin } from './url-login.ts';
+import { faultOfAddress } from './url-login.ts';
 
 /** A setting is missing or invalid. The message lists all errors, not just the first. */
 export class ConfigurationError extends Error {
@@ -112,7 +112,7 @@ export const splitUrls = (text: string): string[] => text.trim().split(BETWEEN_U
 
 /** Returns an error message if the URL is invalid. MongoDB URLs can list several hosts, so only their credentials are checked. */
 export const faultOfUrl = (url: string): string | undefined =>
-  faultOfLogin(url) ?? (url.startsWith('mongodb') || URL.canParse(url) ? undefined : 'is not a valid URL');
+  faultOfAddress(url) ?? (url.startsWith('mongodb') || URL.canParse(url) ? undefined : 'is not a valid URL');
 
 /**
  * Returns an error message if the URL list is invalid. The message never quotes a URL, since URLs can contain passwords. `schemes` is a

@@ -24,6 +24,17 @@ export function faultOfLogin(url: string, isStrict = /^(mongodb|redis)/.test(url
   }
 }
 
+const SEVERAL_HOSTS =
+  "has several hosts, which is not supported. Use one address that always leads to the primary, such as your cluster's writer endpoint or a proxy";
+
+/** Like `faultOfLogin`, but also refuses the lists of hosts that libpq accepts. node-postgres would take a list for one name. */
+export function faultOfAddress(url: string): string | undefined {
+  const [, hosts = '', tail = ''] = /^postgres(?:ql)?:\/\/(?:[^/?#]*@)?([^/?#]*)(.*)$/s.exec(url) ?? [];
+  if (/,\s*postgres(ql)?:\/\//.test(hosts + tail)) return SEVERAL_HOSTS;
+  const named = new URLSearchParams(/\?([^#]*)/.exec(tail)?.[1]).getAll('host').join();
+  return faultOfLogin(url) ?? (/,|%2c/i.test(hosts + named) ? SEVERAL_HOSTS : undefined);
+}
+
 /**
  * A /, ? or # in a password ends the address early, so a part of the password is read as the host or the port, and an @ follows it. But
  * paths and parameters may contain an @, too.

@@ -1,5 +1,6 @@
 import { Client } from '../../db/client.ts';
 import { TIMEOUTS } from '../../db/pool.ts';
+import { applySettings } from '../../db/server-settings.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Task } from '../../runtime/tasks.ts';
@@ -27,9 +28,12 @@ export const listenTask = (url: string, { wakeUp }: WakeUps): Task => ({
       timers.set(lane, timers.get(lane)?.refresh() ?? setTimeout(wakeUp, SECOND_POLL, lane).unref());
     });
     const ended = new Promise<void>((resolve) => client.on('end', resolve));
-    const listening = client.connect().then(() => client.query('listen ingestion_sent'));
+    const listening = client
+      .connect()
+      .then(() => applySettings(client))
+      .then(() => client.query('listen ingestion_sent'));
     try {
-      await unlessAborted(Promise.all([listening, ended]), stop);
+      await unlessAborted(Promise.all([listening, Promise.race([ended, client.expiry])]), stop);
     } finally {
       // A server that hangs must not delay the shutdown.
       await inTime(client.end(), 100).finally(() => client.connection.stream.destroy());

@@ -5,6 +5,7 @@ import { CodedError, type Logger } from '../../runtime/logger.ts';
 import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
 import { findOwnSteps, type OwnTables } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
+import { findUnsuitable } from '../server-settings.ts';
 import { findTableSteps, tableExists } from './sinks/table.ts';
 
 const SCHEMA = 'ingestion';
@@ -58,6 +59,8 @@ export const destinationStore = (kinds: Kinds): Store => ({
 
 async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   await requireVersion(client);
+  const [unsuitable] = await findUnsuitable(client, 'refused');
+  if (unsuitable) throw new CodedError('UNSUITABLE_SETTING', `${unsuitable} for the user of the destination database`);
   const released = await listRun(client, 'public');
   if (released.has('0003_dead_letters')) throw new CodedError('ENDPUT_OF_0_1', TOO_OLD);
   if (await tableExists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);

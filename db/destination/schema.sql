@@ -96,6 +96,7 @@ CREATE TABLE ingestion.forgotten (
   kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, messages bigint NOT NULL,
   CONSTRAINT forgotten_kind_source_state_attempt_reason_key UNIQUE NULLS NOT DISTINCT (kind, source, state, attempt, reason)
 );
+ALTER TABLE ingestion.forgotten REPLICA IDENTITY FULL;
 
 CREATE TABLE ingestion.groups (
   lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
@@ -273,11 +274,13 @@ CREATE TABLE ingestion.totals (
   operation uuid, messages bigint NOT NULL, amount numeric NOT NULL,
   CONSTRAINT totals_kind_source_state_attempt_reason_cause_key_operation_key UNIQUE NULLS NOT DISTINCT (kind, source, state, attempt, reason, cause_key, operation)
 );
+ALTER TABLE ingestion.totals REPLICA IDENTITY FULL;
 
 CREATE TABLE ingestion.totals_changes (
   kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, cause_key uuid,
   operation uuid, messages bigint NOT NULL DEFAULT 0, amount numeric NOT NULL DEFAULT 0
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
+ALTER TABLE ingestion.totals_changes REPLICA IDENTITY FULL;
 
 CREATE TABLE ingestion.users (
   name text NOT NULL, password_hash text NOT NULL, role text NOT NULL,

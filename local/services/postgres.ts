@@ -34,7 +34,7 @@ export async function startPostgres(options: PostgresOptions) {
     unix_socket_directories: '',
     max_connections: '100',
     max_prepared_transactions: '5',
-    ...(!fsync && { fsync: 'off', full_page_writes: 'off' }),
+    ...(!fsync && { fsync: 'off', full_page_writes: 'off', 'ingestion.disposable': 'on' }),
     ...options.settings,
   };
   const switches = Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`]);

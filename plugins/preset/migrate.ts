@@ -6,7 +6,7 @@ import { nameIn } from '../../runtime/released-names.ts';
 import { attemptLogSettings, destinationSettings, sourceSettings } from '../../runtime/settings.ts';
 import { LOG_STORE } from '../../db/attempt-log/postgres.ts';
 import { migrateCopies } from '../../tables/schema/descriptions.ts';
-import { createUserPool } from '../../db/destination/pool.ts';
+import { createDestinationPool } from '../../db/destination/pool.ts';
 import { destinationStore } from '../../db/destination/prepare.ts';
 import { namesOf, runSteps, type Store, withMigrationClient } from '../../db/migrate.ts';
 
@@ -76,7 +76,7 @@ async function forEachStore(
     results.push({ store: place, steps });
     if (name === 'destination' && [...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor))
       finishDestination = async () => {
-        const pool = createUserPool(url, { name: 'migrations', logger, max: 1 });
+        const pool = createDestinationPool(url, { name: 'migrations', logger, max: 1 });
         const ofCopies = migrateCopies(pool, kinds, options).finally(() => pool.end());
         steps.push(...(await ofCopies.catch(fail)));
       };

@@ -19,6 +19,9 @@ interface Running {
   resume: () => void;
 }
 
+/** Creates a server's folder before its first start. */
+type Fill = (folder: string) => Promise<void>;
+
 /** A server that belongs to one test, which can stop, kill, pause, restart or wipe it. Its address does not change. */
 export interface PrivateServer {
   /** Starts or restarts the server with its existing data. Resolves when it is ready. */
@@ -40,16 +43,19 @@ export interface PrivateServer {
  * Starts a PostgreSQL server with these databases. It syncs to disk, so a kill loses no committed data. With the grant `postgres`, its
  * user can `set role postgres`.
  */
-export async function privatePostgres(databases: readonly string[] = [], grants: readonly string[] = []) {
+export async function privatePostgres(databases: readonly string[] = [], grants: readonly string[] = [], fill?: Fill) {
   const [port = 0] = await freePorts(1);
-  const server = await startPrivate('postgres', (folder) =>
-    startPostgres({
-      ...{ name: 'private postgres', folder, port, databases, env: surroundings() },
-      password: PASSWORD,
-      settings: CHEAP_LOGINS,
-      // A test that causes deadlocks sets a long timeout for itself, so that the other side is aborted.
-      grants: ['set on parameter deadlock_timeout', ...grants],
-    }),
+  const server = await startPrivate(
+    'postgres',
+    (folder) =>
+      startPostgres({
+        ...{ name: 'private postgres', folder, port, databases, env: surroundings() },
+        password: PASSWORD,
+        settings: CHEAP_LOGINS,
+        // A test that causes deadlocks sets a long timeout for itself, so that the other side is aborted.
+        grants: ['set on parameter deadlock_timeout', ...grants],
+      }),
+    fill,
   );
   return { ...server, port, url: (database: string) => withSecret(`postgres://127.0.0.1:${port}/${database}`) };
 }
@@ -90,7 +96,7 @@ export async function privateRabbitmq(serverDir: string, pluginsDir?: string) {
 }
 
 /** Starts a server with a new folder inside that of the run. */
-export async function startPrivate(name: string, start: (folder: string) => Promise<Running>): Promise<PrivateServer> {
+export async function startPrivate(name: string, start: (folder: string) => Promise<Running>, fill?: Fill) {
   const folder = await mkdtemp(join(inject('services').folder, `private-${name}-`));
   await chmod(folder, 0o755);
   const data = join(folder, 'server');
@@ -118,10 +124,11 @@ export async function startPrivate(name: string, start: (folder: string) => Prom
     },
   };
   try {
+    await fill?.(data);
     await server.start();
   } catch (error) {
     await server.remove();
     throw error;
   }
-  return server;
+  return { ...server, folder: data };
 }

@@ -37,7 +37,7 @@ export class OpenTransactionError extends TypeError {
  * Runs user-supplied SQL on a dedicated pool. Hundreds of attempts share a few connections, so a session holds a connection only while
  * running back-to-back statements, during a transaction, or after changing connection state. Connections are reset between sessions.
  */
-export function createUserSessions(url: string, options: Omit<PoolOptions, 'prepare'>) {
+export function createUserSessions(url: string, options: PoolOptions) {
   const { borrow, close } = createLender(url, options);
   const open = (sessionOptions: SessionOptions = {}) => openSession(borrow, sessionOptions);
   return {
@@ -68,7 +68,7 @@ const RESET =
   'close all; reset session authorization; reset role; reset all; deallocate all; unlisten *; ' +
   'select pg_catalog.pg_advisory_unlock_all(); discard temp; discard sequences';
 
-function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
+function createLender(url: string, options: PoolOptions) {
   const pool = createUserPool(url, options);
   const resets = new WeakMap<pg.ClientBase, string>();
   /** Lends out a connection and resets it when it comes back. If it is unusable, we throw, which makes `withClient` close it. */

@@ -5,6 +5,7 @@ import { failureOf, TransientError } from '../../../../messages/failure.ts';
 import type { Attempt } from '../../../../messages/message.ts';
 import { isDatabaseError, isTemporary, lacksCharacter } from '../../../errors.ts';
 import { type Pool, rowsOf, withClient } from '../../../pool.ts';
+import { readOwnOverrides } from '../../../server-settings.ts';
 import { escapeAttempt } from '../../messages/encoding.ts';
 import { probeDestination } from '../../probes.ts';
 import { settleInTransaction } from '../../messages/settle.ts';
@@ -148,11 +149,12 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
   if (!first) return rollBack();
   const separate = () => written.forEach((job) => (job.isAlone = true));
 
+  const { restore, forSettling } = await sessionOf(client);
   try {
     // Run deferred constraints and triggers now, because the statement timeout does not apply to COMMIT.
     await client.query(
-      `release ingestion_store; ${(await sessionOf(client)).restore}; set local statement_timeout to ${options.timeout}; set constraints all immediate;
-       reset statement_timeout; set local enable_seqscan to off; set local jit to off`,
+      `release ingestion_store; ${restore}; set local statement_timeout to ${options.timeout}; set constraints all immediate;
+       reset statement_timeout; ${forSettling}`,
     );
   } catch (error) {
     if (!isDatabaseError(error) || (isTemporary(error) && !isDatabaseError(error, 'query_canceled'))) throw error;
@@ -192,6 +194,8 @@ interface Session {
   between: string;
   /** SQL that restores the connection's initial settings. */
   restore: string;
+  /** SQL that applies the settings of our own statements. */
+  forSettling: string;
 }
 const sessions = new WeakMap<pg.ClientBase, Session>();
 
@@ -201,11 +205,15 @@ async function sessionOf(client: pg.ClientBase): Promise<Session> {
   // Query the backend PID, because the driver does not know it when connected through a pooler.
   const [own] = await rowsOf<{ pid: number }>(client, 'select pg_backend_pid() as pid');
   const settings = await readSessionSettings(client);
-  // We reset the session after each `store` call, and must then reapply its settings. TCP settings are slow to apply, so we restore them
-  // only at commit. Until then, the idle transaction timeout detects a dead client.
-  const needed = settings.filter((statement) => !/^set (tcp_|lock_timeout)/.test(statement));
+  // We reset the session after each `store` call, and must then reapply its settings. Some only matter from the commit on, and TCP settings
+  // are slow to apply, so those wait until the commit. Until then, the idle transaction timeout detects a dead client.
+  const needed = settings.filter(
+    (statement) => !/^set (tcp_|lock_timeout|synchronous_commit|idle_session)/.test(statement),
+  );
   const between = ['release ingestion_store', RESET, ...needed, SHORT_WAIT, 'savepoint ingestion_store'].join('; ');
-  const session = { pid: own?.pid, between, restore: ['reset session authorization', ...settings].join('; ') };
+  const restore = ['reset session authorization', ...settings].join('; ');
+  const forSettling = ['set local enable_seqscan to off', ...(await readOwnOverrides(client))].join('; ');
+  const session = { pid: own?.pid, between, restore, forSettling };
   sessions.set(client, session);
   return session;
 }

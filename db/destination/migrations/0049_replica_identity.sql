@@ -1,0 +1,9 @@
+-- The upgrade from 1.4.0 takes all its locks here, for the reason that migration 0032 gives.
+lock table ingestion.forgotten, ingestion.totals, ingestion.totals_changes;
+
+-- Under a publication for all tables, PostgreSQL refuses to update or delete rows that it cannot identify. These tables cannot have a primary key.
+alter table ingestion.forgotten replica identity full;
+alter table ingestion.totals replica identity full;
+alter table ingestion.totals_changes replica identity full;
+
+update ingestion.store_format set format = 7, release = '1.5.0';
