@@ -2,12 +2,14 @@ import { randomUUID } from 'node:crypto';
 import { checkStores } from '../db/check-stores.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
+import { writeReport } from '../db/destination/status/reports.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import type { Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { CONSUMER } from '../messages/record.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import { laneQueue, realName } from '../rabbitmq/topology.ts';
+import { startReporting } from '../rabbitmq/reports.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
 import {
@@ -117,6 +119,9 @@ export function consumerService(
     const log = createAttemptsLog(logger);
     closers.push('log of attempts', log.close);
     const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics });
+    // Processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
+    const problem = () => state ?? recorder.outage();
+    startReporting({ role: 'consumer', rabbitmq, notReady: problem, write: (one) => writeReport(pool, one) }, host);
     const recording = recorder.run(stop.signal);
     const activity = createActivity(kinds);
     const consuming = consumeWhilePossible({

@@ -1,4 +1,5 @@
 import { brokerOf } from '../rabbitmq/declare.ts';
+import { startReporting } from '../rabbitmq/reports.ts';
 import { inTime } from '../runtime/abort.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { parseDuration, readConfiguration, readOrExit } from '../runtime/configuration.ts';
@@ -17,7 +18,9 @@ export async function runKafkaRelay(env: NodeJS.ProcessEnv, warnings: readonly s
   );
   const stopTimeout = parseDuration(settings.STOP_TIMEOUT);
 
-  const open = async ({ logger, closers, fail }: Host): Promise<void> => {
+  const open = async (host: Host): Promise<void> => {
+    const { logger, closers, fail } = host;
+    const rabbitmq = brokerOf(settings);
     const metrics = createRelayMetrics();
     let notReady: string | undefined = 'starting';
     const health = await startHealthServer({
@@ -29,10 +32,11 @@ export async function runKafkaRelay(env: NodeJS.ProcessEnv, warnings: readonly s
     });
     closers.push('health server', health.close);
     logger.info({ port: health.port }, 'health and metrics');
+    startReporting({ role: 'kafka-relay', rabbitmq, notReady: () => notReady }, host);
 
     const stop = new AbortController();
     const relaying = relayAttempts({
-      rabbitmq: brokerOf(settings),
+      rabbitmq,
       kafkaUrl: settings.KAFKA_URL,
       metrics,
       logger,

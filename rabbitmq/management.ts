@@ -116,6 +116,20 @@ export async function readInFlight(
   return typeof messages === 'number' ? messages : undefined;
 }
 
+/** Lists the queues whose names match a regular expression, with statistics that lag. The list is empty if the API does not respond. */
+export async function listQueues({ get, vhost }: Management, pattern: string) {
+  const columns = 'name,messages_unacknowledged,message_stats.ack';
+  const query = new URLSearchParams({ page: '1', page_size: '500', use_regex: 'true', name: pattern, columns });
+  const { items } = fieldsOf(await get(`/queues/${vhost}?${query.toString()}`).catch(ignoreManagementError));
+  return (Array.isArray(items) ? items : [])
+    .map(fieldsOf)
+    .map((queue) => ({
+      name: String(queue.name),
+      unacknowledged: Number(queue.messages_unacknowledged) || 0,
+      acknowledged: Number(fieldsOf(queue.message_stats).ack) || 0,
+    }));
+}
+
 /** With at least this many deliveries in `primary_queue`, an overdue message is probably just waiting in the queue. */
 export const BACKLOG_THAT_EXPLAINS = 100;
 

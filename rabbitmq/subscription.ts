@@ -4,7 +4,7 @@ import { reasonOf } from '../runtime/logger.ts';
 import { type BrokerConnection, BrokerUnavailableError, closeQuietly, onChannel } from './connection.ts';
 import { explainCancel, explainClose } from './consumer-timeout.ts';
 import { createOverflow } from './overflow.ts';
-import { ATTEMPTS_EXCHANGE, type Name, ownName, realName } from './topology.ts';
+import { type Name, ownName, realName } from './topology.ts';
 
 /** The maximum batch size, in bytes. Only manually published messages come close to this limit. */
 const BATCH_BYTES = 8 * 1024 * 1024;
@@ -304,17 +304,17 @@ const MAX_BYTES = 16 * 1024 * 1024;
 const PREFETCH = 10;
 
 /**
- * Subscribes to all new attempt records through an exclusive queue. A slow listener loses the oldest records instead of delaying other
+ * Subscribes to all new messages of an exchange through an exclusive queue. A slow listener loses the oldest ones instead of delaying other
  * subscribers. The exchange must exist. Rejects with the broker's error.
  */
-export async function subscribeToAttempts(connection: BrokerConnection): Promise<Subscription> {
+export async function subscribeToExchange(connection: BrokerConnection, exchange: Name): Promise<Subscription> {
   const limits = { 'x-max-length': MAX_MESSAGES, 'x-max-length-bytes': MAX_BYTES, 'x-overflow': 'drop-head' };
   const queue = await onChannel(connection, async (channel) => {
     const shape = { exclusive: true, durable: false, arguments: { 'x-queue-type': 'classic', ...limits } };
     // Avoid a broker-generated name if there is a prefix, because the user's permissions may cover only prefixed names.
     const name = connection.prefix === '' ? '' : realName(connection, ownName(`feed_${randomUUID()}`));
     const { queue } = await channel.assertQueue(name, shape);
-    await channel.bindQueue(queue, realName(connection, ATTEMPTS_EXCHANGE), '#');
+    await channel.bindQueue(queue, realName(connection, exchange), '#');
     return queue;
   });
   return createSubscription(connection, queue, PREFETCH);

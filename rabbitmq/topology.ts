@@ -55,6 +55,7 @@ export const DELAYED_EXCHANGE = ownName('orders_delayed');
 export const RETRIES_EXCHANGE = ownName('retries');
 export const DEAD_LETTER_EXCHANGE = ownName('dlq');
 export const ATTEMPTS_EXCHANGE = ownName('attempts');
+export const REPORTS_EXCHANGE = ownName('process_reports');
 export const PRIMARY_QUEUE = ownName('primary_queue');
 export const DEAD_LETTER_QUEUE = ownName('dlq_queue');
 export const ATTEMPT_LOG_QUEUE = ownName('attempt_log');
@@ -128,6 +129,13 @@ export const quorumQueue = (broker: Broker, name: OwnName, more: Queue['argument
 /** The topology for web processes, which subscribe to attempts. See `subscription.ts`. */
 export const webTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
+  queues: [],
+  bindings: [],
+});
+
+/** See `reports.ts`. */
+export const reportsTopology = (broker: Broker): Topology => ({
+  exchanges: [exchangeOf(broker, REPORTS_EXCHANGE, 'fanout')],
   queues: [],
   bindings: [],
 });

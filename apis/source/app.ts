@@ -14,7 +14,7 @@ import { registerVerification } from './verification.ts';
 export async function createApp(
   services: SourceServices & { registry: Registry; logger: Logger; allowedOrigins?: readonly string[]; token?: string },
 ) {
-  const { system, database, lease, api, token } = services;
+  const { system, api, token } = services;
   const app = await createHttpServer({
     ...services,
     api: {
@@ -32,7 +32,7 @@ export async function createApp(
       ],
     },
     // Readiness ignores the broker, because most routes work without it. Broker outages appear in the publishing status (`waits_for`).
-    notReady: async () => (await database.notReady()) ?? (await lease?.probe().then(() => undefined, reasonOf)),
+    notReady: () => whyNotReady(services),
     stoppedParts: () => services.openTables().then(({ stopped }) => describeStopped(stopped), reasonOf),
     translateError,
     contentSecurityPolicy: PAGE_POLICY,
@@ -43,6 +43,9 @@ export async function createApp(
   registerVerification(app, services);
   return app;
 }
+
+export const whyNotReady = async ({ database, lease }: Pick<SourceServices, 'database' | 'lease'>) =>
+  (await database.notReady()) ?? (await lease?.probe().then(() => undefined, reasonOf));
 
 /** Maps outage error codes to service names. */
 const SERVICES = new Map([

@@ -6,6 +6,7 @@ import { checkForBroker, type PluginSource, settingsOfPlugins } from '../../mess
 import { hasRetention, heartbeatIntervalOf, shortestRetentionOf } from '../../messages/retention.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
+import { startReporting } from '../../rabbitmq/reports.ts';
 import { listOrigins } from '../../runtime/allowed-origins.ts';
 import { parseDuration, readConfiguration, readOrExit } from '../../runtime/configuration.ts';
 import {
@@ -20,7 +21,7 @@ import { databaseSettings, processSettings, rabbitmqSettings, sourceSettings } f
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import { exposureOfSource } from '../http/exposure.ts';
-import { createApp } from './app.ts';
+import { createApp, whyNotReady } from './app.ts';
 import { attachedSource } from './attached.ts';
 import { backlogTask } from '../../tables/read/backlog.ts';
 import { createSourceDatabase } from './database.ts';
@@ -91,7 +92,9 @@ export function sourceService(
     const allowedOrigins = listOrigins(configuration);
     const prefix = configuration.RABBITMQ_PREFIX;
     const lags = new Map<string, number>();
-    const services: SourceServices = { ...context, ...source, lags, database, publishing, prefix };
+    const notReady = async () => publishing.whyStuck() ?? (await whyNotReady({ ...source, database }));
+    const { current: report } = startReporting({ role: `source ${system}`, rabbitmq, notReady }, host);
+    const services: SourceServices = { ...context, ...source, lags, database, publishing, prefix, report };
     const app = await createApp({ ...services, registry, logger, allowedOrigins, token });
     closers.push('the HTTP server', async () => {
       // An idle client must not keep the process from stopping.

@@ -58,6 +58,8 @@ const RELEASE_TIMEOUT = 3_000;
 const LONGEST_PAUSE = 10_000;
 /** Continuous publishing makes many runs per second, so totals are logged at this interval, in milliseconds. */
 const LOG_INTERVAL = 5_000;
+/** Publishing is stuck after this many milliseconds without progress, even if nothing has failed. */
+const STUCK_AFTER = 40_000;
 
 export interface Polling {
   /** How often to poll for changes, in milliseconds. */
@@ -100,6 +102,9 @@ export function createPublishing(
   /** Nothing published before this time will be resent, since it has left the change list or outbox. This does not hold for stopped tables. */
   let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
+  /** When a run last started or moved, and why continuous publishing has failed since it last worked. */
+  let progress: { at: number; failure?: string | null } = { at: performance.now() };
+  const noteProgress = () => void (progress = { at: performance.now() });
 
   const connect = (current = () => reports) => openSession({ system, rabbitmq, usedLanes, lanes }, current);
   const isRunning = () => starting !== undefined || latest?.run.state === 'running';
@@ -107,6 +112,7 @@ export function createPublishing(
   /** Starts a run. Resolves with undefined if a run is already active or the process is stopping. Server errors propagate. */
   async function start(): Promise<OwnRun | undefined> {
     if (isRunning() || stopping.signal.aborted) return undefined;
+    progress.at = performance.now();
     starting = startNow();
     return starting.finally(() => (starting = undefined));
   }
@@ -167,6 +173,7 @@ export function createPublishing(
         },
         record: held?.record,
         confirmed: (rows, seconds) => {
+          noteProgress();
           count(rows);
           metrics.published.inc(rows);
           metrics.pageConfirmSeconds.observe(seconds);
@@ -196,6 +203,15 @@ export function createPublishing(
     start,
     /** Whether this process is publishing, or is about to. */
     isRunning,
+    /** Says why changes are not being published, if they should be. */
+    whyStuck(): string | undefined {
+      const isSilent = isRunning() && performance.now() - progress.at > STUCK_AFTER;
+      const reason =
+        latest?.run.waits_for ??
+        progress.failure ??
+        (isSilent ? 'its database or the broker does not respond' : undefined);
+      return reason && `it cannot publish: ${reason}`;
+    },
     isStopping: (): boolean => stopping.signal.aborted,
     /** Connects to the broker ahead of the first run. Rejects with a `BrokerUnavailableError` on failure. */
     connect: async (): Promise<void> => kept.keep(await connect()),
@@ -249,7 +265,11 @@ export function createPublishing(
           const began = performance.now();
           const own = (await inlet.hasWork()) ? await start() : undefined;
           await own?.done;
-          if (own?.run.state === 'failed') return;
+          if (own?.run.state === 'failed') {
+            progress.failure = own.run.reason;
+            return;
+          }
+          noteProgress();
           works();
           const now = performance.now();
           if (own?.run.published) [publishedAt, unlogged] = [now, unlogged + own.run.published];
@@ -260,8 +280,10 @@ export function createPublishing(
           await pause(pauseOf(polling, { idleFor: now - publishedAt, took: now - began }), stop);
         }
       };
-      const onFailure = (error: unknown) =>
+      const onFailure = (error: unknown) => {
+        progress.failure = reasonOf(error);
         options.logger.warn({ err: error }, 'rows cannot be published now; retrying');
+      };
       const backoff = { shortest: polling.interval, longest: LONGEST_PAUSE };
       await keepRunning(publishNew, { stop, backoff, onFailure });
     },

@@ -4,6 +4,7 @@ import type { Static, TObject, TProperties } from 'typebox';
 import type { Pool } from '../../db/pool.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import type { rabbitmqSettings, sourceSettings } from '../../runtime/settings.ts';
+import type { ProcessReport } from '../../runtime/reports.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { SourceDatabase } from './database.ts';
@@ -64,4 +65,6 @@ export interface SourceServices extends Pick<Source, 'inlet' | 'openTables' | 'l
   lags?: ReadonlyMap<string, number>;
   /** The source's `RABBITMQ_PREFIX`, reported so that the web process can detect a mismatch. */
   prefix?: string;
+  /** The API repeats the process's report, because the source may be unable to send it through the broker. */
+  report?: () => ProcessReport | undefined;
 }

@@ -48,6 +48,7 @@ import { createPasswords } from './access/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
 import { createHealth } from './status/facts.ts';
+import { createMonitor } from './status/monitor.ts';
 import { createQueueDepths } from './queue-depths.ts';
 import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { feedTotalsTask } from './totals/totals.ts';
@@ -136,7 +137,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
     const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
-    const readers = { pool, deskPool, queues, readSchedulerCounts };
+    // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
+    let notReady: string | undefined = 'the totals have not been read yet';
+    const monitor = createMonitor({ pool: operatorPool, queues, lanes, rabbitmq, notReady: () => notReady }, host);
+    const readers = { pool, deskPool, queues, readSchedulerCounts, monitor };
     const services = { ...configuration, ...readers, env, kinds, sources, lanes, metrics, logger };
     const health = await createHealth(services);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
@@ -145,8 +149,6 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await inTime(tickets.close(), stopTimeout / 4);
       await broker.close();
     });
-    // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
-    let notReady: string | undefined = 'the totals have not been read yet';
     const app = await createApp({
       ...services,
       health,
@@ -193,7 +195,14 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       },
     });
     const showsFailures = login.reading !== 'login';
-    const listening = listenToAttempts({ ...shared, rabbitmq, queues, showsFailures, onAttempts: noteActivity });
+    const listening = listenToAttempts({
+      ...shared,
+      rabbitmq,
+      queues,
+      showsFailures,
+      onAttempts: noteActivity,
+      onConnection: monitor.onConnection,
+    });
     const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger, isIdle });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
     const { sourceApis, verifyInterval } = configuration;
@@ -202,6 +211,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     tasks.start(
       { ...totals, isIdle },
       { ...queueDepthTask(feed, queues), isIdle },
+      monitor.task,
       ...feedTasks(feed, clients),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),

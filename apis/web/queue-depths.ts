@@ -1,9 +1,10 @@
 import { readLanes } from '../../db/destination/lanes.ts';
 import type { Pool } from '../../db/pool.ts';
-import { type BrokerConnection, BrokerUnavailableError } from '../../rabbitmq/connection.ts';
+import { type BrokerConnection, BrokerUnavailableError, replyCodeOf } from '../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
-import { readInFlight, readQueue, readQueueDepth } from '../../rabbitmq/management.ts';
+import { listQueues, readInFlight, readQueue, readQueueDepth } from '../../rabbitmq/management.ts';
 import {
+  ATTEMPT_LOG_QUEUE,
   intakeQueue,
   laneQueue,
   type Name,
@@ -17,9 +18,12 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 /** Server response timeout, in milliseconds. */
 const TIMEOUT = 3_000;
 
+/** `acknowledged` is a running total. It and `unacknowledged` are 0 without the management API. */
+export type ConsumedQueue = Record<'ready' | 'consumers' | 'unacknowledged' | 'acknowledged', number>;
+
 /**
- * Reads queue depths using the management API and the connection opened by `listenToAttempts`. All methods except `readQueue` resolve with
- * undefined if the broker or the API does not respond.
+ * Reads queue depths using the management API and the connection opened by `listenToAttempts`. If the broker or the API does not respond,
+ * `readQueue` and `readConsumed` reject, and the other methods resolve with undefined.
  */
 export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   let connection: BrokerConnection | undefined;
@@ -39,17 +43,34 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   const readyIn = async (queue: Name) =>
     connection && inTime(readQueueDepth(connection, queue), responseTimeout(TIMEOUT));
   const inFlightOf = (queue: Name) => readInFlight(rabbitmq.replication.management, realName(rabbitmq, queue));
+  async function stateOf(queue: Name) {
+    const state = connection && (await inTime(readQueue(connection, queue), responseTimeout(TIMEOUT)));
+    if (!state) throw new BrokerUnavailableError('the broker does not respond');
+    return state;
+  }
   return {
     onConnection: (current: BrokerConnection | undefined): void => {
       connection = current;
     },
     /** Counts a queue's ready messages. */
     readyIn,
-    /** Returns a queue's state. Unlike the other methods, this rejects if the broker does not respond. */
-    async readQueue(queue: Name) {
-      const state = connection && (await inTime(readQueue(connection, queue), responseTimeout(TIMEOUT)));
-      if (!state) throw new BrokerUnavailableError('the broker does not respond');
-      return state;
+    readQueue: stateOf,
+    /** Reads the queues that our processes should consume, by name. Only the management API knows those that no consumer has registered. */
+    async readConsumed(): Promise<Map<string, ConsumedQueue>> {
+      const pattern = `^\\Q${rabbitmq.prefix}\\E(primary_queue|kafka_events|(lane|intake)_.+)$`;
+      const listed =
+        (await inTime(listQueues(rabbitmq.replication.management, pattern), responseTimeout(TIMEOUT))) ?? [];
+      const registered = [...(await findConsumed()), ATTEMPT_LOG_QUEUE].map((queue) => realName(rabbitmq, queue));
+      const states = new Map<string, ConsumedQueue>();
+      for (const name of new Set([...registered, ...listed.map((one) => one.name)])) {
+        const { unacknowledged = 0, acknowledged = 0 } = listed.find((one) => one.name === name) ?? {};
+        try {
+          states.set(name, { ...(await stateOf(name)), unacknowledged, acknowledged });
+        } catch (error) {
+          if (replyCodeOf(error) === undefined) throw error;
+        }
+      }
+      return states;
     },
     /** Counts a queue's unacknowledged messages. */
     inFlightOf,

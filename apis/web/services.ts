@@ -1,5 +1,6 @@
 import type { AttemptLog } from '../../db/attempt-log/attempt-log.ts';
 import type { UserSessions } from '../../db/destination/access/user-sessions.ts';
+import type { Standstill } from '../../db/destination/status/waiting-work.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
@@ -7,11 +8,23 @@ import type { RecordContext } from '../../messages/record.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
+import type { ProcessReport } from '../../runtime/reports.ts';
 import type { SourceApi } from './configuration.ts';
 import type { Guard } from './access/guard.ts';
 import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
 import type { SchedulerCounts } from './scheduler/counts.ts';
+
+/** The findings of `status/monitor.ts`. */
+export interface Monitored {
+  /** Why the destination takes no writes. */
+  unwritable?: string | undefined;
+  /** Why the broker blocks publishing. */
+  alarm?: string | undefined;
+  reports: readonly ProcessReport[];
+  /** Undefined if the search for them keeps failing. */
+  standstills: readonly Standstill[] | undefined;
+}
 
 /** Dependencies shared by the web process's routes and worker. */
 export interface Services {
@@ -33,6 +46,8 @@ export interface Services {
   queues: Omit<QueueDepths, 'onConnection'>;
   /** Counts the messages in the scheduler. With a large backlog, the result is cached for up to 30 seconds. */
   readSchedulerCounts: () => Promise<SchedulerCounts>;
+  /** `probeWrites` resolves with the reason why the destination takes no writes, if any. */
+  monitor: { read: () => Promise<Monitored>; probeWrites: () => Promise<string | undefined> };
   /** Persists attempt records. */
   record: RecordContext['record'];
   /** Publishes tickets for new messages in the background. */

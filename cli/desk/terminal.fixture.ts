@@ -3,7 +3,7 @@ import { createWebClient } from './client.ts';
 import { createTerminal, type Terminal } from './terminal.ts';
 
 /** Runs the action of a command against the web process at `url`. Resolves with its exit code and its standard output. */
-export async function runAction(url: string, action: (terminal: Terminal) => Promise<number>, json = false) {
+export async function runAction(url: string, action: (terminal: Terminal) => Promise<number>, json = false, env = {}) {
   const chunks: Buffer[] = [];
   const stdout = new Writable({
     write(chunk: Buffer, _, done) {
@@ -12,6 +12,6 @@ export async function runAction(url: string, action: (terminal: Terminal) => Pro
     },
   });
   const streams = { stdout, stderr: { write: () => true } };
-  const code = await action({ ...createTerminal(createWebClient({}, url), { json }, streams), width: Infinity });
+  const code = await action({ ...createTerminal(createWebClient(env, url), { json }, streams), width: Infinity });
   return { code, text: Buffer.concat(chunks).toString() };
 }

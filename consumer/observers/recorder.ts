@@ -38,6 +38,7 @@ export function createRecorder(options: {
   /** Records go through the queue until this time. */
   let detourUntil = 0;
   let isPrepared = false;
+  let outage: string | undefined;
 
   const write = async (records: readonly AttemptRecord[], texts?: readonly string[]): Promise<void> => {
     let refused = await attemptLog.write(records, texts);
@@ -70,10 +71,12 @@ export function createRecorder(options: {
     const onFailure = (error: unknown, failures: number) => {
       if (!(error instanceof AttemptLogUnavailableError)) throw error;
       failed = failures;
+      outage = `attempt records wait in their queue: ${error.message}`;
       metrics.attemptLogAway.set(1);
       logger.warn({ err: error }, 'the attempt log is unavailable, records wait in their queue');
     };
     await retry(operation, { stop, onFailure });
+    outage = undefined;
     metrics.attemptLogAway.set(0);
     if (failed > 0) logger.info('the attempt log is available again');
     detourUntil = 0;
@@ -115,6 +118,7 @@ export function createRecorder(options: {
   };
 
   return {
+    outage: (): string | undefined => outage,
     /** Resolves once the records are durable, either in the log or in the queue. Rejects if `publish` fails. */
     listener: async (records: WrittenRecords, publish: Publish): Promise<void> => {
       if (await isWritten(records)) return;

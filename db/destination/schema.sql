@@ -210,6 +210,12 @@ CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at,
 CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);
 CREATE INDEX operations_with_body ON ingestion.operations USING gin (message_ids) WHERE (body IS NOT NULL);
 
+CREATE TABLE ingestion.process_reports (
+  id uuid NOT NULL, process text NOT NULL, reason text, since timestamp with time zone NOT NULL,
+  seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT process_reports_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.queue_readers (
   source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,
   CONSTRAINT queue_readers_pkey PRIMARY KEY (source)
@@ -295,6 +301,12 @@ CREATE TABLE ingestion.verifications (
   source text NOT NULL, table_name text NOT NULL, began_at timestamp with time zone NOT NULL,
   ended_at timestamp with time zone NOT NULL DEFAULT now(), result jsonb NOT NULL, kind text NOT NULL DEFAULT ''::text,
   CONSTRAINT verifications_pkey PRIMARY KEY (source, table_name, kind)
+);
+
+CREATE TABLE ingestion.waiting_work (
+  place text NOT NULL, name text NOT NULL, progress text NOT NULL, queued bigint NOT NULL, allowed interval NOT NULL,
+  since timestamp with time zone NOT NULL DEFAULT now(), seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT waiting_work_pkey PRIMARY KEY (place, name)
 );
 
 CREATE TABLE ingestion.notifications (

@@ -56,6 +56,10 @@ export async function webApp(kinds: Kinds, services: Partial<Parameters<typeof c
     maxClients: 1,
     queues: unused,
     readSchedulerCounts: () => Promise.resolve({ backlogs: [], scheduled: [], blocked: [] }),
+    monitor: {
+      read: () => Promise.resolve({ reports: [], standstills: [] }),
+      probeWrites: () => Promise.resolve(undefined),
+    },
     record: unused,
     tickets: unused,
     repeats: unused,

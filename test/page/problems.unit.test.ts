@@ -34,6 +34,20 @@ type Case = [verdict: 'ok' | 'unknown' | 'warning' | 'problem', key: string | nu
 const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blocked'>, Case> = {
   check_failed: ['unknown', 'check_failed', { drift: undefined }, { scheduler: undefined }],
   broker_unavailable: ['problem', 'broker_unavailable', noBroker],
+  broker_blocked: ['problem', 'broker_blocked', { alarm: DETAIL }, noBroker],
+  destination_unwritable: ['problem', 'destination_unwritable', { unwritable: DETAIL }],
+  not_ready: [
+    'problem',
+    'not_ready:consumer',
+    { reports: [{ id: '1', process: 'consumer', reason: DETAIL, since: EARLIER }] },
+    noBroker,
+  ],
+  stalled: [
+    'problem',
+    'stalled:copies',
+    { standstills: [{ place: 'lane', name: 'copies', since: new Date(EARLIER) }] },
+    noConsumer,
+  ],
   source_unavailable: ['problem', 'source_unavailable:crm', silent],
   source_outdated: ['warning', 'source_outdated:crm', { answer: { outdated: DETAIL } }, silent],
   queue_unavailable: [

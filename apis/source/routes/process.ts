@@ -2,6 +2,7 @@ import Type from 'typebox';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { nullable } from '../../../runtime/nullable.ts';
+import { ProcessReport } from '../../../runtime/reports.ts';
 import { Run } from '../publishing.ts';
 import type { SourceServices } from '../source.ts';
 import { Addition, TableState } from '../../../tables/read/table-state.ts';
@@ -56,6 +57,9 @@ const STATE = {
     }),
   ),
   rabbitmq_prefix: Type.Optional(Type.String({ description: 'The setting RABBITMQ_PREFIX, unless it is empty.' })),
+  report: Type.Optional(
+    Type.Object(ProcessReport.properties, { description: 'Why this process cannot publish. Missing if it can.' }),
+  ),
   imports: Empty,
   finished_imports: Empty,
 };
@@ -63,7 +67,7 @@ const STATE = {
 /** `/v0/process`: routes to publish rows, monitor progress and release a stuck run. */
 export function registerProcess(
   app: HttpServer,
-  { system, database, inlet, lease, api, publishing, prefix, lags }: SourceServices,
+  { system, database, inlet, lease, api, publishing, prefix, lags, report }: SourceServices,
 ): void {
   const tags = ['process'];
   const runSchema = {
@@ -101,6 +105,7 @@ export function registerProcess(
     const [own, { rows, unpublished, tables = [], stopped = [], dropped = [], added = [], outdated }] =
       await Promise.all([api.status?.read(), inlet.counts()]);
     const run = publishing.latest();
+    const reported = report?.();
     return {
       system,
       state,
@@ -119,6 +124,7 @@ export function registerProcess(
       ...(dropped.length > 0 && { dropped }),
       ...(outdated && { outdated }),
       ...(added.length > 0 && { added }),
+      ...(reported && { report: reported }),
       ...(prefix && { rabbitmq_prefix: prefix }),
       imports: [],
       finished_imports: [],

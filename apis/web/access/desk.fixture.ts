@@ -1,6 +1,7 @@
 import { onTestFinished } from 'vitest';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { addUser, USER_ROLES, type UserRole } from '../../../db/destination/access/users.ts';
+import { createWriteProbe } from '../../../db/destination/status/reports.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import config from '../../../ingestion.config.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -47,6 +48,7 @@ export async function createDesk(
     pool,
     logger,
     passwords,
+    monitor: { probeWrites: createWriteProbe(pool) },
     login: { signingSecret: SIGNING_SECRET, sessionTtl: 900_000, reading: 'anyone', loginsPerMinute: 1_000, ...login },
   });
   registerSignUp(app, { signUp });

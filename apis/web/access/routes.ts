@@ -36,7 +36,11 @@ declare module 'fastify' {
   }
 }
 
-export type LoginServices = Pick<Services, 'pool' | 'logger'> & { passwords: Passwords; login: LoginOptions };
+export type LoginServices = Pick<Services, 'pool' | 'logger'> & {
+  monitor: Pick<Services['monitor'], 'probeWrites'>;
+  passwords: Passwords;
+  login: LoginOptions;
+};
 type RouteServices = LoginServices & { refusals: Refusals; guard: Guard; sessions: Sessions };
 
 /** Creates and logs in an account with no desk access. Counts toward the login rate limit. May reject with a 409 or 429 `ApiError`. */
@@ -152,6 +156,13 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;
   };
 
+  const logIn = async (user: User, address: string) => {
+    const mayRead = user.role !== 'customer' && user.disabledAt === null;
+    if (!mayRead || !(await services.monitor.probeWrites())) return open(user, address);
+    const session = sessions.openUnstored(user, login.sessionTtl);
+    return { ...shownSession(session), token: session.token };
+  };
+
   const loginSchema = {
     tags: ['login'],
     summary: 'Log in',
@@ -166,7 +177,7 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
     // Check the password even for an unknown user, so that timing does not reveal which names exist.
     const isRight = await passwords.matches(password, user?.passwordHash);
-    const session = user && isRight ? await onDestination(() => open(user, request.ip)) : undefined;
+    const session = user && isRight ? await onDestination(() => logIn(user, request.ip)) : undefined;
     if (session === undefined) {
       const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
       throw refusals.refuse(request, refusal, user?.name, 'login_refused');

@@ -1,5 +1,6 @@
+import { createHmac, randomUUID } from 'node:crypto';
 import jwt from '@fastify/jwt';
-import { readSession, type SessionOfUser } from '../../../db/destination/access/users.ts';
+import { findUser, readSession, type SessionOfUser, type User } from '../../../db/destination/access/users.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination } from '../requests.ts';
@@ -13,7 +14,13 @@ const AUDIENCE = 'order-ingestion/desk';
 interface Claims {
   sub: string;
   jti: string;
+  exp: number;
+  /** Only set if the session could not be stored. It changes with the user's password. */
+  unstored?: string;
 }
+
+/** How long a session lasts that could not be stored, in milliseconds. It is short, because a logout cannot end it. */
+const UNSTORED_TTL = 5 * 60_000;
 
 /** Authenticates password logins. The session is looked up in the database on every request, so a logout takes effect immediately in all processes. */
 export async function createSessions(app: HttpServer, pool: Pool, signingSecret: string) {
@@ -28,6 +35,20 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     },
   });
 
+  const stampOf = ({ passwordHash }: User) =>
+    createHmac('sha256', signingSecret).update(passwordHash).digest('base64url');
+  const tokenOf = (
+    { id, name, expiresAt }: Pick<SessionOfUser, 'id' | 'name' | 'expiresAt'>,
+    unstored?: string,
+  ): string => app.jwt.sign({ sub: name, jti: id, exp: Math.floor(expiresAt.getTime() / 1000), unstored });
+
+  async function readUnstored({ sub: name, jti: id, exp, unstored }: Claims): Promise<SessionOfUser> {
+    const user = await findUser(pool, name);
+    const isOpen = user?.disabledAt === null && stampOf(user) === unstored;
+    const expiresAt = new Date(exp * 1000);
+    return { id, name, role: 'viewer', expiresAt, renewableUntil: expiresAt, isOpen };
+  }
+
   const authenticator: Authenticator = async (request) => {
     const token = tokenIn(request);
     if (token === undefined) return undefined;
@@ -41,7 +62,13 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     const id = claims?.jti ?? '';
     if (!isMessageId(id))
       throw new BadCredentials('TOKEN_INVALID', 'This token was not issued by this server. Log in again.');
-    const session = await onDestination(() => readSession(pool, id));
+    const session = await onDestination(() => (claims?.unstored ? readUnstored(claims) : readSession(pool, id)));
+    if (claims?.unstored && request.method !== 'GET')
+      throw new BadCredentials(
+        'SESSION_ENDED',
+        'This session can only read, because the destination took no writes at the login. Log in again once it does.',
+        session?.name,
+      );
     if (session?.isOpen !== true || session.name !== claims?.sub)
       throw new BadCredentials('SESSION_ENDED', 'Your session has ended. Log in again.', session?.name);
     return { name: session.name, role: session.role, expiresAt: session.expiresAt, session };
@@ -49,8 +76,13 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
 
   return {
     authenticator,
-    tokenOf: ({ id, name, expiresAt }: Pick<SessionOfUser, 'id' | 'name' | 'expiresAt'>): string =>
-      app.jwt.sign({ sub: name, jti: id, exp: Math.floor(expiresAt.getTime() / 1000) }),
+    tokenOf,
+    /** Lets a viewer or operator see what is wrong while the destination takes no writes. The session can only read. */
+    openUnstored(user: User, ttl: number) {
+      const expiresAt = new Date(Date.now() + Math.min(ttl, UNSTORED_TTL));
+      const session = { id: randomUUID(), name: user.name, role: 'viewer' as const, expiresAt };
+      return { ...session, token: tokenOf(session, stampOf(user)) };
+    },
   };
 }
 export type Sessions = Awaited<ReturnType<typeof createSessions>>;

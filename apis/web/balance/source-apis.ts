@@ -4,6 +4,7 @@ import { fieldsOf } from '../../../messages/body.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { ProcessReport } from '../../../runtime/reports.ts';
 import { ApiError } from '../../http/errors.ts';
 import { Addition, TableState } from '../../../tables/read/table-state.ts';
 import type { SourceApi } from '../configuration.ts';
@@ -23,6 +24,7 @@ const SourceAnswer = Type.Object({
   unpublished: Type.Integer(),
   rabbitmq_prefix: Type.Optional(Type.String()),
   outdated: Type.Optional(Type.String()),
+  report: Type.Optional(ProcessReport),
   /** Missing in releases before 1.3.0. */
   stopped: Type.Optional(Type.Array(StoppedTable)),
   dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),
@@ -43,14 +45,16 @@ export async function readSource(api: SourceApi): Promise<SourceAnswer> {
   return answer;
 }
 
-/** Queries all sources in parallel. Unreachable sources map to undefined. */
+/** Queries all sources in parallel. Unreachable sources map to undefined, and their reasons are put in `errors`. */
 export async function readSources(
   apis: readonly SourceApi[],
   logger: Logger,
+  errors?: Map<string, string>,
 ): Promise<Map<string, SourceAnswer | undefined>> {
   const answers = apis.map(async (api) => {
     const answer = await readSource(api).catch((err: unknown) => {
       logger.debug({ err, system: api.system }, 'a source API does not respond');
+      errors?.set(api.system, reasonOf(err));
       return undefined;
     });
     return [api.system, answer] as const;

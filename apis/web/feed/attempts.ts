@@ -3,10 +3,10 @@ import { endedEarly, stepRecordOf, type AttemptRecord } from '../../../messages/
 import { claimedSource } from '../../../messages/body.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { readRecords, readTally, type Tally } from '../../../rabbitmq/attempt-records.ts';
-import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.ts';
+import { type BrokerAccess, type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
 import { declareTopology } from '../../../rabbitmq/declare.ts';
-import { type Subscription, subscribeToAttempts } from '../../../rabbitmq/subscription.ts';
-import { webTopology } from '../../../rabbitmq/topology.ts';
+import { type Subscription, subscribeToExchange } from '../../../rabbitmq/subscription.ts';
+import { ATTEMPTS_EXCHANGE, webTopology } from '../../../rabbitmq/topology.ts';
 import { unlessAborted } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -23,6 +23,7 @@ const MESSAGES_AT_ONCE = 4;
 
 interface ListenerOptions {
   onAttempts?: () => void;
+  onConnection?: (connection: BrokerConnection) => void;
   rabbitmq: BrokerAccess;
   kinds: Kinds;
   feed: Feed;
@@ -41,8 +42,9 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
     const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'web' });
     try {
       await declareTopology(connection, webTopology(connection), logger);
-      const subscription = await subscribeToAttempts(connection);
+      const subscription = await subscribeToExchange(connection, ATTEMPTS_EXCHANGE);
       queues.onConnection(connection);
+      options.onConnection?.(connection);
       works();
       feed.connection('broker', 'up', Date.now());
       metrics.brokerAway.set(0);

@@ -11,11 +11,11 @@ import type { Services } from '../services.ts';
 import type { Facts } from '../status/facts.ts';
 import { timingOf } from './decide.ts';
 import { deliverNext } from './deliver.ts';
-import { watchDestination } from './outage.ts';
+import { type Outage, watchDestination } from './outage.ts';
 import { planNotifications } from './plan.ts';
 import { selectProblems } from './select.ts';
 
-interface NotifierOptions extends Pick<Services, 'pool' | 'kinds' | 'metrics' | 'logger'> {
+interface NotifierOptions extends Pick<Services, 'monitor' | 'kinds' | 'metrics' | 'logger'> {
   channels: readonly ConfiguredChannel[];
   destinationUrl: string;
   deskUrl: () => string | undefined;
@@ -53,9 +53,18 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
     };
     return selectProblems(await unlessAborted(options.readFacts(), timeout).catch(log));
   }
-  // Probe through the request pool, because its short timeouts also detect a hung server.
-  const probe = async () => !(await options.pool.query('select').catch(() => false));
-  const isDown = shareReading(probe, () => 0);
+  async function findOutage(): Promise<Outage | undefined> {
+    try {
+      const detail = await unlessAborted(
+        options.monitor.probeWrites(),
+        AbortSignal.timeout(responseTimeout(CHECK_TIMEOUT)),
+      );
+      return detail ? { type: 'destination_unwritable', detail } : undefined;
+    } catch {
+      return { type: 'destination_unavailable' };
+    }
+  }
+  const probe = shareReading(findOutage, () => 0);
   const context = { ...options, pool, checkHealth, stop: interrupting.signal };
 
   const tasks = createTasks(logger);
@@ -81,7 +90,7 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
       return { nextIn: INTERVAL + Math.min(4 * (performance.now() - began), 30_000) };
     });
     startOnceReady(`deliver notifications for ${name}`, 1_000, () => deliverNext(context, channel));
-    const runOnce = watchDestination(context, channel, isDown);
+    const runOnce = watchDestination(context, channel, probe);
     tasks.start({ name: `watch the destination for ${name}`, interval: INTERVAL, runOnce });
   }
   return {

@@ -48,7 +48,8 @@ export const planNotifications = (
     const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, tracked });
     const found = [
       ...counts.map((count) => digestOf(count, kinds)),
-      ...health.found.filter(({ problem }) => isWanted(problem)),
+      // outage.ts reports the destination's own problems.
+      ...health.found.filter(({ problem }) => isWanted(problem) && problem.type !== 'destination_unwritable'),
     ];
     const { after, notifications } = decide(before, { ...check, found, absenceOf }, timing);
     await endCheck(client, channel.name, {

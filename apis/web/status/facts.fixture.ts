@@ -52,7 +52,14 @@ export function factsWith(changes: Changes = {}): Facts {
   const answer = { system: 'crm', state: 'idle', rows: 100, unpublished: 0, tables: [COUNTS], ...changes.answer };
   const { answers = new Map([['crm', answer]]), verifications = verified({ missing: 1, dead: 1 }) } = changes;
   const tables = factsOfTables({ answers, verifications, known: [TABLE], states: [] }, kinds);
-  const parts = { scheduler: new Map(), drift: [], balance: balanceWith() };
+  const parts = {
+    scheduler: new Map(),
+    drift: [],
+    balance: balanceWith(),
+    reports: [],
+    standstills: [],
+    sourceErrors: new Map(),
+  };
   return { now: NOW, kinds: [kind], lanes: [lane], tables, sources, answers, verifications, ...parts, ...changes };
 }
 

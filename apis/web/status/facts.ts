@@ -16,13 +16,15 @@ import { currentName } from '../by-kind.ts';
 import { receivingSourcesOf } from '../plugin.ts';
 import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
 import { showSchedules } from '../scheduler/schedules.ts';
-import type { Services } from '../services.ts';
+import type { Monitored, Services } from '../services.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
 import type { KindOverview } from './schema.ts';
 import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
 
-export interface Facts extends Pick<TableReads, 'answers' | 'verifications'>, Pick<Services, 'sources'> {
+export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifications'>, Pick<Services, 'sources'> {
   now: Date;
+  /** Why each source last failed to answer. */
+  sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
   lanes: readonly LaneFacts[];
   tables: readonly TableFacts[];
@@ -40,14 +42,17 @@ const sharedFor = (factor: number, shortest: number, longest: number) => (took: 
 const MAX_UNKNOWN = 50;
 
 /** Creates the readers shared by routes, metrics and notifications. Each reader rejects if the destination cannot be read. */
-export async function createHealth(services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources'>) {
+export async function createHealth(
+  services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources' | 'monitor'>,
+) {
   const { pool, kinds, sources = {}, sourceApis, logger } = services;
   // Sources report schema-qualified table names, so qualify these names too.
   const named = Object.entries(sources).flatMap(([source, { attached }]) =>
     (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
   );
   const readKinds = createKindReader(services);
-  const readAnswers = shareReading(() => readSources(sourceApis, logger), sharedFor(5, 1_500, 10_000));
+  const sourceErrors = new Map<string, string>();
+  const readAnswers = shareReading(() => readSources(sourceApis, logger, sourceErrors), sharedFor(5, 1_500, 10_000));
   const readDrifts = shareReading(
     () => withClient(pool, (client) => readDrift(client, kinds)),
     sharedFor(30, 0, 60_000),
@@ -73,7 +78,10 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
     // Run this query first, so that a destination outage causes one error rather than one per reader.
     const verifications = await readVerifications<TableResult>(pool);
     const reading = [readKinds(), readAnswers(), parts.scheduler(), parts.drift(), parts.balance()] as const;
-    const [reads, answers, scheduler, drift, balance] = await Promise.all(reading);
+    const [reads, answers, scheduler, drift, balance, monitored] = await Promise.all([
+      ...reading,
+      services.monitor.read(),
+    ]);
 
     const { kinds: all, lanes } = factsOfKinds(reads, services);
     const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
@@ -88,7 +96,8 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
       return omitted.has(one.kind) ? [] : { ...one, top_cause: cause ?? null, ...(schedule && { schedule }) };
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
-    return { now: new Date(), kinds: shown, lanes, tables, sources, answers, verifications, scheduler, drift, balance };
+    const ofSources = { tables, sources, answers, sourceErrors, verifications };
+    return { ...monitored, ...ofSources, now: new Date(), kinds: shown, lanes, scheduler, drift, balance };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };
 }

@@ -1,4 +1,5 @@
 // Groups problems by kind and table, for the home page and the `status` command.
+import { inTime } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
@@ -8,6 +9,9 @@ import type { Finding } from './rule.ts';
 import { Overview, type Problem } from './schema.ts';
 import type { TableFacts } from './tables.ts';
 
+/** In milliseconds. */
+const EXPLAIN_TIMEOUT = 3_000;
+
 const schema = {
   tags: ['messages'],
   summary: 'Say whether anything is wrong, for each kind and each attached table',
@@ -16,8 +20,14 @@ const schema = {
   response: { 200: Overview },
 };
 
-export function registerOverview(app: HttpServer, { guard }: Services, readFacts: () => Promise<Facts>): void {
-  app.get('/v0/overview', { onRequest: guard.reading, schema }, async () => overviewOf(await onDestination(readFacts)));
+export function registerOverview(app: HttpServer, { guard, monitor }: Services, readFacts: () => Promise<Facts>): void {
+  // Requests whose commits hang can take all connections. The reason for that is more useful than our timeout.
+  async function explain(cause: unknown): Promise<never> {
+    const reason = await inTime(monitor.probeWrites(), EXPLAIN_TIMEOUT).catch(() => undefined);
+    throw reason ? new Error(reason) : cause;
+  }
+  const read = () => onDestination(() => readFacts().catch(explain));
+  app.get('/v0/overview', { onRequest: guard.reading, schema }, async () => overviewOf(await read()));
 }
 
 export function overviewOf(facts: Facts): Overview {
@@ -64,6 +74,6 @@ function problemOf(found: Finding): Problem {
   const rule = RULES[found.type];
   const { type: code, severity = rule.severity, count, since, detail } = found;
   const text = rule.text?.(found) ?? `${rule.summary(found)}. ${detail ?? ''}`.trim();
-  const name = found.table ?? found.lane ?? found.queue ?? found.source;
+  const name = found.table ?? found.lane ?? found.queue ?? found.source ?? found.process ?? found.operation;
   return { code, severity, text, name, count, since, detail, section: rule.section } as Problem;
 }

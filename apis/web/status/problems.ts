@@ -7,14 +7,24 @@ import { explainDifference } from '../balance/verdict.ts';
 import { groupedBy } from '../by-kind.ts';
 import type { Facts } from './facts.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
-import { eachKind, eachLane, eachSource, ifAny, kindsOf, overIf, overInLane, overInSource, rule } from './rule.ts';
+import {
+  eachKind,
+  eachLane,
+  eachSource,
+  ifAny,
+  kindsOf,
+  overIf,
+  overInLane,
+  overInSource,
+  rule,
+  STANDSTILL,
+} from './rule.ts';
+import { stalled } from './stalled.ts';
 
 /** A message or change counts as late after this many seconds. The alerts use the same threshold. */
 const LATE = 300;
 /** A kind is failing after this many failed attempts in a minute without a success. */
 const FAILURES = 10;
-/** These problems stall an entire lane. */
-const STANDSTILL: ProblemType[] = ['broker_unavailable', 'no_consumer', 'lane_held', 'lane_paused'];
 
 export const findProblems = (facts: Facts): Finding[] =>
   Object.entries(RULES).flatMap(([type, one]) => one.find(facts).map((found) => ({ type, ...found }) as Finding));
@@ -22,6 +32,8 @@ export const findProblems = (facts: Facts): Finding[] =>
 const number = (count: number) => count.toLocaleString('en-US');
 const isLate = (since: string | null, { now }: Facts): since is string =>
   since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
+const isBrokerDown = ({ lanes }: Facts) => lanes.some(({ consumers }) => consumers === null);
+const sentence = (reason: string) => reason.replace(/\.?$/, '.');
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
 
 /** Returns the stored `verify` results. Skips leftover results for tables that their source no longer lists. */
@@ -42,26 +54,69 @@ export const RULES: Record<ProblemType, Rule> = {
     absence: () => 'over',
     over: () => 'the destination database responds again',
   }),
+  destination_unwritable: rule({
+    severity: 'problem',
+    find: ({ unwritable: detail }) => (detail ? [{ kinds: [], detail }] : []),
+    summary: () => 'The destination database takes no writes',
+    text: ({ detail }) => `The destination database takes no writes: ${sentence(detail)}`,
+    absence: () => 'over',
+    over: () => 'the destination database takes writes again',
+  }),
   check_failed: rule({
     severity: 'unknown',
-    find: ({ scheduler, drift, balance }) => (scheduler && drift && balance ? [] : [{ kinds: [] }]),
+    find: (facts) =>
+      facts.scheduler && facts.drift && facts.balance && (facts.standstills || facts.unwritable || isBrokerDown(facts))
+        ? []
+        : [{ kinds: [] }],
     summary: () => 'The health check is incomplete. The log of the web process says why',
     absence: () => 'over',
     over: () => 'the health check is complete again',
   }),
   broker_unavailable: rule({
     severity: 'problem',
-    find: ({ lanes }) => (lanes.some(({ consumers }) => consumers === null) ? [{ kinds: [] }] : []),
+    find: (facts) => (isBrokerDown(facts) ? [{ kinds: [] }] : []),
     summary: () => 'The broker does not respond',
     absence: () => 'over',
     over: () => 'the broker responds again',
   }),
+  broker_blocked: rule({
+    severity: 'problem',
+    find: ({ alarm: detail }) => (detail ? [{ kinds: [], detail }] : []),
+    summary: () => 'The broker has a memory or disk alarm',
+    text: ({ detail }) => `RabbitMQ has raised an alarm, so ${detail}. Free memory or disk space on its nodes.`,
+    absence: (_, facts) => overIf(!isBrokerDown(facts)),
+    over: () => 'the broker accepts messages again',
+  }),
+  not_ready: rule({
+    severity: 'problem',
+    find({ reports, answers }) {
+      const all = [...reports, ...[...answers.values()].flatMap((answer) => answer?.report ?? [])];
+      const distinct = new Map(all.map((report) => [report.process, report]));
+      return [...distinct.values()].map(({ process, since, reason: detail = '' }) => ({
+        kinds: [],
+        process,
+        since,
+        detail,
+      }));
+    },
+    summary: ({ process }) => `Process ${process} is not ready`,
+    text: ({ process, detail }) => `Process ${process} is not ready: ${sentence(detail)}`,
+    absence: () => 'over',
+    over: ({ process }) => `process ${process} is ready again, or has stopped`,
+    many: ['# processes are not ready', '# processes are ready again, or have stopped'],
+    causes: ['destination_unwritable', 'broker_unavailable', 'broker_blocked'],
+  }),
   source_unavailable: rule({
     severity: 'problem',
     section: 'balance',
-    find: (facts) => eachSource(facts, (answer) => (answer ? [] : [{}])),
+    find: (facts) =>
+      eachSource(facts, (answer) => (answer ? [] : [{}])).map((found) => ({
+        ...found,
+        detail: facts.sourceErrors.get(found.source) ?? '',
+      })),
     summary: ({ source }) => `Source ${source} does not respond`,
-    text: ({ source }) => `The API of source ${source} does not respond, or cannot read its database.`,
+    text: ({ source, detail }) =>
+      `The API of source ${source} does not respond, or cannot read its database. ${detail}`.trim(),
     absence: overInSource,
     over: ({ source }) => `source ${source} responds again`,
     many: ['# sources do not respond', '# sources respond again'],
@@ -210,6 +265,7 @@ export const RULES: Record<ProblemType, Rule> = {
     over: ({ lane }) => `lane ${lane} has a consumer again`,
     many: ['# lanes have no consumer', '# lanes have a consumer again'],
   }),
+  stalled,
   lane_held: rule({
     severity: 'problem',
     section: 'lanes',
@@ -219,7 +275,7 @@ export const RULES: Record<ProblemType, Rule> = {
         ({ waits_for: detail, waits_since: since }) => detail !== null && since !== null && { detail, since },
       ),
     summary: ({ lane }) => `Lane ${lane} is held`,
-    text: ({ lane, detail }) => `Lane ${lane} waits for ${detail.replace(/\.$/, '')}.`,
+    text: ({ lane, detail }) => `Lane ${lane} waits for ${sentence(detail)}`,
     // Only a running lane proves recovery: a hold also disappears when its consumer exits, and a paused lane never probes the service.
     absence: (stored, facts) => overInLane(stored, facts, (lane) => lane.consumers && lane.paused_at === null),
     over: ({ lane }) => `lane ${lane} is no longer held`,

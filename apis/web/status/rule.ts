@@ -9,8 +9,17 @@ import type { Problem } from './schema.ts';
 export type ProblemType =
   Exclude<Problem['code'], 'not_watched'> | 'destination_unavailable' | 'groups_blocked' | 'schema_added';
 
+/** These problems stall an entire lane. */
+export const STANDSTILL: ProblemType[] = [
+  'broker_unavailable',
+  'broker_blocked',
+  'no_consumer',
+  'lane_held',
+  'lane_paused',
+];
+
 /** The fields that identify a problem. Don't reorder them: stored notification keys depend on this order. */
-export const SUBJECTS = ['lane', 'source', 'queue', 'table', 'column', 'kind'] as const;
+export const SUBJECTS = ['lane', 'source', 'queue', 'table', 'column', 'kind', 'process', 'operation'] as const;
 
 /** Only `detail` may include message or row content, because notifications store and send every other field. */
 export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &

@@ -1,3 +1,4 @@
+import { inTime } from '../../../runtime/abort.ts';
 import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
 export const TOKEN_ROLES = ['sender', 'viewer', 'operator'] as const;
@@ -21,15 +22,22 @@ const SELECT = `
 export const listTokens = (pool: Pool): Promise<ApiToken[]> =>
   rowsOf(pool, `${SELECT} order by lower(name), created_at`);
 
-/** Looks up a token by hash. For a valid token, also updates `last_used_at`, at most once a minute. */
+/** How long a request waits for the update of `last_used_at`, in milliseconds. */
+const UPDATE_TIMEOUT = 1_000;
+
+/** Looks up a token by hash. For a valid token, also updates `last_used_at`, at most once a minute, if the destination takes writes. */
 export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | undefined> {
-  const text = `
-    with used as (
-      update ingestion.api_tokens set last_used_at = now()
-       where hash = $1 and revoked_at is null and expires_at > now()
-         and (last_used_at is null or last_used_at < now() - interval '1 minute'))
-    ${SELECT} where hash = $1`;
-  return (await rowsOf<ApiToken>(pool, { name: 'use_token', text, values: [hash] }))[0];
+  const [token] = await rowsOf<ApiToken>(pool, {
+    name: 'use_token',
+    text: `${SELECT} where hash = $1`,
+    values: [hash],
+  });
+  if (token?.state === 'valid' && Date.now() - Number(token.lastUsedAt) > 60_000) {
+    const text = `update ingestion.api_tokens set last_used_at = now()
+                   where hash = (select hash from ingestion.api_tokens where hash = $1 for update skip locked)`;
+    await inTime(pool.query(text, [hash]), UPDATE_TIMEOUT).catch(() => undefined);
+  }
+  return token;
 }
 
 /** Returns false if a valid token already has this name (case-insensitive). An expired token's name can be reused. */

@@ -1,0 +1,88 @@
+// Looks for work that does not move, whatever the reason. A single look cannot tell a standstill from a busy moment or a deploy, so a task
+// records where work waits, together with a value that changes when it moves.
+import { type Activity, readActivity } from '../../../db/destination/activity.ts';
+import {
+  type DueWork,
+  noteSightings,
+  readDueWork,
+  type Sighting,
+} from '../../../db/destination/status/waiting-work.ts';
+import type { Lanes } from '../../../messages/lanes.ts';
+import { intakeQueue, laneQueue, realName } from '../../../rabbitmq/topology.ts';
+import { sumOf } from '../by-kind.ts';
+import type { ConsumedQueue } from '../queue-depths.ts';
+import type { Services } from '../services.ts';
+
+/** In milliseconds. It is longer than the sweeper and an expiring lease need by default, and short enough to report within a minute. */
+const ALLOWED = 44_000;
+
+export interface WorkReads extends DueWork {
+  activity: readonly Activity[];
+  /** Keyed by their names in the broker. */
+  queues: ReadonlyMap<string, ConsumedQueue>;
+  prefix: string;
+}
+
+/** Rejects if the destination or the broker does not respond. */
+export async function lookForWork(
+  { pool, queues, lanes }: Pick<Services, 'pool' | 'queues' | 'lanes'>,
+  prefix: string,
+) {
+  const reads = {
+    queues: await queues.readConsumed(),
+    ...(await readDueWork(pool)),
+    activity: await readActivity(pool),
+  };
+  await noteSightings(pool, sightingsOf({ ...reads, prefix }, lanes));
+}
+
+const sighting = (place: Sighting['place'], name: string, progress: unknown = '', more: Partial<Sighting> = {}) => ({
+  ...{ place, name, progress: JSON.stringify(progress), queued: 0, allowed: ALLOWED },
+  ...more,
+});
+
+export function sightingsOf(reads: WorkReads, lanes: Lanes): Sighting[] {
+  // Consumers of release 1.3.0 never confirm a kind. They only list it in its lane.
+  const listed = new Set(reads.lanes.flatMap(({ kinds }) => kinds));
+  return [
+    ...[...reads.queues].flatMap(([name, { ready, consumers }]) =>
+      ready > 0 && consumers === 0 ? sighting('queue', name, '', { queued: ready }) : [],
+    ),
+    ...reads.kinds.flatMap(({ kind, servedAt }) =>
+      servedAt === null && listed.has(kind) ? [] : sighting('kind', kind, servedAt),
+    ),
+    ...reads.lanes.flatMap((lane) => inLane(lane, reads, lanes)),
+    ...reads.operations.map(({ id, progress }) => sighting('operation', id, progress)),
+  ];
+}
+
+function inLane(lane: DueWork['lanes'][number], reads: WorkReads, lanes: Lanes): Sighting[] {
+  const { name } = lane;
+  const names = new Set([...lanes.namesIn(name), ...lanes.unknownAmong(lane.kinds)]);
+  const kinds = reads.kinds.filter(({ kind }) => names.has(kind));
+  const activity = reads.activity.filter(({ kind }) => names.has(kind));
+  const [own, intake] = [laneQueue(name), intakeQueue(name)].map((queue) => reads.queues.get(realName(reads, queue)));
+  const lastAttempt = Math.max(0, ...activity.map(({ activeAt }) => Number(activeAt)));
+  const found: Sighting[] = [];
+  if (intake?.consumers && intake.ready + intake.unacknowledged > 0) {
+    const progress = [lastAttempt, sumOf(kinds, 'waiting'), intake.acknowledged];
+    found.push(sighting('intake', realName(reads, intakeQueue(name)), progress, { queued: intake.ready }));
+  }
+  if (lane.mustWait) return found;
+
+  const allowed = ALLOWED + (lanes.all.get(name)?.rate?.milliseconds ?? 0);
+  const { ready = 0, unacknowledged = 0, acknowledged = 0 } = own?.consumers ? own : {};
+  const inFlight = sumOf(activity, 'inFlight');
+  const isRunning = lane.hasLeases || kinds.some((kind) => kind.isRunning) || (reads.hasClaims && inFlight > 0);
+  const due = kinds.filter(({ firstDue }) => firstDue !== null);
+  if (!isRunning && (lane.isRunnable || due.length + ready + unacknowledged + inFlight > 0)) {
+    // Duplicates and messages for later move without an attempt.
+    const oldest = Math.min(...activity.map(({ oldestAt }) => oldestAt?.getTime() ?? Infinity));
+    const progress = [lastAttempt, lane.firstPending, oldest, due.length > 0 || acknowledged];
+    found.push(sighting('lane', name, progress, { queued: ready, allowed }));
+  }
+  // A message can be left behind while its lane works on others. Its ticket is not just queued if the queue is empty.
+  if (ready === 0 && due.length > 0)
+    found.push(sighting('overdue', name, due.map(({ firstDue }) => firstDue).sort()[0], { allowed }));
+  return found;
+}
