@@ -22,7 +22,7 @@ export const attach = new Command('attach')
   .option('--allow-publications', 'continues although a publication of logical replication will include our tables')
   .addHelpText(
     'after',
-    `${permissions}\nTables that are already attached keep their waiting changes. Their triggers are completed and brought up to date.\nWithout tables, the command updates all attached ones.`,
+    `${permissions}\nTables that are already attached keep their waiting changes. Their triggers are repaired and brought up to date.\nWithout tables, the command updates all attached ones.`,
   )
   .action(async (url: string, given: string[], options: AttachOptions) => {
     const plans = await import('../tables/capture/attach.ts');
@@ -54,8 +54,9 @@ export const attach = new Command('attach')
         );
       warn(publications);
       if (tables.length > 0 && steps.some(({ addsTables }) => addsTables)) warn([warnings.PARTIAL_DUMPS]);
-      if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
-      else if (dryRun) print(asScript([...steps, await plans.planGrants(client, tables)]));
+      if (dryRun && (steps.length > 0 || (await plans.lacksGrants(client))))
+        print(asScript([...steps, await plans.planGrants(client, tables)]));
+      else if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
       else {
         await runPlan(client, steps);
         print(`Attached: ${tables.join(', ') || 'the database'}`);

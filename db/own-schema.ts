@@ -1,4 +1,7 @@
+import { join } from 'node:path';
 import pg from 'pg';
+import { CodedError } from '../runtime/logger.ts';
+import { listSqlFolder, readSqlFile } from '../runtime/package-files.ts';
 import { findFiles, listRun, type Migrations, noteRun, requireFormat, type Step } from './migrate.ts';
 import { hasRow, relationExists, rowsOf } from './pool.ts';
 import { KEEP_PUBLIC_FIRST } from './search-path.ts';
@@ -32,6 +35,8 @@ export async function findOwnSteps(
   { schema, folder, shownAs, released }: OwnTables,
 ): Promise<Step[]> {
   const run = await listRun(client, schema);
+  if (!run.has(released.first) && !released.run.has(released.first))
+    await refuseTakenNames(client, schema, folder, released.first);
   const isReleased = run.size === 0 && released.run.has(released.first);
   const previous = isReleased ? await findSchema(client, released.tables[0]) : schema;
   await requireFormat(client, `${previous}.store_format`);
@@ -71,6 +76,33 @@ export async function findOwnSteps(
   if (!first || schema !== 'ingestion') return steps;
   return [{ ...first, run: () => client.query(KEEP_PUBLIC_FIRST).then(first.run) }, ...others];
 }
+
+/** Rejects if a schema in which we have created nothing yet has a table or function that our migrations would use or replace. */
+async function refuseTakenNames(client: pg.Client, schema: string, folder: string, first: string): Promise<void> {
+  const existing = await rowsOf<{ name: string; isHidden: boolean }>(
+    client,
+    `select relname as name, not (has_schema_privilege(relnamespace, 'usage') and has_table_privilege(oid, 'select')) as "isHidden"
+       from pg_class where relnamespace = to_regnamespace($1) and relkind not in ('i', 'I', 'c')
+      union select proname, false from pg_proc where pronamespace = to_regnamespace($1) order by 1`,
+    [schema],
+  );
+  // If we may not read the history, the objects may well be ours. The first migration then fails and says which permission is missing.
+  if (existing.length === 0 || existing.some(({ name, isHidden }) => name === 'migrations' && isHidden)) return;
+  const needed = new Set<string | undefined>(['migrations']);
+  for (const file of await listSqlFolder(folder))
+    for (const [, name] of (await readSqlFile(join(folder, file))).matchAll(CREATED_NAME)) needed.add(name);
+  const taken = existing.flatMap(({ name }) => (needed.has(name) ? `${schema}.${name}` : []));
+  // Another process may have just run the migrations.
+  if (taken.length === 0 || (await listRun(client, schema)).has(first)) return;
+  throw new CodedError(
+    'MIGRATION_FAILED',
+    `schema ${schema} has objects that order-ingestion did not create, but whose names it needs: ${taken.join(', ')}. ` +
+      'Nothing was changed. Rename them, move them to another schema, or use another database',
+  );
+}
+
+const CREATED_NAME =
+  /^create (?:or replace |unlogged )?(?:table|view|sequence|function) (?:if not exists )?(?:\w+\.)?(\w+)/gim;
 
 /** Resolves a table through the user's `search_path` and returns its quoted schema name. */
 async function findSchema(client: pg.Client, table: string): Promise<string> {

@@ -2,7 +2,7 @@ import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { readSqlFile } from '../../runtime/package-files.ts';
 import { hasRow, rowsOf } from '../../db/pool.ts';
-import { KEEP_PUBLIC_FIRST, PREFERS_OUR_SCHEMA } from '../../db/search-path.ts';
+import { KEEP_PUBLIC_FIRST } from '../../db/search-path.ts';
 import {
   type Attachment,
   attachmentOf,
@@ -13,18 +13,24 @@ import {
   requireSameKey,
 } from './attachments.ts';
 import { detachStep } from './detach.ts';
+import { findGap, findOutboxGap, type Gap, sealOf } from './gaps.ts';
+import { FOLLOW_OWNER, GRANT_TO_OWNERS, grantAllSql, MISSING_GRANTS } from './grants.ts';
+import { CALLING_TRIGGERS, OUR_SCHEMA, TRIGGERS } from './identity.ts';
 import { convertListSql, listSql } from './list.ts';
-import { hasHeirs } from './listing.ts';
-import type { Step } from './steps.ts';
-import { changesOf, describeTable, digestOf, stemOf, type TableShape, TRIGGERS } from './table.ts';
+import { isPermitted } from './missed.ts';
+import { isStemTaken, OWN_RELATIONS, refuseTakenNames } from './own-objects.ts';
+import { avoidDeadlock, type Step } from './steps.ts';
+import { changesOf, describeTable, digestOf, stemOf, type TableShape } from './table.ts';
 import {
   adapterOf,
+  dropAllSql,
   dropMoveTriggerSql,
   functionsSql,
   hasMoveTrigger,
   keyLiteral,
   keyNumbersOf,
   partitionsSql,
+  rebuildFunctionsSql,
   replaceTriggersSql,
   triggersSql,
   unsuffixedTriggers,
@@ -32,25 +38,39 @@ import {
 } from './triggers.ts';
 
 /** Plans the steps to prepare the database and attach or update the named tables. If `names` is empty, updates all attached tables. */
-export const planAttach = async (client: pg.ClientBase, names: readonly string[]): Promise<Step[]> =>
-  planTables(client, await describeTables(client, names));
+export async function planAttach(client: pg.ClientBase, names: readonly string[]): Promise<Step[]> {
+  const tables = await describeTables(client, names);
+  const cleanup: Step[] = [];
+  for (const table of tables) cleanup.push(...(await planCleanup(client, table)));
+  return [...cleanup, ...(await planTables(client, tables))];
+}
 
 /** Like `planAttach`, but takes table descriptions instead of names. */
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
-  const steps = await planShared(client);
+  await refuseTakenNames(client);
+  const steps = [...(await planOwners(client)), ...(await planShared(client))];
   let all = await readAttachments(client);
   if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
   // Process attached tables first, because a renamed table must release its old name before a new table can take it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
-    if (attachment) {
-      steps.push(...(await planUpdate(client, table, attachment, all)));
+    const gap = await findGap(client, table.name);
+    if (gap?.problem === 'unusable') throw new ConfigurationError(gap.reason);
+    if (attachment && (await exists(client, changesOf(table)))) {
+      steps.push(...(await planUpdate(client, table, attachment, all, gap)));
       all = all.map((one) => (one === attachment ? { ...one, name: table.name } : one));
     } else steps.push(...(await planNew(client, table, all)));
   }
-  if (steps.length === 0 && (await hasRow(client, MISSING_GRANTS))) steps.push({ subject: SHARED, sql: '' });
-  return withGrants(steps);
+  return withGrants(steps.length > 0 ? steps : await planMissingGrants(client));
 }
+
+/** Plans an empty step if `withGrants` has something to add. */
+export const planMissingGrants = async (client: pg.ClientBase): Promise<Step[]> =>
+  (await hasRow(client, MISSING_GRANTS)) ? [{ subject: SHARED, sql: '', isOptional: true }] : [];
+
+/** Plans the repair of the shared functions if they have lost access to our tables. */
+export const planOwners = async (client: pg.ClientBase): Promise<Step[]> =>
+  (await findOutboxGap(client))?.needsRebuild ? [{ subject: SHARED, sql: FOLLOW_OWNER }] : [];
 
 export const withGrants = (steps: readonly Step[]): Step[] =>
   steps.map((step) => ({ ...step, sql: step.sql + GRANT_TO_OWNERS }));
@@ -70,16 +90,18 @@ const SHARED = 'schema ingestion';
 /** We use a table comment to store a digest of the SQL that was last applied. */
 const digestComment = (what: string, sql: string): string => `${what} (${digestOf(sql)})`;
 const hasComment = (client: pg.ClientBase, table: string, comment: string): Promise<boolean> =>
-  hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') = $2`, [table, comment]);
+  hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') ^@ $2`, [table, comment]);
 
 export async function planShared(client: pg.ClientBase): Promise<Step[]> {
-  const shared = await readSqlFile(new URL('schema.sql', import.meta.url));
+  const shared = `${await readSqlFile(new URL('schema.sql', import.meta.url))}\n${await readSqlFile(new URL('marks.sql', import.meta.url))}`;
   const comment = digestComment('Messages that wait to be published', shared);
   if (await hasComment(client, 'ingestion.outbox', comment)) return [];
+  await refuseTakenNames(client);
   const hasSchema = await hasRow(client, `select from pg_namespace where nspname = 'ingestion'`);
   const create = hasSchema ? '' : 'create schema ingestion;\n';
   const sql = `${create}${KEEP_PUBLIC_FIRST}\n${shared}\ncomment on table ingestion.outbox is '${comment}';\n`;
-  return [{ subject: SHARED, sql, addsTables: true }];
+  // Release 1.4.0 added this table, and no table or column has been added since.
+  return [{ subject: SHARED, sql, addsTables: !(await exists(client, 'ingestion.former_keys')) }];
 }
 
 const listComment = (table: TableShape): string => digestComment('Keys of changed rows', functionsSql(table));
@@ -89,19 +111,28 @@ const finishSql = (table: TableShape): string => `
 update ingestion.attached_tables set stem = '${table.stem}', key = ${keyLiteral(table)}, key_numbers = ${keyNumbersOf(table)}
  where name = ${pg.escapeLiteral(table.name)};
 select ${adapterOf(table)};
-comment on table ${changesOf(table)} is '${listComment(table)}';
+do $$ begin execute format('comment on table ${changesOf(table)} is %L', '${listComment(table)}, seal ' || ${sealOf(`'${table.stem}'`)}); end $$;
 `;
 
 async function planNew(client: pg.ClientBase, given: TableShape, all: readonly Attachment[]): Promise<Step[]> {
-  await refuseInheritance(client, given);
+  await refusePartition(client, given);
   const { name } = given;
   // If this table replaces an attached table of the same name, it inherits that table's message IDs.
   const previous = all.find((one) => one.name === name);
   const holder = previous && (await findHolder(client, previous));
   const hasList = previous?.stem !== undefined && (await exists(client, changesOf({ stem: previous.stem })));
   const leftovers = previous && (hasList || holder) ? [detachStep(previous, holder)] : [];
+  const freed = leftovers.length > 0 ? [previous?.stem] : [];
+  // A restore of only the schema brings back a list and its triggers, but not their attachment.
+  if (given.triggers.length > 0 && !freed.includes(given.stem)) {
+    leftovers.push({ subject: name, sql: dropAllSql(given, given) });
+    freed.push(given.stem);
+  }
+  const isTaken = async (stem: string) =>
+    all.some((one) => one !== previous && one.stem === stem) ||
+    (!freed.includes(stem) && (await isStemTaken(client, stem)));
   let stem = stemOf(name);
-  for (let n = 2; all.some((one) => one !== previous && one.stem === stem); n++) stem = stemOf(`${name} ${n}`);
+  for (let n = 2; await isTaken(stem); n++) stem = stemOf(`${name} ${n}`);
   const table = { ...given, stem, triggers: [] };
   const register = `
 -- Releases up to 1.3.0 have recorded only the names of the previous key.
@@ -118,10 +149,9 @@ select ingestion.note_tables();
   return [...leftovers, { subject: name, sql, addsTables: true }];
 }
 
-async function refuseInheritance(client: pg.ClientBase, { name, isPartitioned }: TableShape): Promise<void> {
-  if (!isPartitioned && (await hasRow(client, 'select from pg_inherits where inhparent = $1::regclass', [name])))
-    throw new ConfigurationError(hasHeirs(name));
-  const inherited = `select from pg_trigger where tgrelid = $1::regclass and tgname ~ '^ingestion_insert' and tgparentid <> 0`;
+async function refusePartition(client: pg.ClientBase, { name }: TableShape): Promise<void> {
+  const inherited = `select from pg_trigger join pg_proc p on p.oid = tgfoid
+                      where tgrelid = $1::regclass and tgparentid <> 0 and pronamespace = ${OUR_SCHEMA} and proname ^@ 'note_new_'`;
   if (await hasRow(client, inherited, [name]))
     throw new ConfigurationError(`${name} is a partition of an attached table, which already publishes its rows`);
 }
@@ -132,18 +162,58 @@ async function planUpdate(
   table: TableShape,
   attachment: Attachment,
   all: readonly Attachment[],
+  gap: Gap | undefined,
 ): Promise<Step[]> {
   await requireSameKey(client, table, attachment);
   const stepOf = (sql: string): Step[] => (sql === '' ? [] : [{ subject: table.name, sql }]);
   const triggers = triggersSql(table);
   const snapshot = `update ingestion.attached_tables set walk_requested = true where namespace = '${attachment.namespace}';`;
-  return [
+  const first = [
     ...stepOf(attachment.name === table.name ? '' : renameSql(all, attachment, table.name)),
     ...(await planList(client, attachment)),
+  ];
+  if (gap?.needsRebuild) return [...first, rebuildStep(table)];
+  return [
+    ...first,
     ...(await planFunctions(client, table)),
     ...stepOf(triggers && snapshot + triggers),
     ...(await planPartitions(client, table)),
   ];
+}
+
+/** Replaces a table's functions and triggers, keeps its waiting changes, and requests a snapshot for those that were missed. */
+function rebuildStep(table: TableShape): Step {
+  const sql = `
+-- Fails before it locks the table if the user does not own the list.
+comment on table ${changesOf(table)} is null;
+grant all on ${changesOf(table)}, ingestion.unlisted_changes to current_user;
+${rebuildFunctionsSql(table)}${finishSql(table)}
+update ingestion.attached_tables set walk_requested = true where stem = '${table.stem}';
+${triggersSql({ ...table, triggers: [] })}${table.isPartitioned ? partitionsSql(table) : ''}
+do $$
+begin
+  if (${isPermitted(table.stem)}) is not true then
+    raise insufficient_privilege using message = 'the new triggers would lack permissions in schema ingestion, too';
+  end if;
+end
+$$;
+`;
+  return { subject: table.name, sql, isOptional: true };
+}
+
+/**
+ * Plans to drop the triggers that a clone has from its original, which only cost time. Only its owner can. A source leaves them, because the
+ * tool that has created them may still be at work.
+ */
+async function planCleanup(client: pg.ClientBase, { name, takenNames }: TableShape): Promise<Step[]> {
+  const found = await rowsOf<{ sql: string }>(
+    client,
+    `select string_agg(format('drop trigger if exists %I on %s;', tgname, $1::text), ' ') as sql
+       from ${CALLING_TRIGGERS} join pg_class c on c.oid = tgrelid
+      where tgrelid = $1::text::regclass and tgname = any ($2) and pg_has_role(relowner, 'usage') having count(*) > 0`,
+    [name, takenNames],
+  );
+  return found.map(({ sql }) => ({ subject: name, sql: avoidDeadlock(name, true) + sql }));
 }
 
 /** Plans updates to an attached table's change list and trigger functions. If the table, key or a trigger is gone, only the list is updated. */
@@ -153,7 +223,8 @@ export async function planRefresh(client: pg.ClientBase, attachment: Attachment)
   try {
     const table = await describeTable(client, attachment.name);
     await requireSameKey(client, table, attachment);
-    if (table.triggers.length < TRIGGERS.length) return steps;
+    if (table.triggers.length < TRIGGERS.length || !(await exists(client, changesOf(table)))) return steps;
+    if ((await findGap(client, table.name))?.needsRebuild) return [...steps, rebuildStep(table)];
     return [...steps, ...(await planFunctions(client, table)), ...(await planPartitions(client, table))];
   } catch (error) {
     if (error instanceof ConfigurationError) return steps;
@@ -183,56 +254,22 @@ async function planPartitions(client: pg.ClientBase, table: TableShape): Promise
   return steps;
 }
 
-/**
- * SQL that lists the missing grants on our schema that application roles need to run `pg_dump`. It covers the database owner, owners of attached
- * tables, and any other table owner who can read all tables. A role whose search path starts with our schema is skipped, because it would then try to
- * create its tables there and fail. If the destination shares this database, its tables are excluded because they contain password hashes.
- */
-const MISSING_GRANTS = `
-    with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),
-    tables as (
-      select c.oid, relowner from own, pg_class c join pg_namespace n on n.oid = relnamespace
-       where relkind in ('r', 'p') and n.oid <> schema and nspname !~ '^(pg_|information_schema$)'
-    ), owners as (
-      select datdba as role from pg_database where datname = current_database()
-       union select relowner from tables join pg_trigger on tgrelid = tables.oid and tgname ~ '^ingestion_insert'
-       union select relowner from (select distinct relowner from tables) o
-              where not exists (select from tables where not has_table_privilege(o.relowner, tables.oid, 'select'))
-    ), readers as (
-      select role from owners where role::regrole::text <> 'ingestion' or not ${PREFERS_OUR_SCHEMA}
-    )
-    select format('grant usage on schema ingestion to %s', role::regrole) as statement from readers, own
-     where not has_schema_privilege(role, schema, 'usage') and has_schema_privilege(schema, 'usage with grant option')
-     union all
-    select format('grant select on ingestion.%I to %s', relname, role::regrole) from readers, own join pg_class c on relnamespace = schema
-     where relkind in ('r', 'S') and not has_table_privilege(role, c.oid, 'select') and pg_has_role(relowner, 'usage')
-       and relname ~ '^(attached_tables|versions|outbox|unlisted_changes|former_keys|hidden_tables|inventories|changes_)'`;
-
-const GRANT_TO_OWNERS = `
--- The owners of the application must still be able to dump their database.
-do $$
-declare
-  missing record;
-begin
-  for missing in${MISSING_GRANTS}
-  loop
-    execute missing.statement;
-  end loop;
-end
-$$;
-`;
-
 /** Plans grants for the source's database user. They are needed when an administrator runs the SQL on that user's behalf. */
 export async function planGrants(client: pg.ClientBase, names: readonly string[]): Promise<Step> {
-  const [{ user } = { user: '' }] = await rowsOf<{ user: string }>(client, 'select quote_ident(current_user) as user');
+  const [{ user } = { user: '' }] = await rowsOf<{ user: string }>(client, 'select current_user as user');
   const tables = (await describeTables(client, names)).map(({ name }) => name);
-  const sql = `
-grant usage on schema ingestion to ${user};
-grant select, insert, update, delete on all tables in schema ingestion to ${user};
-grant usage, select, update on all sequences in schema ingestion to ${user};
-${tables.map((table) => `grant select on ${table} to ${user};\n`).join('')}`;
+  const reading = tables.map((table) => `grant select on ${table} to ${pg.escapeIdentifier(user)};\n`);
+  const sql = grantAllSql(pg.escapeLiteral(user)) + reading.join('');
   return { subject: SHARED, sql };
 }
+
+/** True if the user lacks one of the permissions on our tables that `planGrants` gives. */
+export const lacksGrants = (client: pg.ClientBase): Promise<boolean> =>
+  hasRow(
+    client,
+    `select from pg_class, unnest(case relkind when 'S' then '{select, update}' else '{select, update, insert, delete}'::text[] end) privilege
+      where oid in (${OWN_RELATIONS}) and not has_table_privilege(oid, privilege)`,
+  );
 
 /** True if our tables exist but the user cannot read them. This happens after a restore with `--no-owner`. */
 export const lacksAccess = (client: pg.ClientBase): Promise<boolean> =>

@@ -1,9 +1,11 @@
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Database, relationExists } from '../../db/pool.ts';
+import { OWN_TRIGGERS } from './identity.ts';
 import { isRecordedKey, type KeyShape, type RecordedKey } from './keys.ts';
+import { hasOwnTable } from './own-objects.ts';
 import { askSource, onSource, sourceHas } from './server.ts';
-import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
+import { changesOf, describeTable, stemOf, type TableShape } from './table.ts';
 import type { Holder } from './triggers.ts';
 
 /** A row in `ingestion.attached_tables`. The row is kept after the table is detached. */
@@ -34,7 +36,7 @@ export function attachmentsHave(client: Database, column: string): Promise<boole
 }
 
 export async function readAttachments(client: Database): Promise<Attachment[]> {
-  if (!(await exists(client, 'ingestion.attached_tables'))) return [];
+  if (!(await hasOwnTable(client, 'attached_tables'))) return [];
   const found = await askSource<{
     row: Omit<Attachment, 'hasColumns'> & {
       key_numbers?: number[];
@@ -62,11 +64,11 @@ export async function readAttachments(client: Database): Promise<Attachment[]> {
   );
 }
 
-/** Finds a table's attachment using its triggers, which survive a rename. */
+/** Finds a table's attachment even after a rename. A clone with copied triggers has none. */
 export const attachmentOf = (all: readonly Attachment[], table: TableShape): Attachment | undefined =>
   table.triggers.length > 0 ? all.find(({ stem }) => stem === table.stem) : undefined;
 
-/** Finds the table that has the attachment's triggers, even if it has been renamed. */
+/** Finds the table that an attachment belongs to, even if it has been renamed. */
 export async function findHolder(client: Database, { stem }: Pick<Attachment, 'stem'>): Promise<Holder | undefined> {
   const [holder] = await askSource<Holder>(client, {
     text: `select format('%I.%I', nspname, relname) as name, relkind = 'p' as "isPartitioned", relispartition as "isPartition"

@@ -6,6 +6,7 @@ import { type Database, type Pool, type PoolClient, withClient } from '../../db/
 import { planTables } from './attach.ts';
 import { type Attachment, findHolder, readAttachments } from './attachments.ts';
 import { detachStep } from './detach.ts';
+import { TRIGGERS } from './identity.ts';
 import { startOverSql } from './key-shape.ts';
 import { onSource, sourceHas } from './server.ts';
 import { asScript, type Step } from './steps.ts';
@@ -32,7 +33,7 @@ export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Ste
   );
 
 /**
- * Attaches a table, unless it already has our triggers. If a source has published the table before, pass that source's name, so that the
+ * Attaches a table, unless it is already attached. If a source has published the table before, pass that source's name, so that the
  * table stays in its balance. If the table is busy, rejects with an error that matches `isLocked`.
  */
 export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
@@ -40,7 +41,8 @@ export const attachBriefly = (pool: Pool, name: string, source: string | undefin
     const table = await describeTable(client, name);
     if (table.triggers.length > 0) return [];
     await refusePublications(client);
-    const steps = await planTables(client, [table]);
+    // A tool may be about to copy the triggers of another table to this one, and would fail if ours had the same names.
+    const steps = await planTables(client, [{ ...table, takenNames: TRIGGERS }]);
     if (source === undefined) return steps;
     const claim = `update ingestion.attached_tables set source = ${pg.escapeLiteral(source)} where name = ${pg.escapeLiteral(name)};`;
     return steps.map((step) => (step === steps.at(-1) ? { ...step, sql: step.sql + claim } : step));

@@ -2,7 +2,8 @@ import pg from 'pg';
 import { isDatabaseError } from '../../db/errors.ts';
 import type { Database, Pool } from '../../db/pool.ts';
 import { askSource } from './server.ts';
-import { FIRST_CUSTOM_ID, TRIGGERS } from './table.ts';
+import { FIRST_CUSTOM_ID } from './table.ts';
+import { isNoteOf, OWN_TRIGGERS, ownTable } from './identity.ts';
 import { attachmentsHave } from './attachments.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
@@ -25,7 +26,13 @@ export interface Definition {
   /** Maps each composite type used by the table to a fingerprint of the type's fields. */
   composites?: ByName<string>;
   /** Our triggers on the table and its partitions. `altered` is the transaction that last created, enabled or disabled the trigger. */
-  triggers: ByName<{ name: string; table: string; isOnRoot: boolean; isEnabled: boolean; altered: string }>;
+  triggers: ByName<{ altered: string }>;
+  /** The transactions that last altered our trigger functions. The key names their version, so that an upgrade does not count as a change. */
+  functions?: ByName<string>;
+  /** True if a crash would empty the table, a partition or the change list. */
+  isUnlogged?: boolean;
+  /** Changes with every restart and failover. A server can also recover without a restart, but it then resets its statistics. */
+  serverRun?: string;
 }
 
 const stampOfFields = (type: string): string =>
@@ -33,7 +40,9 @@ const stampOfFields = (type: string): string =>
 
 const DEFINITIONS = `
   with recursive roots as materialized (
-    select place, to_regclass(name)::oid as root from unnest($1::text[]) with ordinality given (name, place)
+    select place, to_regclass(name)::oid as root, stem, ${ownTable(`'changes_' || stem`)} as list
+      from unnest($1::text[]) with ordinality given (name, place),
+           lateral (select min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = to_regclass(name)) own
   ), tree as (
     -- pg_partition_tree would wait for locked partitions.
     select root, root as id from roots
@@ -65,22 +74,19 @@ const DEFINITIONS = `
          (select relrowsecurity from pg_class where oid = root) as "hasRowSecurity",
          (select coalesce(jsonb_object_agg(typrelid, ${stampOfFields('typrelid')}), '{}') from types join pg_type t on t.oid = id
            where types.root = roots.root and typrelid <> 0) as composites,
-         (select coalesce(jsonb_object_agg(concat_ws(' ', id, tgname), jsonb_build_object(
-                   'name', tgname, 'table', id::regclass::text, 'isOnRoot', id = tree.root and tgparentid = 0, 'isEnabled', tgenabled in ('O', 'A'),
-                   'altered', g.xmin::text)), '{}')
-            from tree join pg_trigger g on tgrelid = id
-           where tree.root = roots.root and tgname ~ '^ingestion_(insert|update|delete|move|truncate)') as triggers
+         (select coalesce(jsonb_object_agg(concat_ws(' ', id, tgname), jsonb_build_object('altered', g.xmin::text)), '{}')
+            from tree join pg_trigger g on tgrelid = id join pg_proc p on p.oid = tgfoid
+           where tree.root = roots.root and ${isNoteOf('stem')}) as triggers,
+         (select jsonb_build_object(concat(obj_description(list, 'pg_class')), string_agg(p.xmin::text, ' ' order by proname))
+            from pg_proc p where ${isNoteOf('stem')}) as functions,
+         exists (select from pg_class where relpersistence = 'u' and oid = any (list || array(select id from tree where tree.root = roots.root)))
+           as "isUnlogged",
+         (select concat_ws(' ', extract(epoch from pg_postmaster_start_time()), extract(epoch from stats_reset)) from pg_stat_archiver) as "serverRun"
     from roots order by place`;
 
 /** Reads one definition for each name, without locking the tables. A missing table has an empty definition. */
 export const readDefinitions = (client: Database, names: readonly string[]): Promise<Definition[]> =>
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
-
-export function missingTriggers({ triggers }: Definition): string[] {
-  const own = Object.values(triggers).filter(({ isOnRoot }) => isOnRoot);
-  const unsuffixed = own.map(({ name }) => name.replace(/(?<!truncate)_[\da-f]{8}$/, ''));
-  return TRIGGERS.filter((name) => !unsuffixed.includes(name));
-}
 
 /** Returns the keys that exist in both objects but have different values. */
 const differing = <Value>(
@@ -108,6 +114,12 @@ export function unlistedChange(before: Definition, now: Definition, published: r
   if (relabeled !== undefined) return `an enum label of column ${relabeled} was renamed`;
   if (differing(before.triggers, now.triggers, (trigger) => trigger.altered).length > 0)
     return 'its triggers were disabled or replaced in the meantime';
+  if (differing(before.functions ?? {}, now.functions ?? {}).length > 0)
+    return 'the functions of its triggers were altered in the meantime';
+  // A table that was rewritten may have been unlogged in between.
+  const wasRewritten = before.serverRun !== undefined && differing(before.files, now.files).length > 0;
+  if (before.serverRun !== now.serverRun && (before.isUnlogged || now.isUnlogged || wasRewritten))
+    return 'the server has restarted, which may have emptied the table while it was unlogged';
   return undefined;
 }
 
@@ -138,23 +150,20 @@ export async function saveDefinition(
 }
 
 /** Returns the current user's permissions on a table. */
-export async function readAccess(
-  client: Database,
-  table: string,
-): Promise<{ user: string; mayRead: boolean; hasPolicy: boolean }> {
+export async function readAccess(client: Database, table: string): Promise<{ user: string; mayRead: boolean }> {
   const [{ user } = { user: '' }] = await askSource<{ user: string }>(
     client,
     'select quote_ident(current_user) as user',
   );
-  const [access] = await askSource<{ mayRead: boolean; hasPolicy: boolean }>(client, {
-    text: `select has_table_privilege(id, 'select') as "mayRead", row_security_active(id) as "hasPolicy" from to_regclass($1) id`,
+  const [access] = await askSource<{ mayRead: boolean }>(client, {
+    text: `select has_table_privilege(id, 'select') as "mayRead" from to_regclass($1) id`,
     values: [table],
   }).catch((error: unknown) => {
     // The user lacks USAGE on the table's schema.
     if (isDatabaseError(error, 'insufficient_privilege')) return [];
     throw error;
   });
-  return { user, mayRead: access?.mayRead === true, hasPolicy: access?.hasPolicy === true };
+  return { user, mayRead: access?.mayRead === true };
 }
 
 /**

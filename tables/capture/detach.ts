@@ -3,6 +3,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import { rowsOf } from '../../db/pool.ts';
 import { type Attachment, asArgument, exists, findAttachment, findHolder, readAttachments } from './attachments.ts';
 import { formerKeysOf } from './former-keys.ts';
+import { hasOwnTable, readSharedObjects } from './own-objects.ts';
 import type { Step } from './steps.ts';
 import { changesOf } from './table.ts';
 import { dropAllSql, type Holder } from './triggers.ts';
@@ -79,29 +80,37 @@ export async function warnOfWaitingChanges(client: pg.ClientBase, names: readonl
 }
 
 async function planRemoval(client: pg.ClientBase): Promise<Step> {
-  if (!(await exists(client, 'ingestion.outbox'))) throw new ConfigurationError('This database is not attached');
+  const kept = ['ingestion.attached_tables', 'ingestion.outbox_sent'];
+  const own = (await readSharedObjects(client)).filter(({ name, isOurs }) => isOurs && !kept.includes(name));
+  if (own.length === 0) throw new ConfigurationError('This database is not attached');
   const attached: string[] = [];
   for (const one of await readAttachments(client))
     if (await isAttached(client, one)) attached.push(asArgument(one.name));
   if (attached.length > 0) throw new ConfigurationError(`Detach these tables first: ${attached.join(' ')}`);
-  const sql = `
+  const sql = [
+    (await hasOwnTable(client, 'outbox')) ? REQUIRE_EMPTY_OUTBOX : '',
+    (await hasOwnTable(client, 'outbox_sent')) ? DROP_UNUSED_COUNT : '',
+    ...own.map(({ type, name }) => `drop ${type} if exists ${name};`),
+  ];
+  return { subject: 'ingestion.outbox', sql: sql.join('\n') };
+}
+
+const REQUIRE_EMPTY_OUTBOX = `
 lock table ingestion.outbox;
 do $$
 begin
   if exists (select from ingestion.outbox) then
     raise exception 'ingestion.outbox has unpublished messages. Run the source until it is empty';
   end if;
-  -- If the database is attached again, the books need the number of messages that were sent.
+end
+$$;`;
+
+const DROP_UNUSED_COUNT = `
+-- If the database is attached again, the books need the number of messages that were sent.
+do $$
+begin
   if not exists (select from ingestion.outbox_sent s where messages > 0 or to_jsonb(s) -> 'others' <> '{}') then
     drop table ingestion.outbox_sent;
   end if;
 end
-$$;
-drop function if exists ingestion.send(text, json), ingestion.send(text, json, timestamptz), ingestion.send(text, json, interval),
-  ingestion.cancel, ingestion.complete_entry, ingestion.next_version, ingestion.key_columns, ingestion.find_key, ingestion.key_text,
-  ingestion.note_slowly, ingestion.merge_entries, ingestion.note_tables, ingestion.adapt_list, ingestion.is_valid, ingestion.list_types;
-drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.former_keys, ingestion.hidden_tables, ingestion.inventories;
-drop sequence ingestion.versions;
-`;
-  return { subject: 'ingestion.outbox', sql };
-}
+$$;`;

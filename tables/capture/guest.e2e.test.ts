@@ -168,7 +168,7 @@ test('the warning of triggers that miss changes has the statement that corrects 
   const follow = async (reason: string) => {
     const [warning = ''] = await warnings();
     expect(warning).toContain(reason);
-    await app.query(warning.split('run: ')[1] ?? '');
+    await app.query(warning.split(/run: /i)[1] ?? '');
     expect(await warnings()).toEqual([]);
   };
   await follow('session_replication_role = replica');
@@ -224,7 +224,7 @@ test('a role named ingestion goes on creating its tables in schema public', asyn
   const byClerk = await createApplication('grant create on schema public to ingestion');
   await byClerk.attach();
   const [warning = ''] = await warnOfSetup(byClerk.clerk, []);
-  await byClerk.admin.query(warning.split('run: ')[1] ?? '');
+  await byClerk.admin.query(warning.split(/run: /i)[1] ?? '');
   expect(await schemaOfNewTable(byClerk)).toEqual({ schemaname: 'public' });
 });
 

@@ -4,7 +4,7 @@ import { exists } from './attachments.ts';
 import type { Definition } from './definitions.ts';
 import { chooseKey, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource, sourceHas } from './server.ts';
-import { OWN_TRIGGERS } from './table.ts';
+import { OWN_TRIGGERS } from './identity.ts';
 import type { Database } from '../../db/pool.ts';
 
 /** Names a column that this column's values may have come from. For 'key' (joined the key) and 'filter' (reused a name), it names itself. */

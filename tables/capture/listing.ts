@@ -1,6 +1,7 @@
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource } from './server.ts';
-import { OWN_TRIGGERS } from './table.ts';
+import { findGaps, type Gap } from './gaps.ts';
+import { OWN_TRIGGERS } from './identity.ts';
 import type { Database } from '../../db/pool.ts';
 
 /** A table that a pattern can match. */
@@ -20,7 +21,7 @@ export interface ListedTable {
   /** The common part of the names of our triggers on this table. Undefined if the table is not attached. */
   stem: string | undefined;
   /** Why the current user cannot attach and publish the table. `reason` includes the table name and the fix, with no trailing period. */
-  obstacle: { problem: 'unusable' | 'permission' | 'policy'; reason: string } | undefined;
+  obstacle: Gap | undefined;
 }
 
 interface Facts {
@@ -32,10 +33,7 @@ interface Facts {
   rows: number | null;
   columns: NumberedColumn[];
   keys: UniqueKey[];
-  isForeign: boolean;
   extension: string | null;
-  hasHeirs: boolean;
-  hasPolicy: boolean;
   mayUseSchema: boolean;
   /** Comma-separated names of the table and any partitions where the user is missing a privilege. */
   forbidden: string | null;
@@ -45,11 +43,10 @@ const FACTS = `
   select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, quote_ident(nspname) as schema, quote_ident(current_user) as user, stem, parts.*,
          (select coalesce(json_agg(json_build_object('number', attnum, 'plainName', attname)), '[]')
             from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns,
-         ${uniqueKeysOf('c.oid')} as keys, relkind = 'f' as "isForeign",
+         ${uniqueKeysOf('c.oid')} as keys,
          (select extname from pg_depend join pg_extension e on e.oid = refobjid
            where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e') as extension,
-         relkind = 'r' and exists (select from pg_inherits where inhparent = c.oid) as "hasHeirs",
-         row_security_active(c.oid) as "hasPolicy", has_schema_privilege(n.oid, 'usage') as "mayUseSchema"
+         has_schema_privilege(n.oid, 'usage') as "mayUseSchema"
     from pg_class c join pg_namespace n on n.oid = relnamespace,
          lateral (select min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = c.oid) own,
          lateral (
@@ -68,7 +65,12 @@ const FACTS = `
 /** Lists the database's tables, excluding partitions and our own tables. Reads only the catalog and never waits for a lock. */
 export async function listTables(client: Database): Promise<ListedTable[]> {
   const recordedOf = await readRecordedKeys(client);
-  return (await askSource<Facts>(client, FACTS)).map((facts) => {
+  const all = await askSource<Facts>(client, FACTS);
+  const gaps = await findGaps(
+    client,
+    all.map(({ name }) => name),
+  );
+  return all.map((facts) => {
     const recorded = recordedOf(facts);
     const key = chooseKey(facts.columns, facts.keys, recorded);
     return {
@@ -79,20 +81,18 @@ export async function listTables(client: Database): Promise<ListedTable[]> {
       key: key.map(({ plainName }) => plainName),
       hasPrimaryKey: facts.keys.some(({ isPrimary }) => isPrimary),
       stem: facts.stem ?? undefined,
-      obstacle: obstacleOf(facts),
+      obstacle: obstacleOf(facts, gaps.get(facts.name)),
     };
   });
 }
 
-function obstacleOf({ name, schema, user, ...facts }: Facts): ListedTable['obstacle'] {
+function obstacleOf({ name, schema, user, ...facts }: Facts, gap: Gap | undefined): ListedTable['obstacle'] {
   const unusable = (reason: string) => ({ problem: 'unusable' as const, reason });
-  if (facts.isForeign)
-    return unusable(`${name} is a foreign table, whose rows change on another server. Copy it from that server`);
   if (facts.extension !== null && facts.stem === null)
     return unusable(
       `${name} belongs to the extension ${facts.extension}. Create the extension in the destination instead`,
     );
-  if (facts.hasHeirs) return unusable(hasHeirs(name));
+  if (gap?.problem === 'unusable') return gap;
   if (facts.keys.length === 0) return unusable(lacksKey(name));
   const grants = [
     ...(facts.mayUseSchema ? [] : [`grant usage on schema ${schema} to ${user}`]),
@@ -103,12 +103,5 @@ function obstacleOf({ name, schema, user, ...facts }: Facts): ListedTable['obsta
       problem: 'permission',
       reason: `User ${user} lacks permissions on ${name}. As an administrator, run: ${grants.join('; ')}`,
     };
-  return facts.hasPolicy ? { problem: 'policy', reason: hasPolicy(name, user) } : undefined;
+  return gap?.problem === 'policy' ? gap : undefined;
 }
-
-export const hasHeirs = (table: string): string =>
-  `Other tables inherit from ${table}, and neither its primary key nor its triggers cover their rows. Attach those tables instead`;
-
-export const hasPolicy = (table: string, user: string): string =>
-  `Row-level security could hide rows of ${table} from user ${user}. If only the source uses this role, run: alter role ${user} bypassrls. ` +
-  `That lifts all policies for the role, so otherwise give the source a new one: create role copier login bypassrls in role ${user} password 'PASSWORD'`;

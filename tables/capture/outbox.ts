@@ -1,5 +1,5 @@
-import { type Database, type Pool, relationExists } from '../../db/pool.ts';
-import { onSource } from './server.ts';
+import { type Database, type Pool } from '../../db/pool.ts';
+import { hasOwnTable } from './own-objects.ts';
 import { type BadBytes, readTexts } from './bad-bytes.ts';
 import { type Backlog, NO_BACKLOG } from './changes.ts';
 import { askBriefly, WAITS_BRIEFLY, withSettings } from './pages.ts';
@@ -24,7 +24,7 @@ const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) a
 export const hasKey = ({ messageId }: Sent): boolean => messageId[14] === '8';
 const HAS_KEY = `substr(message_id::text, 15, 1) = '8'`;
 
-export const hasOutbox = (client: Database): Promise<boolean> => onSource(() => relationExists(client, OUTBOX));
+export const hasOutbox = (client: Database): Promise<boolean> => hasOwnTable(client, 'outbox');
 
 /** Dry run: rejects if publishing the outbox would fail. Does not read or modify any rows. */
 export async function probeOutbox(client: Database): Promise<void> {

@@ -58,10 +58,9 @@ async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly 
   }
 }
 
-/** SQL that checks that the table has no partitions beyond those in the definition. */
+/** SQL that checks that the table has no partitions beyond those in the definition, and no other children. */
 export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Definition): string {
-  if (!isPartitioned) return 'true';
-  const parents = Object.keys(files).filter((id) => files[id] === 0);
+  const parents = Object.keys(files).filter((id) => !isPartitioned || files[id] === 0);
   return `not exists (select inhrelid from pg_inherits where inhparent = any ('{${parents.join()}}')
                        except select unnest('{${Object.keys(files).join()}}'::oid[]))`;
 }

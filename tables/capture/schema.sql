@@ -138,7 +138,8 @@ $$;
 -- The text of a value, whatever the settings of the writer are.
 create or replace function ingestion.key_text(value anyelement) returns text language sql stable
   set search_path = pg_catalog, pg_temp set datestyle = 'ISO' set intervalstyle = 'postgres' set timezone = 'UTC'
-  set extra_float_digits = 1 set lc_monetary = 'C' set bytea_output = 'hex' as $$ select format('%s', value) $$;
+  set extra_float_digits = 1 set lc_monetary = 'C' set bytea_output = 'hex' set quote_all_identifiers = off
+  as $$ select format('%s', value) $$;
 
 -- Whether a type accepts a text. A key can wait in a list while its enum loses the label.
 create or replace function ingestion.is_valid(value text, type regtype) returns boolean language plpgsql stable as $$
@@ -285,7 +286,7 @@ insert into ingestion.outbox_sent default values on conflict do nothing;
 
 -- Sends a message once the transaction commits, and returns its ID. Anyone who may use the schema can call it.
 create or replace function ingestion.send(kind text, data json) returns uuid language plpgsql security definer
-  set search_path = pg_catalog, pg_temp set lock_timeout = 0 as $$
+  set search_path = pg_catalog, pg_temp set lock_timeout = 0 set exit_on_error = off as $$
 declare
   id uuid;
   entry bigint;

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { baseTypeOf } from '../../db/exact-text.ts';
+import { OWN_TRIGGERS } from './identity.ts';
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource, SourceUnavailableError } from './server.ts';
 import type { Database } from '../../db/pool.ts';
@@ -27,6 +28,8 @@ export interface TableShape {
   isPartitioned: boolean;
   /** Which of our `TRIGGERS` exist on the table. Empty if the table is not attached. */
   triggers: readonly string[];
+  /** The names of the table's other triggers, which ours must not take. */
+  takenNames?: readonly string[];
   /** The name suffix for this table's objects in the `ingestion` schema, e.g. `public_invoices`. Stable across table renames. */
   stem: string;
   /**
@@ -39,18 +42,6 @@ export interface TableShape {
 /** Types with a lower OID are built in and never change. */
 export const FIRST_CUSTOM_ID = 16_384;
 
-/** The names of the triggers that we create on an attached table. */
-export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_update', 'ingestion_delete'] as const;
-
-/** SQL for a trigger's name, minus the suffix added on partitioned tables. */
-const TRIGGER_NAME = `regexp_replace(tgname, '(insert|update|delete)_[0-9a-f]{8}$', '\\1')`;
-
-/** SQL for subquery `g`, which lists our triggers, except those that partitions inherit. `stem` is the per-table suffix of their function names. */
-export const OWN_TRIGGERS = `
-  (select tgrelid, ${TRIGGER_NAME} as tgname, substring(proname from '^note_[a-z]+_(.*)') as stem
-     from pg_trigger join pg_proc p on p.oid = tgfoid join pg_namespace on nspname = 'ingestion' and pg_namespace.oid = pronamespace
-    where tgname ~ '^ingestion_(insert|update|delete|truncate$)' and tgparentid = 0) g`;
-
 /** Looks up a table by its SQL name. If the table cannot be used as a source, throws a `ConfigurationError` with the reason. */
 export async function describeTable(client: Database, given: string): Promise<TableShape> {
   const [table] = await askSource<{
@@ -59,14 +50,17 @@ export async function describeTable(client: Database, given: string): Promise<Ta
     kind: string;
     keys: UniqueKey[];
     triggers: string[];
+    takenNames: string[];
     stem: string | null;
     isSchemaCurrent: boolean;
   }>(client, {
     text: `select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, relkind as kind, triggers, stem,
             ${uniqueKeysOf('c.oid')} as keys,
+            array(select tgname::text from pg_trigger where tgrelid = c.oid and not tgisinternal except select unnest(names)) as "takenNames",
             exists (select from pg_proc where proname = 'is_valid' and pronamespace = to_regnamespace('ingestion')) as "isSchemaCurrent"
        from pg_class c join pg_namespace n on n.oid = relnamespace,
-            lateral (select coalesce(array_agg(tgname), '{}') as triggers, min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = c.oid) own
+            lateral (select coalesce(array_agg(event), '{}') as triggers, array_agg(tgname::text) as names, min(stem) as stem
+                       from ${OWN_TRIGGERS} where tgrelid = c.oid) own
       where c.oid = to_regclass($1)`,
     values: [given],
   }).catch((error: unknown) => {
@@ -87,7 +81,7 @@ export async function describeTable(client: Database, given: string): Promise<Ta
        from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`,
     values: [table.id],
   });
-  const { name, keys, triggers, stem, isSchemaCurrent } = table;
+  const { name, keys, triggers, takenNames, stem, isSchemaCurrent } = table;
   const key = chooseKey(columns, keys, (await readRecordedKeys(client))(table));
   if (key.length === 0) throw new ConfigurationError(lacksKey(name));
   return {
@@ -97,6 +91,7 @@ export async function describeTable(client: Database, given: string): Promise<Ta
     hasPrimaryKey: keys.some(({ isPrimary }) => isPrimary),
     isPartitioned: table.kind === 'p',
     triggers,
+    takenNames,
     stem: stem ?? stemOf(name),
     isSchemaCurrent,
   };

@@ -1,13 +1,15 @@
 // The triggers must never change the result of an application statement. `test/differential` verifies this.
 import pg from 'pg';
+import { markOf, TRIGGERS } from './identity.ts';
+import { dropNoticesSql, mayUse, unlessPermitted } from './missed.ts';
 import { dollarQuoted, avoidDeadlock } from './steps.ts';
-import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape, TRIGGERS } from './table.ts';
+import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape } from './table.ts';
 
 type Stem = Pick<TableShape, 'stem'>;
 
 const noteOf = ({ stem }: Stem, what: string): string => `ingestion.note_${what}_${stem}`;
 
-/** Names the function that lets a source alter a change list it does not own. */
+/** Names the function that lets a source update a change list and a mark that it does not own. */
 export const adapterOf = ({ stem }: Stem): string => `ingestion.adapt_list_${stem}()`;
 
 const shortenerOf = ({ stem }: Stem): string => `ingestion.shorten_list_${stem}`;
@@ -19,16 +21,19 @@ export const keyNumbersOf = ({ key }: TableShape): string => `'{${key.map(({ num
 
 /**
  * DDL for a table's trigger functions. They are SECURITY DEFINER, and run for anyone who writes to the table. For speed, the row triggers
- * do not set `search_path`, so they must not use operators, which a writer could override.
+ * do not set `search_path`, so they must not use operators, which a writer could override. Their declarations must not name our
+ * schema, because no exception block can catch an error in compiling them.
  */
 export function functionsSql(table: TableShape): string {
   const { key, stem } = table;
   const list = changesOf(table);
   const keys = keyNames(table);
-  const variablesOf = (row: string) => keys.map((name) => `${row}_${name}`).join(', ');
+  const variablesOf = (row: string) => keys.map((name) => `${row}_key.${name}`).join(', ');
   const insert = (row: string, rows: number) =>
     `insert into ${list} (${keys.join(', ')}, rows) values (${variablesOf(row)}, ${rows})`;
-  const insertOrMerge = (row: string, rows: number) => `if ${SHOULD_MERGE} then
+  const insertOrMerge = (row: string, rows: number) => `if ${SHOULD_MERGE}
+       and pg_catalog.has_table_privilege('${list}'::pg_catalog.regclass, 'select')
+       and pg_catalog.has_function_privilege(pg_catalog.to_regproc('${shortenerOf(table)}'), 'execute') then
       ${insert(row, rows)} returning ctid into place;
       perform ${shortenerOf(table)}(place);
     else
@@ -36,19 +41,22 @@ export function functionsSql(table: TableShape): string {
     end if;`;
   const insertSlowly = (given: string, rows: number, from = 'null') =>
     `perform ingestion.note_slowly('${stem}', tg_relid, ${keyLiteral(table)}, ${given}, ${rows}, ${from});`;
-  const declare = (row: string) => keys.map((name) => `\n  ${row}_${name} ${list}.${name}%type;`).join('');
+  // An empty entry has the types that the list has now.
+  const prepare = (row: string) => `${row}_key := row(${keys.map(() => 'null, ').join('')}null, null)::${list};`;
+  const isClone = `not (pg_catalog.oideq(${table.isPartitioned ? 'coalesce(pg_catalog.pg_partition_root(tg_relid), 0)' : 'tg_relid'}, (${markOf(table)})[1])
+      or ingestion.is_marked(tg_relid, ${markOf(table)}, '${list}'::pg_catalog.regclass))`;
   const valuesOf = (row: string) =>
     key.map(({ name, customType }) => (customType ? `ingestion.key_text(${row}.${name})` : `${row}.${name}`));
   const copy = (row: string) =>
     valuesOf(row)
-      .map((value, n) => `${row}_k${n + 1} := ${value};`)
+      .map((value, n) => `${row}_key.k${n + 1} := ${value};`)
       .join(' ');
   const isListable = (row: string) =>
     key
       .map(({ name, baseType = '', customType }, n) => {
-        const isThere = customType ? `${row}.${name} is distinct from null` : `${row}_k${n + 1} is not null`;
+        const isThere = customType ? `${row}.${name} is distinct from null` : `${row}_key.k${n + 1} is not null`;
         if (Object.hasOwn(FIXED_SIZE, baseType)) return isThere;
-        return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
+        return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_key.k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
       })
       .join(' and ');
   // Builds PL/pgSQL that reads a row's key into variables. COALESCE turns a domain into its base type for the type check. Never pass an
@@ -56,14 +64,17 @@ export function functionsSql(table: TableShape): string {
   const read = (row: string, statement: string) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
-    if ${key
-      .map(({ name, customType }, n) => {
-        const [given, listed] = [typeOf(`coalesce(${row}.${name}, null)`), typeOf(`${row}_k${n + 1}`)];
-        return customType
-          ? `pg_catalog.oidge(${given}, ${FIRST_CUSTOM_ID}) and pg_catalog.oideq(${listed}, 'pg_catalog.text'::pg_catalog.regtype)`
-          : `pg_catalog.oideq(${given}, ${listed})`;
-      })
-      .join('\n      and ')} then
+    if ${isClone} then return null; end if;
+    ${prepare(row)}
+    if pg_catalog.has_schema_privilege('ingestion', 'usage') and ${mayUse(`changes_${stem}`, 'insert')}
+      and ${key
+        .map(({ name, customType }, n) => {
+          const [given, listed] = [typeOf(`coalesce(${row}.${name}, null)`), typeOf(`${row}_key.k${n + 1}`)];
+          return customType
+            ? `pg_catalog.oidge(${given}, ${FIRST_CUSTOM_ID}) and pg_catalog.oideq(${listed}, 'pg_catalog.text'::pg_catalog.regtype)`
+            : `pg_catalog.oideq(${given}, ${listed})`;
+        })
+        .join('\n      and ')} then
       ${copy(row)}
       ${statement}
     end if;
@@ -82,7 +93,7 @@ ${permit(what)};
 `;
   const isSameKey = key
     .map(({ name, baseType = '', customType }, n) => {
-      const [now, before] = [`new_k${n + 1}`, valuesOf('old')[n] ?? ''];
+      const [now, before] = [`new_key.k${n + 1}`, valuesOf('old')[n] ?? ''];
       // `key_text` turns null into an empty string, so null needs a separate check.
       if (customType)
         return `old.${name} is distinct from null and pg_catalog.texteq(${now}, ${before} collate pg_catalog."C")`;
@@ -96,10 +107,11 @@ ${permit(what)};
   // PL/pgSQL re-prepares each expression in every transaction, so evaluate as few expressions as possible in the common cases.
   const classify = `if ${isSameKey} and ${isListable('new')} then is_same := true;
       elsif pg_catalog.texteq(tg_op, 'INSERT') then is_new := ${isListable('new')};
-      else ${copy('old')} is_moved := ${isListable('new')} and ${isListable('old')};
+      else ${prepare('old')} ${copy('old')} is_moved := ${isListable('new')} and ${isListable('old')};
       end if;`;
   const written = `
-declare${declare('new')}${declare('old')}
+declare
+  new_key pg_catalog.record; old_key pg_catalog.record;
   is_same boolean; is_new boolean; is_moved boolean;
   place pg_catalog.tid;
 begin${read('new', classify)}
@@ -110,34 +122,39 @@ begin${read('new', classify)}
   elsif is_moved then
     ${insert('new', 1)};
     ${insertOrMerge('old', -1)}
-  else
+  else${unlessPermitted(stem)}
     if pg_catalog.texteq(tg_op, 'UPDATE') then ${insertSlowly('old', -1)} end if;
     ${insertSlowly('new', 1)}
   end if;`;
   const gone = `
-declare${declare('old')}
+declare
+  old_key pg_catalog.record;
   fits boolean;
   place pg_catalog.tid;
 begin${read('old', `fits := ${isListable('old')};`)}
   if fits then
     ${insertOrMerge('old', -1)}
-  else
+  else${unlessPermitted(stem)}
     ${insertSlowly('old', -1)}
   end if;`;
   const truncated = `
 begin
+  begin
+    if ${isClone} then return null; end if;
+  exception when others then null;
+  end;${unlessPermitted(stem)}
   -- A partition that was detached keeps this trigger, but loses the others.
   if exists (select from pg_trigger where tgrelid = tg_relid and tgfoid = '${noteOf(table, 'new')}()'::regprocedure) then
     -- Skips partitions that have this trigger themselves.
     ${insertSlowly(
       `array(select tgrelid from pg_trigger where tgfoid = '${noteOf(table, 'truncated')}()'::regprocedure and tgrelid <> tg_relid)`,
       -1,
-      `format('%s t where t.tableoid <> all ($1)', tg_relid::regclass)`,
+      `format('${table.isPartitioned ? '' : 'only '}%s t where t.tableoid <> all ($1)', tg_relid::regclass)`,
     )}
   end if;`;
   return `${shortenerSql(table)}${define('new', written)}${define('gone', gone)}${define('truncated', truncated, FIXED_PATH)}
 create or replace function ${adapterOf(table)} returns void language sql security definer${FIXED_PATH}
-  as $$ select ingestion.adapt_list('${stem}') $$;
+  as $$ select ingestion.mark_table('${stem}'); select ingestion.adapt_list('${stem}') $$;
 `;
 }
 
@@ -217,24 +234,36 @@ ${others.join('\n')}
 ${ifPermitted(always)}`;
 }
 
-/** Adds a per-table suffix to triggers that partitions inherit. A table cannot become a partition if its trigger names clash with the parent's. */
-const triggerName = ({ isPartitioned, stem }: TableShape, trigger: string): string =>
-  isPartitioned && trigger !== 'ingestion_truncate' ? `${trigger}_${digestOf(stem)}` : trigger;
+/**
+ * Adds a per-table suffix if the name is taken, or if partitions inherit the trigger. A table cannot become a partition if its trigger names
+ * clash with the parent's.
+ */
+function triggerName({ isPartitioned, stem, takenNames }: TableShape, trigger: string): string {
+  const isTaken = takenNames?.includes(trigger);
+  // The plain suffix is for the TRUNCATE triggers of partitions.
+  if (trigger === 'ingestion_truncate') return isTaken ? `${trigger}_all_${digestOf(stem)}` : trigger;
+  return isPartitioned || isTaken ? `${trigger}_${digestOf(stem)}` : trigger;
+}
+
+/** Selects the triggers that call the functions of a change list. */
+const triggersOf = (stem: Stem): string => `
+    select from pg_trigger where tgfoid in (to_regproc('${noteOf(stem, 'new')}'), to_regproc('${noteOf(stem, 'gone')}'))`;
 
 /** Selects the unsuffixed triggers that release 1.3.0 or earlier created on a partitioned table. */
-export const unsuffixedTriggers = (table: TableShape): string => `
-    select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
-       and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
+export const unsuffixedTriggers = (table: TableShape): string =>
+  `${triggersOf(table)} and tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}`;
 
-/** SQL that recreates triggers whose names lack a suffix. Renaming them would require ownership, and miss partitions before PostgreSQL 15. */
-export const replaceTriggersSql = (table: TableShape): string => `
+const refuseWeakerTriggers = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin
-  if exists (${unsuffixedTriggers(table)}
+  if exists (${triggersOf(table)}
        and tgenabled = 'A' and not pg_has_role((select relowner from pg_class where oid = tgrelid), 'usage')) then
     raise insufficient_privilege using message = 'only the owner of the table can replace triggers that are set to "enable always"';
   end if;
-end`)};
+end`)};`;
+
+/** SQL that recreates triggers whose names lack a suffix. Renaming them would require ownership, and miss partitions before PostgreSQL 15. */
+export const replaceTriggersSql = (table: TableShape): string => `${refuseWeakerTriggers(table)}
 update ingestion.attached_tables set walk_requested = true
  where stem = '${table.stem}' and exists (${unsuffixedTriggers(table)} and tgenabled not in ('O', 'A'));
 ${dropSql(table, ['new', 'gone'], table)}${functionsSql(table)}${triggersSql({ ...table, triggers: ['ingestion_truncate'] })}`;
@@ -280,7 +309,11 @@ export type Holder = Pick<TableShape, 'name' | 'isPartitioned'> & { isPartition?
 
 /** Drops functions and, by cascade, their triggers. Only the table's owner could drop the triggers directly. */
 function dropSql(stem: Stem, functions: readonly string[], table: Holder | undefined): string {
-  const drop = `\ndrop function if exists ${functions.map((what) => `${noteOf(stem, what)}()`).join(', ')} cascade;\n`;
+  const drop = `
+-- Clones of the table lose their triggers, too. Waiting long for several tables could cause a deadlock.
+select set_config('lock_timeout', least(100, nullif(setting::int, 0))::text, true) from pg_settings
+ where name = 'lock_timeout' and exists (${triggersOf(stem)} and tgparentid = 0 having count(distinct tgrelid) > 1);
+drop function if exists ${functions.map((what) => `${noteOf(stem, what)}()`).join(', ')} cascade;\n`;
   if (!table) return drop;
   if (!table.isPartitioned) return drop + avoidDeadlock(table.name, true);
   // Writers lock the table before its partitions, so we do the same. In the opposite order, we would rarely get all the locks.
@@ -310,10 +343,15 @@ export const hasMoveTrigger = (table: TableShape): string =>
   `select where to_regprocedure('${noteOf(table, 'moved')}()') is not null`;
 export const dropMoveTriggerSql = (table: TableShape): string => dropSql(table, ['moved'], table);
 
-export const dropAllSql = (
+const dropFunctionsSql = (
   stem: Stem,
   table: Holder | undefined,
 ): string => `${dropSql(stem, ['new', 'gone', 'moved', 'truncated'], table)}
-drop function if exists ${adapterOf(stem)}, ${shortenerOf(stem)}(tid);
-drop table if exists ${changesOf(stem)};
-`;
+drop function if exists ${adapterOf(stem)}, ${shortenerOf(stem)}(tid), ${markOf(stem)};${dropNoticesSql(stem.stem)}`;
+
+/** SQL that drops a table's triggers, and creates its functions again as the current user. The owner of our schema can always drop them. */
+export const rebuildFunctionsSql = (table: TableShape): string =>
+  refuseWeakerTriggers(table) + dropFunctionsSql(table, table) + functionsSql(table);
+
+export const dropAllSql = (stem: Stem, table: Holder | undefined): string =>
+  `${dropFunctionsSql(stem, table)}drop table if exists ${changesOf(stem)};\n`;

@@ -1,19 +1,20 @@
-// While a source runs, updates our triggers and other objects in the application's database after an upgrade, a key rename or a new partition.
+// While a source runs, updates our triggers and other objects in the application's database after an upgrade or a migration.
 import type pg from 'pg';
+import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
 import { type Database, type Pool, withClient } from '../../db/pool.ts';
-import { planRefresh, planShared, withGrants } from './attach.ts';
+import { planMissingGrants, planOwners, planRefresh, planShared, withGrants } from './attach.ts';
 import { type Attachment, readAttachments } from './attachments.ts';
 import { runBriefly } from './by-source.ts';
-import { hasOutbox } from './outbox.ts';
+import { hasOutbox, OUTBOX } from './outbox.ts';
 import { askBriefly, isLocked } from './pages.ts';
 import { isStandby, onSource } from './server.ts';
 import type { Step } from './steps.ts';
 import { warnOfPublications } from './warnings.ts';
 
 export const OUTDATED =
-  'The database has triggers or functions of an earlier release, which change lastval() and can block migrations of the application. ' +
+  'The database has triggers or functions of an earlier release, which can make writes and migrations of the application fail. ' +
   'Run: order-ingestion attach DATABASE_URL. If this user may not, let an administrator run what the command prints with --dry-run';
 
 /** A rebuild blocks writers, so a change list with more entries than this must drain first. */
@@ -79,14 +80,13 @@ export function createUpdater({ pool, system, migrates, logger }: Options) {
 
   async function updateAll(unchanged: readonly string[]): Promise<boolean> {
     const skipped = new Set(hasShared ? unchanged : []);
-    if (!hasShared) {
-      if ((await isStandby(pool)) || !(await hasOutbox(pool))) return false;
-      if (isNeeded(await update('schema ingestion', planShared))) return true;
-    }
+    if ((await isStandby(pool)) || !(await hasOutbox(pool))) return false;
+    await update(OUTBOX, planOwners);
+    if (!hasShared && isNeeded(await update('schema ingestion', planShared))) return true;
     const left: Step[] = [];
-    for (const one of await attachmentsOf(pool, system))
-      if (!skipped.has(one.name) || pending.has(one.name))
-        left.push(...(await update(one.name, (client) => planRefresh(client, one))));
+    const due = (await attachmentsOf(pool, system)).filter(({ name }) => !skipped.has(name) || pending.has(name));
+    for (const one of due) left.push(...(await update(one.name, (client) => planRefresh(client, one))));
+    if (due.length > 0) await update('schema ingestion', planMissingGrants);
     hasShared = true;
     return isNeeded(left);
   }
@@ -102,7 +102,8 @@ export function createUpdater({ pool, system, migrates, logger }: Options) {
   };
 }
 
-const isRefusal = (error: unknown): boolean => isDatabaseError(error) || isLocked(error);
+const isRefusal = (error: unknown): boolean =>
+  isDatabaseError(error) || isLocked(error) || error instanceof ConfigurationError;
 
 /** True if the steps would break logical replication subscribers or block writers for too long. */
 async function wouldDisturb(pool: Pool, steps: readonly Step[]): Promise<boolean> {

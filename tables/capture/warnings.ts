@@ -1,6 +1,9 @@
 import type pg from 'pg';
 import { relationExists, rowsOf } from '../../db/pool.ts';
 import { warnOfSearchPath } from '../../db/search-path.ts';
+import { findGaps, findOutboxGap } from './gaps.ts';
+import { isNoteOf, OWN_TRIGGERS } from './identity.ts';
+import { warnOfOtherTables } from './own-objects.ts';
 
 /** This limitation is unavoidable: every trigger references a function, and `pg_dump -t` never dumps functions. */
 export const PARTIAL_DUMPS =
@@ -11,6 +14,7 @@ export const PARTIAL_DUMPS =
 export const warnOfSetup = async (client: pg.ClientBase, names: readonly string[]): Promise<string[]> => [
   ...(await warnOfEncoding(client)),
   ...(await warnOfSearchPath(client)),
+  ...(await warnOfOtherTables(client)),
   ...(await warnOfTriggers(client, names)),
 ];
 
@@ -24,28 +28,32 @@ async function warnOfEncoding(client: pg.ClientBase): Promise<string[]> {
 }
 
 async function warnOfTriggers(client: pg.ClientBase, names: readonly string[]): Promise<string[]> {
-  const tables = await rowsOf<{ name: string; isOff: boolean; statements: string }>(
+  const tables = await rowsOf<{ name: string; statements: string | null }>(
     client,
-    `with recursive tree (name, id) as (
-       select name, to_regclass(name)::oid from unnest($1::text[]) name
-        union select name, inhrelid from pg_inherits join tree on id = inhparent
+    `with recursive tree (name, id, stem) as (
+       select format('%s.%I', relnamespace::regnamespace, relname), c.oid, (select min(stem) from ${OWN_TRIGGERS} where tgrelid = c.oid)
+         from unnest($1::text[]) name join pg_class c on c.oid = to_regclass(name)
+        union select name, inhrelid, stem from pg_inherits join tree on id = inhparent
      )
-     select name, bool_or(is_off) as "isOff", string_agg(statement, '; ' order by id) as statements
-       from (select name, id, bool_or(tgenabled <> 'O') as is_off,
-                    format('alter table %I.%I %s', nspname, relname,
-                           string_agg(format('enable always trigger %I', tgname), ', ' order by tgname)) as statement
-               from tree join pg_trigger on tgrelid = id join pg_class c on c.oid = id join pg_namespace n on n.oid = relnamespace
-              where tgname ~ '^ingestion_(insert|update|delete|move|truncate)' and tgenabled <> 'A'
-              group by name, id, nspname, relname) relations
-      group by name order by name`,
+     select name, string_agg(format('alter table %s.%I ', relnamespace::regnamespace, relname) || (
+              select string_agg(format('enable always trigger %I', tgname), ', ' order by tgname) from pg_trigger join pg_proc p on p.oid = tgfoid
+               where tgrelid = id and tgenabled <> 'A' and ${isNoteOf('stem')}), '; ' order by id) as statements
+       from tree join pg_class c on c.oid = id group by name order by name`,
     [names],
   );
-  return tables.map(({ name, isOff, statements }) =>
-    isOff
-      ? `Triggers of ${name} are disabled, so its changes are missed. As its owner, run: ${statements}`
-      : `The triggers of ${name} miss changes that are made with session_replication_role = replica, as logical replication and some ` +
-        `bulk loaders do. As its owner, run: ${statements}`,
+  const gaps = await findGaps(
+    client,
+    tables.map(({ name }) => name),
   );
+  return [
+    ...[...gaps.values(), await findOutboxGap(client)].flatMap((gap) => gap?.reason ?? []),
+    ...tables.flatMap(({ name, statements }) =>
+      statements === null || gaps.has(name)
+        ? []
+        : `The triggers of ${name} miss changes that are made with session_replication_role = replica, as logical replication and some ` +
+          `bulk loaders do. As its owner, run: ${statements}`,
+    ),
+  ];
 }
 
 /** Returns a warning for each publication that includes, or would include, our schema's tables. */

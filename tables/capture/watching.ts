@@ -2,11 +2,14 @@
 import pg from 'pg';
 import type { Pool } from '../../db/pool.ts';
 import { readAttachments } from './attachments.ts';
+import { findGaps } from './gaps.ts';
+import { OWN_TRIGGERS } from './identity.ts';
 import { uniqueKeysOf } from './keys.ts';
 import { lastEntryOf } from './list.ts';
+import { noticeOf, NOTICES } from './missed.ts';
 import { OUTBOX } from './outbox.ts';
 import { askSource, askTogether } from './server.ts';
-import { digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
+import { digestOf, type TableShape } from './table.ts';
 
 export interface Work {
   /** Maps each table with pending changes to its last change list entry, and the outbox to its last message. */
@@ -76,14 +79,14 @@ export const readCatalogStamp = async (pool: Pool): Promise<string | undefined> 
 const CONDITIONS = `
   select format('%I.%I', nspname, relname) as name, stem,
          concat_ws(' ', ${uniqueKeysOf('c.oid')}, has_schema_privilege(n.oid, 'usage'), has_table_privilege(c.oid, 'select'),
-           row_security_active(c.oid), relhassubclass, (select l.oid || ' ' || l.xmin from pg_class l where l.oid = to_regclass('ingestion.changes_' || stem)),
+           relowner, (select l.oid || ' ' || l.xmin from pg_class l where l.oid = to_regclass('ingestion.changes_' || stem)),
            c.oid in (select relation from pg_locks where mode = 'AccessExclusiveLock' and granted)) as condition
     from ${OWN_TRIGGERS} join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = relnamespace
-   where tgname = 'ingestion_insert'`;
+   where event = 'ingestion_insert' and ${noticeOf('stem')} not in (select description from ${NOTICES})`;
 
 /**
  * Fingerprints each attached table's keys, permissions, change list, source and exclusive locks, so that callers can tell when to reopen
- * it. Omits tables with rows in `unlisted_changes`, which always need reopening to move those rows to the change list.
+ * it. Omits those that always need reopening: tables with a gap, a notice of missed changes, or rows in `unlisted_changes`.
  */
 export async function readConditions(pool: Pool): Promise<Map<string, string>> {
   const all = await readAttachments(pool);
@@ -97,7 +100,11 @@ export async function readConditions(pool: Pool): Promise<Map<string, string>> {
     name: 'read_conditions',
     text: CONDITIONS,
   });
-  const listed = tables.filter(({ stem }) => !unlisted.some((one) => one.stem === stem));
+  const gaps = await findGaps(
+    pool,
+    tables.map(({ name }) => name),
+  );
+  const listed = tables.filter(({ name, stem }) => !gaps.has(name) && !unlisted.some((one) => one.stem === stem));
   const recordOf = (stem: string) => JSON.stringify(all.find((one) => one.stem === stem));
   return new Map(listed.map(({ name, stem, condition }) => [name, `${condition} ${recordOf(stem)}`]));
 }

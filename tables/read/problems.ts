@@ -1,5 +1,5 @@
-import { type Definition, missingTriggers, readAccess } from '../capture/definitions.ts';
-import { hasPolicy } from '../capture/listing.ts';
+import { readAccess } from '../capture/definitions.ts';
+import { findGap, type Gap } from '../capture/gaps.ts';
 import { OUTBOX } from '../capture/outbox.ts';
 import { FilterError, isLocked, TableChangedError } from '../capture/pages.ts';
 import { isCanceled } from '../capture/server.ts';
@@ -81,32 +81,19 @@ export async function explain(client: Database, table: string, error: unknown): 
   const cause = reasonOf(error instanceof Error && error.cause ? error.cause : error);
   if (!isDatabaseError(error, 'insufficient_privilege'))
     return stopped('failed', `Publishing ${table} fails: ${cause}. Correct this in the source database`);
-  const { user, mayRead, hasPolicy: isRestricted } = await readAccess(client, table);
-  if (mayRead && isRestricted) return stopped('policy', hasPolicy(table, user));
-  const grants =
+  const { user, mayRead } = await readAccess(client, table);
+  const gap = await findGap(client, table);
+  if (mayRead && gap?.problem === 'policy') return stopped(gap.problem, gap.reason);
+  const remedy =
     mayRead || table === OUTBOX || /schema ingestion/.test(cause)
-      ? `grant usage on schema ingestion to ${user}; grant select, insert, update, delete on all tables in schema ingestion to ${user}; ` +
-        `grant usage, select, update on all sequences in schema ingestion to ${user}`
-      : `grant usage on schema ${/^("(?:[^"]|"")*"|[^."]*)\./.exec(table)?.[1] ?? 'public'} to ${user}; grant select on ${table} to ${user}`;
-  return stopped('permission', `User ${user} may not publish ${table}: ${cause}. As an administrator, run: ${grants}`);
+      ? `Let an administrator run what this prints for that user: order-ingestion attach DATABASE_URL --dry-run`
+      : `As an administrator, run: grant usage on schema ${/^("(?:[^"]|"")*"|[^."]*)\./.exec(table)?.[1] ?? 'public'} to ${user}; grant select on ${table} to ${user}`;
+  const ofTriggers = gap?.problem === 'permission' ? `${gap.reason}. ` : '';
+  return stopped('permission', `${ofTriggers}User ${user} may not publish ${table}: ${cause}. ${remedy}`);
 }
 
-/** Throws a `TableProblem` if the table's triggers are missing or disabled. `command` is the suggested fix for missing triggers. */
-export function requireTriggers(table: string, definition: Definition, command: string): void {
-  const missing = missingTriggers(definition);
-  if (missing.length > 0)
-    throw new TableProblem(
-      'triggers',
-      `Changes of ${table} are not recorded, because it has lost the trigger ${missing.join(', ')}. Run: order-ingestion ${command}`,
-    );
-  const disabled = Object.values(definition.triggers).filter(({ isEnabled }) => !isEnabled);
-  const first = disabled.find(({ isOnRoot }) => isOnRoot) ?? disabled[0];
-  if (!first) return;
-  const enabling = disabled.flatMap((one) => (one.table === first.table ? `enable always trigger ${one.name}` : []));
-  throw new TableProblem(
-    'triggers',
-    `Changes of ${table} are not recorded, because triggers are disabled. Run: alter table ${first.table} ${enabling.join(', ')}`,
-  );
+export function refuseGap(gap: Gap | undefined): void {
+  if (gap) throw new TableProblem(gap.problem, gap.reason);
 }
 
 /** Filters out briefly locked tables, which are not reported as stopped. */

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { asArgument, type Attachment, describeAttached } from '../capture/attachments.ts';
+import { type Attachment, describeAttached } from '../capture/attachments.ts';
 import { probeTable } from '../capture/changes.ts';
 import { checkAttachment, claimTable, NotAttachedError, ownsOutbox } from '../capture/claims.ts';
 import { type Definition, hasColumnsOf, readDefinitions } from '../capture/definitions.ts';
+import { findGap, findOutboxGap } from '../capture/gaps.ts';
+import { refuseTakenNames } from '../capture/own-objects.ts';
 import { hasOutbox, OUTBOX, probeOutbox } from '../capture/outbox.ts';
 import type { Publishable } from '../capture/pages.ts';
 import { hasPartitionsOf } from '../capture/partitions.ts';
@@ -16,7 +18,7 @@ import type { Addition } from './table-state.ts';
 import { type DroppedTable, type Matching, matchTables, withAdvice } from './matching.ts';
 import { followKey } from './replaced-keys.ts';
 import { openTargets, type Target } from './targets.ts';
-import { explain, requireTriggers, type StoppedTable, TableProblem } from './problems.ts';
+import { explain, refuseGap, type StoppedTable, TableProblem } from './problems.ts';
 
 export interface PublishedTable extends Publishable {
   /** The table name as written in the config. */
@@ -70,7 +72,6 @@ export async function openTables(
     names.add(shape.name);
     return (claims ? claimTable : checkAttachment)(client, shape, system);
   };
-  const command = (name: string) => `attach DATABASE_URL ${asArgument(name)}`;
   // Open tables one at a time to avoid exhausting the connection pool.
   const opened: (PublishedTable | StoppedTable)[] = [];
   for (const table of new Set(tables.map((one) => one.table))) {
@@ -85,7 +86,7 @@ export async function openTables(
     };
     const one =
       unchanged.find(({ spelling }) => spelling === table) ??
-      (await openTable(client, { table, types, describe: describeAttached, follow, check, command }, complete));
+      (await openTable(client, { table, types, describe: describeAttached, follow, check }, complete));
     opened.push('problem' in one && entries[0]?.pattern !== undefined ? withAdvice(one) : one);
   }
   opened.push(...stopped);
@@ -124,8 +125,8 @@ interface Opening {
   follow?: (shape: TableShape) => Promise<boolean>;
   /** Rejects unless the table is attached and this source is allowed to publish it. */
   check: (shape: TableShape) => Promise<Attachment>;
-  /** Returns the CLI command that recreates missing triggers. */
-  command: (name: string) => string;
+  /** Returns the CLI command that repairs the triggers, unless that is `attach`. */
+  command?: (name: string) => string;
 }
 type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: readonly Target[] };
 type Complete = (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>;
@@ -148,7 +149,7 @@ export async function openTable(
       throw error instanceof NotAttachedError ? new TableProblem('not_attached', error.message) : error;
     });
     attached = { shape, targets: types.map((type) => ({ type })) };
-    requireTriggers(name, definition, command(name));
+    refuseGap(await findGap(client, name, command));
     const { targets, isCurrent = 'true', ...rest } = await complete(shape, attachment, definition);
     const table: PublishedTable = {
       ...rest,
@@ -166,11 +167,13 @@ export async function openTable(
 /** Resolves with false if another source publishes the outbox. */
 async function openOutbox(client: Database, who: Parameters<typeof ownsOutbox>[1]): Promise<StoppedTable | boolean> {
   try {
+    await refuseTakenNames(client);
     if (!(await hasOutbox(client)))
       throw new TableProblem(
         'not_attached',
         `The database has no table ${OUTBOX}. Run: order-ingestion attach DATABASE_URL`,
       );
+    refuseGap(await findOutboxGap(client));
     await probeOutbox(client);
     return await ownsOutbox(client, who);
   } catch (error) {

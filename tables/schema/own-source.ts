@@ -1,7 +1,7 @@
 // Detects a table that would be copied onto itself. Consumers do not know the source's URL, but each source records its database ID in
 // `attached_tables`. If the destination is the same database, the consumer finds the ID there.
 import { namesOf, type TableKind } from '../../messages/message-kind.ts';
-import { OWN_TRIGGERS } from '../capture/table.ts';
+import { OWN_TRIGGERS } from '../capture/identity.ts';
 import { ignoreTableError } from '../../db/errors.ts';
 import { hasRow, type Pool } from '../../db/pool.ts';
 import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../db/same-database.ts';

@@ -64,7 +64,8 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       table.isSecret = rules.holdsSecrets && !found.isPartition && looksSecret(plainNameOf(name));
       for (const column of table.columns) column.isSecret = isSecret(column, rules);
     }
-    if (table.isLater && (!old || (!same && !stem)))
+    // A table that is swapped in with the triggers of its predecessor has its stem, too.
+    if (table.isLater && (!old || (!same && (!stem || (!isRestored && stem === old.stem)))))
       for (const column of table.columns) if (holdsAnything(column)) column.sample = 'due';
     for (const { number, inputs } of found.columns)
       for (const column of inputs.length > 0 ? table.columns.filter((one) => one.number === number) : [])
@@ -123,7 +124,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
 /** Whether a table with an unknown OID is really new, rather than a restored or recreated table of the same name. */
 function isNewTable({ stem, columns }: KnownTable, old: KnownTable | undefined, isRestored: boolean): boolean {
   if (!old) return true;
-  if (old.stem && (isRestored || stem)) return old.stem !== stem;
+  if (old.stem && (isRestored || (stem && stem !== old.stem))) return old.stem !== stem;
   return old.columns.length > 0 && columns.some(({ name }) => !old.columns.some((one) => one.name === name));
 }
 

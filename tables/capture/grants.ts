@@ -1,0 +1,85 @@
+// Gives roles the permissions on our objects that they need. Other objects in schema `ingestion` are left alone.
+import { PREFERS_OUR_SCHEMA } from '../../db/search-path.ts';
+import { CALLING_TRIGGERS, isNoteOf } from './identity.ts';
+import { OWN_RELATIONS, SHARED_OBJECTS } from './own-objects.ts';
+import { dollarQuoted } from './steps.ts';
+
+/**
+ * SQL that lists the missing grants on our schema that application roles need to run `pg_dump`. It covers the database owner, owners of attached
+ * tables, and any other table owner who can read all tables. A role whose search path starts with our schema is skipped, because it would then try to
+ * create its tables there and fail. If the destination shares this database, its tables are excluded because they contain password hashes.
+ * The owner of a table also gets EXECUTE on its trigger functions, without which it could not clone the table with its triggers.
+ */
+export const MISSING_GRANTS = `
+    with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),
+    carriers as (select distinct tgrelid, stem from ${CALLING_TRIGGERS}),
+    tables as (
+      select c.oid, relowner from own, pg_class c join pg_namespace n on n.oid = relnamespace
+       where relkind in ('r', 'p') and n.oid <> schema and nspname !~ '^(pg_|information_schema$)'
+    ), owners as (
+      select datdba as role from pg_database where datname = current_database()
+       union select relowner from tables join carriers on tgrelid = tables.oid
+       union select relowner from (select distinct relowner from tables) o
+              where not exists (select from tables where not has_table_privilege(o.relowner, tables.oid, 'select'))
+    ), readers as (
+      select role from owners where role::regrole::text <> 'ingestion' or not ${PREFERS_OUR_SCHEMA}
+    )
+    select format('grant usage on schema ingestion to %s', role::regrole) as statement from readers, own
+     where not has_schema_privilege(role, schema, 'usage') and has_schema_privilege(schema, 'usage with grant option')
+     union all
+    select format('grant select on ingestion.%I to %s', relname, role::regrole) from readers, own join pg_class c on relnamespace = schema
+     where relkind in ('r', 'S') and not has_table_privilege(role, c.oid, 'select') and pg_has_role(relowner, 'usage')
+       and c.oid in (${OWN_RELATIONS})
+     union
+    select format('grant execute on function ingestion.%I() to %s', proname, relowner::regrole)
+      from tables join carriers on tgrelid = tables.oid join pg_proc p on ${isNoteOf('stem')}
+     where not has_function_privilege(relowner, p.oid, 'execute') and pg_has_role(proowner, 'usage')`;
+
+export const GRANT_TO_OWNERS = `
+-- The owners of the application must still be able to dump their database.
+do $$
+declare
+  missing record;
+begin
+  for missing in${MISSING_GRANTS}
+  loop
+    execute missing.statement;
+  end loop;
+end
+$$;
+`;
+
+/** SQL that lets a role use all our tables and sequences. `role` is SQL for its unquoted name. */
+export const grantAllSql = (role: string): string => `
+do ${dollarQuoted(`
+begin
+  execute format('grant usage on schema ingestion to %I', ${role});
+  execute (select coalesce(string_agg(format('grant select, update, %s on ingestion.%I to %I',
+                                             case relkind when 'S' then 'usage' else 'insert, delete' end, relname, ${role}), ';'), '')
+             from pg_class where oid in (${OWN_RELATIONS}));
+end`)};
+`;
+
+const OUTBOX_OWNER = `(select pg_get_userbyid(relowner) from pg_class where oid = 'ingestion.outbox'::regclass)`;
+
+/** SQL that gives the shared functions to the owner of our tables. Scripts that change owners often leave functions out. */
+export const FOLLOW_OWNER = `${grantAllSql(OUTBOX_OWNER)}
+do $$
+declare
+  f record;
+begin
+  for f in select name, pg_get_functiondef(id) as definition, proowner, coalesce(proacl, acldefault('f', proowner)) as acl
+             from ${SHARED_OBJECTS} join pg_proc p on p.oid = id where type = 'function' and is_ours
+  loop
+    -- The owner of the schema cannot alter the function of another role, but can drop it.
+    if not pg_has_role(f.proowner, 'usage') then
+      execute format('drop function %s; %s; revoke all on function %1$s from public', f.name, f.definition);
+      execute (select coalesce(string_agg(format('grant execute on function %s to %s', f.name,
+                                                 case grantee when 0 then 'public' else grantee::regrole::text end), ';'), '')
+                 from aclexplode(f.acl) where grantee <> f.proowner);
+    end if;
+    execute format('alter function %s owner to %I; grant execute on function %1$s to %2$I', f.name, ${OUTBOX_OWNER});
+  end loop;
+end
+$$;
+`;
