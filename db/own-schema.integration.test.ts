@@ -158,3 +158,20 @@ test('a destination on PostgreSQL 14 is refused with the version that it needs',
     'needs PostgreSQL 15 or later, but runs on 14',
   );
 });
+
+test('tables and functions of an application that have our names are refused, and left as they are', async () => {
+  const url = await newDatabase();
+  await queryOnce(
+    url,
+    `create schema ingestion; create table ingestion.runs ();
+     create function ingestion.storable(quoted text) returns text language sql return 'theirs';
+     create schema ingestion_log; create table ingestion_log.migrations (name text, run_on timestamp)`,
+  );
+  const log = await openAttemptLog(url, 3_600_000, logger);
+  onTestFinished(() => log.close());
+  await expect(log.prepare()).rejects.toThrow('whose names it needs: ingestion_log.migrations.');
+  await expect(prepareDestination(url, new Map(), logger)).rejects.toThrow('whose names it needs: ingestion.storable.');
+  expect(await queryOnce(url, `select ingestion.storable('')`)).toEqual([{ storable: 'theirs' }]);
+  await queryOnce(url, 'drop function ingestion.storable');
+  await prepareDestination(url, new Map(), logger);
+});

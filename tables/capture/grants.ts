@@ -62,24 +62,31 @@ end`)};
 
 const OUTBOX_OWNER = `(select pg_get_userbyid(relowner) from pg_class where oid = 'ingestion.outbox'::regclass)`;
 
-/** SQL that gives the shared functions to the owner of our tables. Scripts that change owners often leave functions out. */
-export const FOLLOW_OWNER = `${grantAllSql(OUTBOX_OWNER)}
+/** SQL that gives the shared functions and the sequence to the owner of our tables. Scripts that change owners often leave them out. */
+export const FOLLOW_OWNER = `
 do $$
 declare
-  f record;
+  heir name := ${OUTBOX_OWNER};
+  o record;
 begin
-  for f in select name, pg_get_functiondef(id) as definition, proowner, coalesce(proacl, acldefault('f', proowner)) as acl
-             from ${SHARED_OBJECTS} join pg_proc p on p.oid = id where type = 'function' and is_ours
+  execute format('grant usage on schema ingestion to %I', heir);
+  perform pg_advisory_xact_lock(hashtextextended('ingestion.next_version', 0));
+  for o in with own as (select * from ${SHARED_OBJECTS} where is_ours)
+           select type, name, pg_get_functiondef(id) as definition, proowner as owner, coalesce(proacl, acldefault('f', proowner)) as acl
+             from own join pg_proc p on p.oid = id where type = 'function'
+            union all
+           select type, name, format('create sequence %s start %s', name, greatest((date_part('epoch', clock_timestamp()) * 1000000)::bigint,
+                    case when has_sequence_privilege(id, 'select') then pg_sequence_last_value(id) + 1 end)), relowner, relacl
+             from own join pg_class c on c.oid = id where name = 'ingestion.versions'
   loop
-    -- The owner of the schema cannot alter the function of another role, but can drop it.
-    if not pg_has_role(f.proowner, 'usage') then
-      execute format('drop function %s; %s; revoke all on function %1$s from public', f.name, f.definition);
-      execute (select coalesce(string_agg(format('grant execute on function %s to %s', f.name,
+    -- The owner of the schema cannot alter the object of another role, but can drop it.
+    if not pg_has_role(o.owner, 'usage') then
+      execute format('drop %s %s; %s; revoke all on %1$s %2$s from public', o.type, o.name, o.definition);
+      execute (select coalesce(string_agg(format('grant %s on %s %s to %s', privilege_type, o.type, o.name,
                                                  case grantee when 0 then 'public' else grantee::regrole::text end), ';'), '')
-                 from aclexplode(f.acl) where grantee <> f.proowner);
+                 from aclexplode(o.acl) where grantee <> o.owner);
     end if;
-    execute format('alter function %s owner to %I; grant execute on function %1$s to %2$I', f.name, ${OUTBOX_OWNER});
+    execute format('alter %s %s owner to %I; grant all on %1$s %2$s to %3$I', o.type, o.name, heir);
   end loop;
 end
-$$;
-`;
+$$;${grantAllSql(OUTBOX_OWNER)}`;

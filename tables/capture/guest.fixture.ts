@@ -31,6 +31,8 @@ export function useServer(): void {
   afterAll(() => server.remove());
 }
 
+export const crashServer = (): Promise<void> => server.kill().then(server.start);
+
 /** A database of the role `app`. The role `clerk` has the permissions that docs/tables.md recommends for a source. */
 export async function createApplication(sql: string, options = '') {
   const name = `shop_${++databases}`;
@@ -64,3 +66,11 @@ export async function createApplication(sql: string, options = '') {
     });
   return { admin, app, clerk, as, attach, take, untilWaiting };
 }
+
+/** SQL that copies the triggers of one table to another, as tools for tenants and for online schema changes do. */
+export const copyTriggersSql = (from: string, to: string): string => `
+  do $$ begin
+    lock table ${from} in row exclusive mode;
+    execute (select coalesce(string_agg(regexp_replace(pg_get_triggerdef(oid), ' ON [^ ]+', ' ON ${to}'), ';'), '')
+               from pg_trigger where tgrelid = '${from}'::regclass and not tgisinternal);
+  end $$`;

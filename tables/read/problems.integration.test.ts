@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { readContent } from '../../messages/content.ts';
 import { eventually } from '../../test/harness/eventually.ts';
+import { copyTriggersSql } from '../capture/guest.fixture.ts';
 import { createAttached } from './attached.fixture.ts';
 
 const containing = (text: string) => expect.stringContaining(text) as string;
@@ -27,6 +28,7 @@ const FAULTS: Record<string, [fault: string, problem: string, reason: string, re
     'bypassrls',
     'alter table $ disable row level security',
   ],
+  inherited: ['create table heir () inherits ($)', 'unusable', 'Other tables inherit from', 'drop table heir'],
   disabled: [
     'alter table $ disable trigger ingestion_update; update $ set v = 2 where id = 1',
     'triggers',
@@ -90,6 +92,21 @@ const TWO = [
   'create table a (id int primary key, v int); create table b (id int primary key, v int)',
   { a: ['v'], b: ['v'] },
 ] as [string, Record<string, string[]>];
+
+test('a source restores a replaced function, and follows a table that is swapped in with copied triggers', async () => {
+  const shop = await createAttached(...TWO);
+  await shop.attach('a', 'b');
+  const source = await shop.start({ isContinuous: false });
+  await source.run();
+  await shop.sql(`
+    create or replace function ingestion.note_new_public_a() returns trigger language plpgsql as 'begin return null; end';
+    create table shadow (like b including all); ${copyTriggersSql('b', 'shadow')};
+    insert into a values (1, 1); insert into shadow values (1, 1); drop table b; alter table shadow rename to b`);
+  await source.run();
+  await shop.sql('insert into a values (2, 2); insert into b values (2, 2)');
+  expect(await source.run()).toMatchObject({ published: 2 });
+  for (const table of ['a', 'b']) expect(Object.keys(await shop.rowsOf(table))).toEqual(['1', '2']);
+});
 
 test('a locked table and a locked outbox hold up no other table', async () => {
   const shop = await createAttached(...TWO);

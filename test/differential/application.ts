@@ -1,11 +1,12 @@
 // An application that writes and migrates at random. Its statements may fail, as long as they fail in the same way without our triggers.
 import type pg from 'pg';
 import { rowsOf } from '../../db/pool.ts';
+import { copyTriggersSql } from '../../tables/capture/guest.fixture.ts';
 import type { Random } from '../faults/random.ts';
 import { type Column, isSecret, readTables, SECRET, type Table } from './catalog.ts';
 
 export const SCHEMA = `
-  create schema archive; create schema extensions;
+  create schema archive; create schema extensions; create schema children; grant all on schema public, archive, extensions to team;
   create extension ltree schema extensions; create extension citext schema extensions;
   create type mood as enum ('sad', 'calm', 'glad'); create type pair as (a int, b text);
   create domain positive as int check (value > 0); create sequence tickets`;
@@ -135,6 +136,31 @@ const TABLES: Record<string, Move> = {
   ],
 };
 
+/** Creates a table like this one, with its triggers and some of its rows. */
+const clone = (turn: Turn, name: string): string[] => [
+  `create table ${name} (like ${turn.table.name} including all)`,
+  copyTriggersSql(turn.table.name, name),
+  `insert into ${name} select * from only ${turn.table.name} where not ${someRows(turn)}`,
+];
+
+const TOOLS: Record<string, Move> = {
+  clone: (turn) => turn.tables.length < 8 && clone(turn, `archive.t${turn.n}`),
+  'swap with a clone': (turn) => {
+    const { name } = turn.table;
+    const shadow = name.replace(/\..*/, `.t${turn.n}`);
+    const away = turn.random.chance(0.5) ? `drop table ${name}` : alter(turn, `rename to t${turn.n + 1}`);
+    return [...clone(turn, shadow), `${away}; alter table ${shadow} rename to ${plain(name)}`];
+  },
+  'add a child': (turn) => [
+    `create table children.t${turn.n} () inherits (${turn.table.name})`,
+    insert(turn, 0, `children.t${turn.n}`),
+  ],
+  'set unlogged': ({ table, pick }) => [
+    `alter table ${pick(table.partitions ?? [table.name]) ?? table.name} set ${pick(['unlogged', 'unlogged', 'logged']) ?? ''}`,
+  ],
+  'change the owner': (turn) => [alter(turn, `owner to ${turn.pick(['app', 'team']) ?? ''}`)],
+};
+
 const PARTITIONS: Record<string, Move> = {
   'create a partition': (turn) => {
     const part = anyPart(turn);
@@ -216,13 +242,14 @@ const CUSTOM_TYPES: Record<string, Move> = {
 
 const MIGRATIONS = Object.values({ ...TABLES, ...COLUMNS, ...CUSTOM_TYPES }).concat(
   Object.values(PARTITIONS).flatMap((move) => [move, move, move]),
+  Object.values(TOOLS).flatMap((move) => [move, move, move]),
 );
 
-/** Returns a function that makes up the next statements for the database of `client`. */
-export function createApplication(client: pg.ClientBase, random: Random) {
+/** Returns a function that makes up the next statements for the database that it is given. */
+export function createApplication(random: Random) {
   const pick = <T>(values: readonly T[]) => values[Math.floor(random.between(0, values.length))];
   let n = 0;
-  return async (): Promise<string[]> => {
+  return async (client: pg.ClientBase): Promise<string[]> => {
     n += 100;
     const tables = await readTables(client);
     const table = pick(tables);

@@ -5,6 +5,7 @@ import { createRandom, type Random } from '../faults/random.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createApplication, SCHEMA } from './application.ts';
 import { isSecret, readRows, readTables, SECRET } from './catalog.ts';
+import { drawSettings, LOCKOUTS } from './surroundings.ts';
 import { createTwins, type Twins } from './twins.ts';
 
 const SEED = Number(process.env.TEST_SEED ?? 1);
@@ -16,9 +17,10 @@ test(
   async () => {
     const history: string[] = [];
     onTestFailed(() => void process.stderr.write(`${history.join('\n')}\n`));
-    const twins = await createTwins((line) => history.push(line));
     const random = createRandom(SEED);
-    const next = createApplication(twins.plain, random);
+    const twins = await createTwins((line) => history.push(line), drawSettings(random));
+    const application = createApplication(random);
+    const next = () => application(twins.plain());
     expect(await twins.run(SCHEMA)).toBe(true);
     for (let n = 0; n < 3; n++) for (const text of await next()) await twins.run(text);
     await twins.setSource({ isRunning: true, seesAllRows: true });
@@ -27,16 +29,28 @@ test(
     let published = 0;
     for (let round = 0; round < ROUNDS; round++) {
       await twins.setSource({ isRunning: random.chance(0.7), seesAllRows: random.chance(0.5) });
-      for (let n = 0; n < TRANSACTIONS; n++) await runTransaction(twins, random, next);
-      await twins.run('reset all');
+      await twins.setPublication(random.chance(0.4));
+      const lockout = random.chance(0.4) ? random.oneOf(LOCKOUTS) : undefined;
+      for (let n = 0; n < TRANSACTIONS; n++) {
+        if (n === TRANSACTIONS / 2) for (const text of lockout?.begin ?? []) await twins.administer(text);
+        await runTransaction(twins, random, next);
+      }
+      for (const text of lockout?.end ?? []) await twins.administer(text);
+      if (random.chance(0.3)) {
+        await twins.crash();
+        // How far a crash advances a sequence depends on the last checkpoint.
+        await twins.run(`select setval('tickets', ${(round + 1) * 100_000})`);
+      }
+      // A table stops as long as it has children.
+      await twins.run('reset all; drop schema children cascade; create schema children');
       await twins.setSource({ isRunning: true, seesAllRows: true });
       // A table stops as long as it has its former password.
-      for (const table of await readTables(twins.plain))
+      for (const table of await readTables(twins.plain()))
         for (const { name } of table.columns)
           if (name.startsWith('former_')) await twins.run(`alter table ${table.name} drop ${name}`);
 
-      const tables = await readTables(twins.plain);
-      expect(await readTables(twins.attached)).toEqual(tables);
+      const tables = await readTables(twins.plain());
+      expect(await readTables(twins.attached())).toEqual(tables);
       for (const { name } of tables) await twins.run(`select * from ${name}`);
       await untilCopied(twins);
       const bodies = await twins.takePublished();
@@ -45,6 +59,7 @@ test(
       // `untilCopied` may have dropped some of them, and the next statements must only depend on the seed.
       for (const { name } of tables) await twins.run(`alter table ${name} drop if exists api_token`);
     }
+    expect(history.filter((line) => /^-- .*replica identity/.test(line))).toEqual([]);
     expect(published).toBeGreaterThan(0);
   },
   ROUNDS * 180_000,
@@ -66,11 +81,15 @@ async function runTransaction(twins: Twins, random: Random, next: () => Promise<
   await run(random.chance(0.85) ? 'commit' : 'rollback');
 }
 
-/** Waits until the copy is equal. The only help that it gets is an answer when the source asks whether a column may contain hidden values. */
+/**
+ * Waits until the copy is equal. The source only gets help when it asks whether a column may contain hidden values, or refuses to add a
+ * change list to a publication.
+ */
 async function untilCopied(twins: Twins): Promise<void> {
   const answered = new Set<string>();
   for (;;) {
     const doubts = await eventually(async () => {
+      if ((await twins.readState()).includes('Publication everything')) await twins.setPublication(false);
       const open = (await twins.readDoubts()).filter((one) => !answered.has(one));
       if (open.length === 0) await expectEqualCopy(twins);
       return open;
@@ -87,8 +106,14 @@ async function untilCopied(twins: Twins): Promise<void> {
   }
 }
 
-async function expectEqualCopy({ plain, destination, web }: Twins): Promise<void> {
-  await Promise.all([plain, destination].map((client) => client.query(`set timezone = 'UTC'`)));
+async function expectEqualCopy(twins: Twins): Promise<void> {
+  const { destination, web } = twins;
+  const plain = twins.plain();
+  await Promise.all(
+    [plain, destination].map((client) =>
+      client.query(`set timezone = 'UTC'; set datestyle = 'ISO'; set bytea_output = 'hex'`),
+    ),
+  );
   const copies = await readTables(destination);
   try {
     for (const { name, columns, hasRowSecurity } of await readTables(plain)) {
@@ -100,7 +125,7 @@ async function expectEqualCopy({ plain, destination, web }: Twins): Promise<void
       expect(await readRows(destination, name, visible), name).toEqual(await readRows(plain, name, visible));
     }
   } finally {
-    await plain.query('reset timezone');
+    await plain.query('reset all');
   }
   const unfinished = `select * from ingestion.messages where state not in ('stored', 'deleted')`;
   expect(await rowsOf(destination, unfinished)).toEqual([]);

@@ -5,13 +5,14 @@ import { expect, onTestFinished } from 'vitest';
 import { copyOf, defineConfig, startConsumer, startSource, startWeb } from '../../index.ts';
 import { freePorts } from '../../local/services/ports.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
-import { createDatabase } from '../harness/databases.ts';
+import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { privatePostgres } from '../harness/private-services.ts';
 import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../harness/secret.ts';
 import { createVhost, drain, installedBroker, withChannel } from '../harness/vhosts.ts';
 
 /** The application, the source and the administrator are different roles, as the manual recommends. */
-const ROLES = `set role postgres; create role app login password '${PASSWORD}'; create role copier login password '${PASSWORD}'`;
+const ROLES = `set role postgres; create role app login password '${PASSWORD}'; create role copier login password '${PASSWORD}';
+  create role team role app; create role stranger`;
 const GRANTS = `alter default privileges grant select, trigger on tables to copier; alter default privileges grant usage on schemas to copier`;
 
 /** Resolves with the result or the error of a statement. Quoted values are left out, because they depend on the physical order of rows. */
@@ -28,7 +29,7 @@ const outcomeOf = (client: pg.Client, text: string): Promise<object> =>
   );
 
 /** `note` gets each statement, and the warnings of the services. Everything is removed after the test. */
-export async function createTwins(note: (line: string) => void) {
+export async function createTwins(note: (line: string) => void, settings: readonly string[]) {
   const logger = pino(
     { level: 'warn', base: null, timestamp: false },
     { write: (line) => note(`-- ${line.slice(0, 700).trim()}`) },
@@ -47,15 +48,24 @@ export async function createTwins(note: (line: string) => void) {
   const urlOf = (database: string, username: string) => Object.assign(new URL(server.url(database)), { username }).href;
   async function connect(connectionString: string) {
     const client = new pg.Client({ connectionString });
+    // A crash of the server ends its connections.
+    client.on('error', () => undefined);
     await client.connect();
     closers.push('client', () => client.end());
     return client;
   }
-  const admin = await connect(server.url('postgres'));
+  let admin = await connect(server.url('postgres'));
   await admin.query(ROLES);
   for (const name of ['plain', 'attached']) await admin.query(`create database ${name} owner app`);
   await admin.query('grant create on database attached to copier');
-  const [plain, attached] = await Promise.all([connect(urlOf('plain', 'app')), connect(urlOf('attached', 'app'))]);
+  for (const setting of settings) await admin.query(setting);
+  note(settings.join(';\n'));
+  async function connectAll() {
+    admin = await connect(server.url('attached'));
+    await admin.query(`set role postgres; set default_transaction_isolation = 'read committed'`);
+    return Promise.all([connect(urlOf('plain', 'app')), connect(urlOf('attached', 'app'))]);
+  }
+  let [plain, attached] = await connectAll();
   await attached.query(GRANTS);
 
   const copy = () => ({
@@ -85,8 +95,30 @@ export async function createTwins(note: (line: string) => void) {
   let source: Awaited<ReturnType<typeof startSource>> | undefined;
   closers.push('source', async () => source?.stop());
 
+  const readState = async () => (await fetch(`http://127.0.0.1:${port}/v0/process`)).text();
+
   return {
-    ...{ plain, attached, web, destination: await connect(destination.url) },
+    ...{ web, readState, destination: await connect(destination.url) },
+    plain: () => plain,
+    attached: () => attached,
+    /** Runs a statement as a superuser, in the attached database only. */
+    async administer(text: string): Promise<void> {
+      note(`-- administrator: ${text.replaceAll(/\s+/g, ' ')}`);
+      await admin.query(text);
+    },
+    /** Kills the server of both databases, which empties their unlogged tables. */
+    async crash(): Promise<void> {
+      note('-- crash');
+      await server.kill();
+      await server.start();
+      [plain, attached] = await connectAll();
+    },
+    /** Creates or drops a publication of all tables, in both databases. */
+    async setPublication(exists: boolean): Promise<void> {
+      const text = `drop publication if exists everything; ${exists ? 'create publication everything for all tables' : ''}`;
+      note(text);
+      for (const name of ['plain', 'attached']) await queryOnce(server.url(name), `set role postgres; ${text}`);
+    },
     /** Runs a statement in both databases, expects the same outcome, and resolves with whether it has succeeded. */
     async run(text: string): Promise<boolean> {
       const [expected, actual] = await Promise.all([outcomeOf(plain, text), outcomeOf(attached, text)]);
@@ -103,7 +135,7 @@ export async function createTwins(note: (line: string) => void) {
     },
     /** The texts for the option `allow` with which the source asks about values that may have moved. */
     async readDoubts(): Promise<string[]> {
-      const state = await (await fetch(`http://127.0.0.1:${port}/v0/process`)).text();
+      const state = await readState();
       return [
         ...state.matchAll(/(?:may have the values of .*?add '|add '(?=[\w.]+ from ))(.+?)' to the option allow/g),
       ].flatMap(([, all = '']) => all.split("', '"));
