@@ -13,7 +13,7 @@ import {
   requireSameKey,
 } from './attachments.ts';
 import { detachStep } from './detach.ts';
-import { findGap, findOutboxGap, type Gap, sealOf } from './gaps.ts';
+import { findGap, findGaps, findOutboxGap, type Gap, sealOf } from './gaps.ts';
 import { FOLLOW_OWNER, GRANT_TO_OWNERS, grantAllSql, MISSING_GRANTS } from './grants.ts';
 import { CALLING_TRIGGERS, OUR_SCHEMA, TRIGGERS } from './identity.ts';
 import { convertListSql, listSql } from './list.ts';
@@ -51,10 +51,14 @@ export async function planTables(client: pg.ClientBase, tables: readonly TableSh
   const steps = [...(await planOwners(client)), ...(await planShared(client))];
   let all = await readAttachments(client);
   if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
+  const gaps = await findGaps(
+    client,
+    tables.map(({ name }) => name),
+  );
   // Process attached tables first, because a renamed table must release its old name before a new table can take it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
-    const gap = await findGap(client, table.name);
+    const gap = gaps.get(table.name);
     if (gap?.problem === 'unusable') throw new ConfigurationError(gap.reason);
     if (attachment && (await exists(client, changesOf(table)))) {
       steps.push(...(await planUpdate(client, table, attachment, all, gap)));
@@ -206,6 +210,7 @@ $$;
  * tool that has created them may still be at work.
  */
 async function planCleanup(client: pg.ClientBase, { name, takenNames }: TableShape): Promise<Step[]> {
+  if (!takenNames?.length) return [];
   const found = await rowsOf<{ sql: string }>(
     client,
     `select string_agg(format('drop trigger if exists %I on %s;', tgname, $1::text), ' ') as sql

@@ -38,10 +38,11 @@ export interface Definition {
 const stampOfFields = (type: string): string =>
   `(select coalesce(string_agg(xmin::text, ' ' order by attnum), '') from pg_attribute where attrelid = ${type} and attnum > 0)`;
 
+/** The subquery around $1 hides its length. Otherwise, PostgreSQL would plan the statement again for each table. */
 const DEFINITIONS = `
   with recursive roots as materialized (
     select place, to_regclass(name)::oid as root, stem, ${ownTable(`'changes_' || stem`)} as list
-      from unnest($1::text[]) with ordinality given (name, place),
+      from unnest((select $1::text[])) with ordinality given (name, place),
            lateral (select min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = to_regclass(name)) own
   ), tree as (
     -- pg_partition_tree would wait for locked partitions.

@@ -4,7 +4,7 @@ import type { Database } from '../../db/pool.ts';
 import { asArgument } from './attachments.ts';
 import { isNoteOf, OUR_SCHEMA, OWN_TRIGGERS, ownTable, readMark, TRIGGERS } from './identity.ts';
 import { needsOf } from './missed.ts';
-import { askSource } from './server.ts';
+import { askSource, preparedAs } from './server.ts';
 
 /** A reason why a copy of the table would be incomplete. */
 export interface Gap {
@@ -60,7 +60,7 @@ const FACTS = `
              and not exists (select from pg_proc f where f.pronamespace = p.pronamespace and f.proname = any ('{${NEEDS.functions.join()}}')
                                 and not has_function_privilege(p.proowner, f.oid, 'execute')))) as "lockedOut"
     from (select c.oid, relkind, relnamespace, format('%I.%I', nspname, relname) as name from pg_class c join pg_namespace n on n.oid = relnamespace
-           where relkind in ('r', 'p', 'f') and format('%I.%I', nspname, relname) = any ($1) offset 0) c,
+           where relkind in ('r', 'p', 'f') and format('%I.%I', nspname, relname) in (select unnest((select $1::text[]))) offset 0) c,
          lateral (select min(stem) as stem, coalesce(array_agg(event), '{}') as events from ${OWN_TRIGGERS} where tgrelid = c.oid) own,
          substring(obj_description(${ownTable(`'changes_' || own.stem`)}, 'pg_class') from ', seal (.*)') seal,
          lateral (
@@ -92,7 +92,12 @@ export async function findGaps(
   command = attachCommand,
 ): Promise<Map<string, Gap>> {
   const gaps = new Map<string, Gap>();
-  for (const facts of await askSource<Facts>(client, FACTS, [names])) {
+  if (names.length === 0) return gaps;
+  for (const facts of await askSource<Facts>(client, {
+    ...preparedAs(client, 'find_gaps'),
+    text: FACTS,
+    values: [names],
+  })) {
     const gap =
       gapOfTable(facts) ?? gapOfTriggers(facts, `order-ingestion ${command(facts.name)}`) ?? gapOfPolicy(facts);
     if (gap) gaps.set(facts.name, gap);

@@ -1,6 +1,5 @@
 // Gives roles the permissions on our objects that they need. Other objects in schema `ingestion` are left alone.
 import { PREFERS_OUR_SCHEMA } from '../../db/search-path.ts';
-import { CALLING_TRIGGERS, isNoteOf } from './identity.ts';
 import { OWN_RELATIONS, SHARED_OBJECTS } from './own-objects.ts';
 import { dollarQuoted } from './steps.ts';
 
@@ -12,13 +11,15 @@ import { dollarQuoted } from './steps.ts';
  */
 export const MISSING_GRANTS = `
     with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),
-    carriers as (select distinct tgrelid, stem from ${CALLING_TRIGGERS}),
     tables as (
       select c.oid, relowner from own, pg_class c join pg_namespace n on n.oid = relnamespace
        where relkind in ('r', 'p') and n.oid <> schema and nspname !~ '^(pg_|information_schema$)'
+    ), callers as materialized (
+      select (select relowner from pg_class where oid = tgrelid), tgfoid from pg_trigger, own
+       where not tgisinternal and tgparentid = 0 and (select pronamespace = schema and proname ^@ 'note_' from pg_proc where oid = tgfoid)
     ), owners as (
       select datdba as role from pg_database where datname = current_database()
-       union select relowner from tables join carriers on tgrelid = tables.oid
+       union select relowner from callers
        union select relowner from (select distinct relowner from tables) o
               where not exists (select from tables where not has_table_privilege(o.relowner, tables.oid, 'select'))
     ), readers as (
@@ -28,12 +29,12 @@ export const MISSING_GRANTS = `
      where not has_schema_privilege(role, schema, 'usage') and has_schema_privilege(schema, 'usage with grant option')
      union all
     select format('grant select on ingestion.%I to %s', relname, role::regrole) from readers, own join pg_class c on relnamespace = schema
-     where relkind in ('r', 'S') and not has_table_privilege(role, c.oid, 'select') and pg_has_role(relowner, 'usage')
-       and c.oid in (${OWN_RELATIONS})
+     where relkind in ('r', 'S') and pg_has_role(relowner, 'usage')
+       and case when not has_table_privilege(role, c.oid, 'select') then c.oid in (${OWN_RELATIONS}) end
      union
     select format('grant execute on function ingestion.%I() to %s', proname, relowner::regrole)
-      from tables join carriers on tgrelid = tables.oid join pg_proc p on ${isNoteOf('stem')}
-     where not has_function_privilege(relowner, p.oid, 'execute') and pg_has_role(proowner, 'usage')`;
+      from (select * from callers where not has_function_privilege(relowner, tgfoid, 'execute') offset 0) lacking, pg_proc p
+     where p.oid = tgfoid and strpos(prosrc, 'ingestion.is_marked(') > 0 and pg_has_role(proowner, 'usage')`;
 
 export const GRANT_TO_OWNERS = `
 -- The owners of the application must still be able to dump their database.

@@ -9,7 +9,7 @@ export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_up
 
 export const markOf = ({ stem }: { stem: string }): string => `ingestion.mark_of_${stem}()`;
 
-export const OUR_SCHEMA = `to_regnamespace('ingestion')::oid`;
+export const OUR_SCHEMA = `(select to_regnamespace('ingestion')::oid)`;
 
 /** SQL for the OID of one of our tables. Unlike `to_regclass`, it needs no permission. `name` is SQL, like `stem` below. */
 export const ownTable = (name: string): string =>
@@ -46,8 +46,10 @@ export const CALLING_TRIGGERS = `
   (select tgrelid, tgname, s.stem,
           'ingestion_' || case when proname ^@ 'note_moved_' then 'move' when tgtype & 32 > 0 then 'truncate'
                                when tgtype & 4 > 0 then 'insert' when tgtype & 8 > 0 then 'delete' else 'update' end as event
-     from pg_trigger t join pg_proc p on p.oid = tgfoid, lateral (select substr(proname, 6 + strpos(substr(proname, 6), '_')) as stem) s
-    where pronamespace = ${OUR_SCHEMA} and proname ~ '^note_(new|gone|moved|truncated)_' and ${IS_ON_ROOT}
+     from pg_trigger t, lateral (
+            select proname, prosrc, substr(proname, 6 + strpos(substr(proname, 6), '_')) as stem from pg_proc
+             where oid = tgfoid and pronamespace = ${OUR_SCHEMA} and proname ~ '^note_(new|gone|moved|truncated)_' offset 0) s
+    where not tgisinternal and ${IS_ON_ROOT}
       and (${readMark('s.stem')} is not null or prosrc ~ 'ingestion[.](note_slowly|key_columns)[(]')) g`;
 
 /** Like `CALLING_TRIGGERS`, but only for the table that each list belongs to. A table has at most one list. Ties go to the older table. */

@@ -1,5 +1,5 @@
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
-import { askSource } from './server.ts';
+import { askSource, preparedAs } from './server.ts';
 import { findGaps, type Gap } from './gaps.ts';
 import { OWN_TRIGGERS } from './identity.ts';
 import type { Database } from '../../db/pool.ts';
@@ -65,7 +65,7 @@ const FACTS = `
 /** Lists the database's tables, excluding partitions and our own tables. Reads only the catalog and never waits for a lock. */
 export async function listTables(client: Database): Promise<ListedTable[]> {
   const recordedOf = await readRecordedKeys(client);
-  const all = await askSource<Facts>(client, FACTS);
+  const all = await askSource<Facts>(client, { ...preparedAs(client, 'list_tables'), text: FACTS });
   const gaps = await findGaps(
     client,
     all.map(({ name }) => name),

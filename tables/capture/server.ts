@@ -38,6 +38,10 @@ export const askSource = <Row extends pg.QueryResultRow>(
   values?: unknown[],
 ): Promise<Row[]> => onSource(() => rowsOf<Row>(database, query, values));
 
+/** Names a statement that is slow to plan, so that a source prepares it. A command does not, because it may run behind a pooler. */
+export const preparedAs = (database: Database, name: string): { name?: string } =>
+  'totalCount' in database ? { name } : {};
+
 /** True if the statement returned or changed a row. */
 export const sourceHas = (database: Database, text: string, values?: unknown[]): Promise<boolean> =>
   onSource(() => hasRow(database, text, values));

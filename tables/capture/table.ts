@@ -3,7 +3,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import { baseTypeOf } from '../../db/exact-text.ts';
 import { OWN_TRIGGERS } from './identity.ts';
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
-import { askSource, SourceUnavailableError } from './server.ts';
+import { askSource, preparedAs, SourceUnavailableError } from './server.ts';
 import type { Database } from '../../db/pool.ts';
 
 export interface Column extends NumberedColumn {
@@ -54,6 +54,7 @@ export async function describeTable(client: Database, given: string): Promise<Ta
     stem: string | null;
     isSchemaCurrent: boolean;
   }>(client, {
+    ...preparedAs(client, 'describe_table'),
     text: `select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, relkind as kind, triggers, stem,
             ${uniqueKeysOf('c.oid')} as keys,
             array(select tgname::text from pg_trigger where tgrelid = c.oid and not tgisinternal except select unnest(names)) as "takenNames",
