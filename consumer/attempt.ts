@@ -15,6 +15,7 @@ import { createJobs, type JobsContext } from './scheduler/jobs.ts';
 import { holdGroups, type Leases } from './scheduler/leases.ts';
 import type { Events } from './observers/events.ts';
 import { createOtherKinds, passOnOtherKinds } from './other-kinds.ts';
+import { createOverruns } from './overruns.ts';
 import { countCrashesOfLongJobs } from './quarantine/long-jobs.ts';
 import type { SettleContext } from './settle.ts';
 import { recordReplacedVersions } from './supersede.ts';
@@ -48,6 +49,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   const { pool, hold, kinds, lanes, tables, events, claims } = context;
   const otherKinds = createOtherKinds(context, context.lane.name);
   const jobs = createJobs(context, leases);
+  const overruns = createOverruns(context, leases);
   const extensions: Extension[] = [
     jobs.extension,
     readLargeBodies(context),
@@ -61,7 +63,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   ];
   const runHandler = extensions.reduce<RunHandler>(
     (next, extension) => extension.aroundHandler?.(next) ?? next,
-    createHandlers({ ...context, startLease: leases.start, jobOf: jobs.get }),
+    createHandlers({ ...context, startLease: leases.start, jobOf: jobs.get, onTimeout: overruns.add }),
   );
 
   const report = <T>(message: Message, end: End, onEnd: (message: Message, end: End) => T): T => {
@@ -91,6 +93,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   return {
     otherKinds,
     countSteadyJobs: jobs.countSteady,
+    overrunOf: overruns.of,
 
     /** Loads the messages' rows and decides what to do with each message. */
     async examine(messages: readonly Named[]): Promise<Verdicts> {

@@ -51,6 +51,8 @@ export interface HandlerOptions {
   isAnswering: () => Promise<boolean>;
   /** Tracks handlers that outlive their attempt and may still call an external service. */
   strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
+  /** Called when a handler times out, before its attempt fails. `working` settles when the handler ends. */
+  onTimeout?: (message: Message, working: Promise<unknown>) => void;
   /** Determines which kinds a handler can send as follow-ups. Defaults to all configured kinds. */
   sending?: Sending;
   logger: Logger;
@@ -103,11 +105,12 @@ export function createHandlers(options: HandlerOptions) {
       if (deadline.signal.aborted && run.kind.onDelete && run.message.version)
         options.strays?.watch(run.message, working, timeout);
       if (error instanceof DestinationOutageError) throw error;
-      const isStuck = deadline.signal.aborted && !cutOff.aborted && !run.lost?.aborted && run.pendingQueries > 0;
-      if (isStuck && !(await options.isAnswering()))
+      const hasTimedOut = deadline.signal.aborted && !cutOff.aborted && !run.lost?.aborted;
+      if (hasTimedOut && run.pendingQueries > 0 && !(await options.isAnswering()))
         throw new DestinationOutageError(
           `the destination database did not answer a handler within ${timeoutOf(run.kind) ?? timeout} ms`,
         );
+      if (hasTimedOut) options.onTimeout?.(run.message, working);
       return failed(run, error);
     } finally {
       leave(run);

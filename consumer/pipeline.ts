@@ -12,11 +12,12 @@ import { receiveChunk } from './chunks.ts';
 import { CLAIM_INTERVAL } from './claims.ts';
 import { createCommits } from './commits.ts';
 import { LONGEST_WAIT } from './configuration.ts';
-import { readDelivery } from './deliveries.ts';
+import { type Member, readDelivery } from './deliveries.ts';
 import { finishMessages, ticketsOf } from './after-settling.ts';
 import { createLimiter, type Limiter, type Hold } from './limiter.ts';
 import type { End } from './handlers.ts';
 import { createInFlight, type Named } from './in-flight.ts';
+import { replaceCanceledJobs } from './scheduler/canceled.ts';
 import type { Held } from './scheduler/leases.ts';
 import { createPump, type PumpContext } from './scheduler/pump.ts';
 import type { Link } from './link.ts';
@@ -102,9 +103,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
     const { otherKinds } = attempts;
     await otherKinds.refreshFor(raw);
+    const leased: Member[] = [];
     const deliveries = raw.map((delivery) =>
-      pump.withoutLeased(readDelivery(delivery, kinds, given.trust.sources, otherKinds.has)),
+      pump.withoutLeased(readDelivery(delivery, kinds, given.trust.sources, otherKinds.has), leased),
     );
+    if (leased.length > 0) await replaceCanceledJobs(leased, context, otherKinds);
     const descriptions = deliveries.flatMap(({ description }) => description ?? []);
     if (descriptions.length > 0) await hold(() => tables.receive(descriptions));
     for (const delivery of deliveries) if (delivery.chunk) await receiveChunk(delivery, context);
@@ -225,7 +228,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
     // Queue this attempt first to preserve order, because `limiter.ended` may run the next handler synchronously.
     commits.add(end);
-    limiter.ended(message);
+    const overrun = attempts.overrunOf(message);
+    if (overrun) {
+      if (isLeased(message)) pump.keepUntil(message, overrun);
+      void overrun.then(() => limiter.ended(message));
+    } else limiter.ended(message);
     commits.schedule();
   }
 

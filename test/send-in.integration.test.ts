@@ -145,6 +145,40 @@ test('a repeated key waits neither for an open sender nor for a consumer, and ca
   expect(await readReceivedBalance(pool, [])).toMatchObject([{ received: 501, waiting: 501, duplicates: 501 }]);
 });
 
+test('a commit waits only for those with a common key, whatever the order of the calls', async () => {
+  const { pool, begin, titles } = await open();
+  const [blocker, first, second, other] = [await begin(), await begin(), await begin(), await begin()];
+  const send = async (client: typeof first, texts: string) => {
+    for (const text of texts.split(' ')) await sendIn(client, note, { text }, { key: text });
+  };
+  await send(blocker, 'b');
+  await blocker.query('set constraints all immediate');
+  await Promise.all([send(first, 'a b c'), send(second, 'c b a'), send(other, 'x y')]);
+  const commits = Promise.all([first.query('commit'), second.query('commit')]);
+  const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`;
+  await eventually(async () => expect(await rowsOf(pool, waiting)).toHaveLength(2));
+  await other.query('commit');
+  expect(await titles()).toEqual(['x', 'y']);
+  await blocker.query('commit');
+  await commits;
+  expect(await titles()).toEqual(['a', 'b', 'c', 'x', 'y']);
+});
+
+test('many calls keep their order and take few locks, also if their early acceptance is rolled back', async () => {
+  const { pool, begin } = await open();
+  const client = await begin();
+  const ids = [];
+  for (let n = 0; n < 1_002; n += 1) ids.push(await sendIn(client, note, { text: String(n) }, { key: textOf }));
+  await client.query('savepoint early; set constraints all immediate');
+  expect((await rowsOf(client, 'select from pg_locks where pid = pg_backend_pid()')).length).toBeLessThan(64);
+  await client.query('rollback to early');
+  ids.push(await sendIn(client, note, { text: 'last' }));
+  await client.query('commit');
+  expect(await rowsOf(pool, 'select message_id as id from ingestion.arrivals order by n')).toEqual(
+    ids.map((id) => ({ id })),
+  );
+});
+
 test('a commit wakes the lane, also after the listening connection broke', async () => {
   const { url, pool } = await open();
   await registerKinds(pool, [{ name: 'note', lane: 'notes', ordered: false, isServed: true }]);

@@ -73,6 +73,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       context.onHandler?.();
       if (!message.placement) started.push(message);
       const end = await attempts.run(message, endOf);
+      if (message.placement) await attempts.overrunOf(message);
       refusals = end && 'unavailable' in end ? refusals + 1 : 0;
       return end;
     },

@@ -1,5 +1,5 @@
 // A publisher reschedules a message by canceling it and sending another one with the same key, and therefore with the same ID.
-import { replaceCanceled } from '../../db/destination/scheduler/later.ts';
+import { findCanceled, replaceCanceled } from '../../db/destination/scheduler/later.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
@@ -26,6 +26,21 @@ export const replaceCanceledMessages = (context: CanceledContext, others: OtherK
       if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context, others);
   },
 });
+
+/** Takes messages whose IDs have a lease in this lane. They are duplicates, unless the lease is that of a canceled job. */
+export async function replaceCanceledJobs(
+  members: readonly Member[],
+  context: CanceledContext,
+  others: OtherKinds,
+): Promise<void> {
+  const messageIds = members.map(({ messageId }) => messageId);
+  const canceled = await context.hold(() => findCanceled(context.pool, messageIds));
+  await replaceIfNewer(
+    members.filter(({ messageId }) => canceled.has(messageId)),
+    context,
+    others,
+  );
+}
 
 /**
  * Handles incoming messages that reuse a canceled message's ID. A message issued after the cancellation replaces the canceled one. Anything

@@ -10,7 +10,10 @@ type Run = JobContext & { name: string; finish: () => void; fail: (error: Error)
 
 /** A kind whose handlers ignore their signal, and run until the test ends them. */
 export function createJobKind(
-  options: Pick<KindOptions, 'timeout' | 'lane' | 'ordered' | 'retries'> & { group?: () => string } = {},
+  options: Pick<KindOptions, 'timeout' | 'lane' | 'ordered' | 'retries'> & {
+    group?: () => string;
+    debounce?: { key: (data: { name: string }) => string; wait: '0s' };
+  } = {},
 ) {
   const runs: Run[] = [];
   const kind = defineKind({

@@ -54,13 +54,55 @@ async function setUp(options: Parameters<typeof createJobKind>[0] = {}, settings
 }
 const RECORDED_CANCELS = `select attempt from ingestion_log.attempts where document -> 'error' ->> 'kind' = 'canceled'`;
 
-test('a timeout can be shorter than HANDLER_TIMEOUT', async () => {
-  const { send, untilRows } = await setUp({ timeout: '50ms', retries: { attempts: 2 } });
+test.for([
+  ['its debounce key', { debounce: { key: () => 'one', wait: '0s' } }],
+  ['its ordered group', { ordered: true, group: () => 'one' }],
+  ['its shared slot', { lane: { total: { concurrency: 1 } } }],
+  ['its local slot', { lane: { concurrency: 1 } }],
+] as const)('a job fails at its timeout, and keeps %s until its handler ends', async ([, options]) => {
+  const { send, started, runs, untilRows } = await setUp({
+    ...options,
+    timeout: '50ms',
+    retries: { attempts: 2, delays: ['1ms'] },
+  });
   await send('a');
-  await untilRows(`select attempt, error_message from messages where state = 'dead'`, {
-    attempt: 2,
+  await untilRows('select attempt, error_message from messages', {
+    attempt: 1,
     error_message: 'no result after 50 ms',
   });
+  await send('b');
+  await untilRows('select from messages where not exists (table arrivals)', {}, {});
+  await untilRows('select from line where lease is not null', {});
+  expect(runs).toHaveLength(1);
+  (await started('a')).finish();
+  await eventually(() => expect(runs).toHaveLength(2));
+  await untilRows('table results');
+});
+
+test('a handler that never ends loses its slot after another HANDLER_TIMEOUT', async () => {
+  const { start, publisher, untilStates } = await openConsumers();
+  const starts: number[] = [];
+  const handle = () => new Promise(() => starts.push(performance.now()));
+  const stuck = defineKind({ name: 'stuck', data, lane: { concurrency: 1 }, retries: { attempts: 1 }, handle });
+  await start([stuck], { HANDLER_TIMEOUT: '300ms' });
+  await publisher.sendMany('stuck', [{ data: { name: 'a' } }, { data: { name: 'b' } }]);
+  await untilStates({ dead: 2 });
+  expect(Math.max(...starts) - Math.min(...starts)).toBeGreaterThan(450);
+});
+
+test('a publisher reuses the key of a canceled job whose handler has not ended', async () => {
+  const { send, started, openDesk, publisher, untilRows } = await setUp({}, { LEASE_TIME: '10m' });
+  const desk = await openDesk();
+  await send('a');
+  const a = await started('a');
+  await desk.cancel(a.messageId);
+  expect(await publisher.cancel('export', { key: 'a' })).toBe('canceled');
+  await publisher.send('export', { name: 'b' }, { key: 'a' });
+  await untilRows('select from line where lease is not null', {}, {});
+  a.finish();
+  (await started('b')).finish();
+  await untilRows('select from line');
+  await untilRows('table results', { name: 'b' });
 });
 
 test('the desk shows progress, and a cancel or an erasure aborts one job and stores nothing of it', async () => {

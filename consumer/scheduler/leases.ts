@@ -37,6 +37,10 @@ interface LeasesOptions {
 export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   const { leaseTime } = keeper;
   const held = new Map<string, Held>();
+  /** Leases of canceled jobs that are still running, and whose IDs now have a lease for a new message. */
+  const superseded = new Set<Held>();
+  const all = (): Held[] => [...held.values(), ...superseded];
+  const count = (): number => held.size + superseded.size;
   const ended = keeper.endedIn(lane);
   const oneAtATime = pLimit(1);
   let tick = 0;
@@ -50,11 +54,11 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
 
   function onTick(): void {
     tick += 1;
-    for (const lease of held.values()) {
+    for (const lease of all()) {
       if (tick - lease.confirmed.tick >= TICKS.untilLost) lease.lost.abort();
       if (performance.now() > lease.endsAt) giveBack(lease);
     }
-    if (tick % TICKS.perRenewal === 0 && held.size > 0) isRenewalDue = true;
+    if (tick % TICKS.perRenewal === 0 && count() > 0) isRenewalDue = true;
     if (needsPoll()) onDue();
   }
 
@@ -76,15 +80,19 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
         isHandedOver: false,
         hold: undefined,
       };
-      // If we still hold an older lease on this message, it has expired, so interrupt its handler.
-      held.get(messageId)?.lost.abort();
+      // An older lease on this ID has either expired, which interrupts its handler, or the ID was reused after a cancel.
+      const older = held.get(messageId);
+      if (older && !redelivered && !older.isHandedOver && performance.now() - older.confirmed.time < leaseTime)
+        superseded.add(older);
+      else older?.lost.abort();
       held.set(messageId, lease);
       return lease;
     });
   }
 
   /** Stops renewing a lease. Returns false if the lease was already forgotten. */
-  const forget = (lease: Held): boolean => held.get(lease.messageId) === lease && held.delete(lease.messageId);
+  const forget = (lease: Held): boolean =>
+    held.get(lease.messageId) === lease ? held.delete(lease.messageId) : superseded.delete(lease);
 
   function giveBack(lease: Held): void {
     if (forget(lease) && !lease.isHandedOver) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
@@ -93,8 +101,8 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number | undefined }> {
     clockOffset ??= (await readClock(pool)).getTime() - performance.now();
     const began = { tick, time: performance.now() };
-    const renew = isRenewalDue || began.time - freshAt > leaseTime / 2 ? [...held.values()] : [];
-    const leavesAllFresh = renew.length === held.size;
+    const renew = isRenewalDue || began.time - freshAt > leaseTime / 2 ? all() : [];
+    const leavesAllFresh = renew.length === count();
     const [release, giveBack] = [ended.release.splice(0), ended.giveBack.splice(0)];
     const request = { lane, room, leaseTime, renew, release, giveBack };
     const rules = keeper.expiryRules(began.time + clockOffset);
@@ -112,7 +120,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       if (renewed.has(lease.messageId)) lease.confirmed = began;
       else if (forget(lease)) lease.lost.abort();
     }
-    if (held.size === 0) isRenewalDue = false;
+    if (count() === 0) isRenewalDue = false;
     return { granted: add(granted, began), wakeIn };
   }
 
@@ -121,7 +129,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     poll: (room: number) => oneAtATime(poll, room),
     needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
-    all: (): Held[] => [...held.values()],
+    all,
     /** Call when a message's handler starts. Returns a signal that aborts if the lease is lost. */
     start: (messageId: string, timeout?: number): AbortSignal => {
       const lease = held.get(messageId);

@@ -5,7 +5,7 @@ import type { Message } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Activities } from '../activities.ts';
 import type { BatchSize } from '../batch-size.ts';
-import type { Delivery } from '../deliveries.ts';
+import type { Delivery, Member } from '../deliveries.ts';
 import type { Limiter } from '../limiter.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { withoutLongJobs } from '../quarantine/long-jobs.ts';
@@ -53,6 +53,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   const leases = createLeases({ lane: lane.name, pool, keeper, onDue: wake });
   /** `open` counts the leases in the pipeline. `unjudged` counts the subset that has not reached the limiter yet. */
   let [open, unjudged] = [0, 0];
+  const overruns = new Map<Held, Promise<void>>();
   let isWakeUpPending = false;
   /** True if the last poll used all available capacity, so more work may be waiting. */
   let wantsRoom = false;
@@ -128,6 +129,21 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     done(messages.map(({ messageId }) => messageId));
   }
 
+  function release(ended: readonly Held[]): void {
+    if (ended.length === 0) return;
+    for (const lease of ended) {
+      const overrun = overruns.get(lease);
+      if (overrun) {
+        overruns.delete(lease);
+        activities.run(overrun.then(() => release([lease])));
+      } else {
+        open -= 1;
+        leases.release(lease);
+      }
+    }
+    wake();
+  }
+
   const stopListening = wakeUps.listen(lane.name, wakeUp);
   // A previous session may have ended leases without reporting them.
   if (leases.needsPoll()) wake();
@@ -143,19 +159,24 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     onLimiterChange(): void {
       if (wantsRoom || open > 0) wake();
     },
-    release(ended: readonly Held[]): void {
-      if (ended.length === 0) return;
-      open -= ended.length;
-      for (const lease of ended) leases.release(lease);
-      wake();
+    release,
+    /** Delays the release of a message's lease until `overrun` resolves. */
+    keepUntil({ messageId }: Message, overrun: Promise<void>): void {
+      const lease = leases.get(messageId);
+      if (lease) overruns.set(lease, overrun);
     },
     /**
      * Removes messages from a delivery if this lane already holds their leases. Otherwise, the delivery would tie up a prefetch slot until
-     * their handlers finish. Messages with a version are kept, because they may carry newer content of a source row.
+     * their handlers finish. Messages with a version are kept, because they may carry newer content of a source row. Removed
+     * messages that have a body are added to `removed`.
      */
-    withoutLeased(delivery: Delivery): Delivery {
+    withoutLeased(delivery: Delivery, removed: Member[]): Delivery {
       if (open === 0) return delivery;
-      const members = delivery.members.filter(({ messageId, message }) => message?.version ?? !leases.get(messageId));
+      const members: Member[] = [];
+      for (const member of delivery.members) {
+        if (member.message?.version ?? !leases.get(member.messageId)) members.push(member);
+        else if (member.message) removed.push(member);
+      }
       // Poll anyway, because a wake-up may cover more messages than it lists.
       if (members.length < delivery.members.length) wakeUp();
       return { ...delivery, members };

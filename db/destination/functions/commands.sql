@@ -1,4 +1,4 @@
--- Cancels, replaces and expedites waiting messages. Call these functions outside a transaction, so that a stalled client cannot keep the
+-- Cancels and expedites waiting messages. Call these functions outside a transaction, so that a stalled client cannot keep the
 -- lock of a lane. `of_issued` is when a publisher was called, in microseconds since 1970 by its own clock. It is null for operators.
 
 -- Returns 'canceled', 'too_late' or 'unknown'. The caller has recorded the attempt at `seen_cycle` and `seen_attempt`.
@@ -19,27 +19,55 @@ begin
     -- A consumer reads a message only after it has the lease, and none is granted until this transaction has ended. After a lease has
     -- expired, its handler may still be running.
     l := ingestion.lock_any_lane(m.lane);
-    may_run := exists (select from ingestion.line e where e.message_id = id and (e.lease is not null or e.redelivered or e.lane <> l.name));
+    may_run := exists (
+      select from ingestion.line e where e.message_id = id and (e.lease is not null or e.redelivered or e.lane <> l.name)
+         -- A job that has timed out keeps its lease for a while, but a lease allows only one start.
+         and (e.job_lease = e.lease and (e.job_cycle, e.job_attempt) < (m.cycle, m.attempt)
+              and (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) is not true);
   elsif m.state = 'waiting' then
     -- Outside the scheduler, nothing shows that an attempt has started. But none starts before it is due.
     may_run := m.due_at < clock_timestamp() + interval '5 s' or (m.cycle, m.attempt) is distinct from (seen_cycle, seen_attempt);
   end if;
 
   if not may_run then
-    update ingestion.messages
-       set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = 'canceled by ' || actor, cause_key = cause,
-           error_stack = null, title = coalesce(new_title, title), due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
-     where message_id = id;
+    perform ingestion.mark_canceled(m, actor, 'canceled by ' || actor, cause, coalesce(new_title, m.title), false);
     if m.lane is not null then
       perform ingestion.release_leases(l, clock_timestamp(), null, null, array[id]);
     end if;
-    insert into ingestion.audit (actor, action, detail) values (actor, 'cancel_message', jsonb_build_object('message_id', id, 'kind', m.kind));
   end if;
 
   result := case when m.state is null then 'unknown' when not may_run or m.reason = 'canceled' then 'canceled' else 'too_late' end;
   update ingestion.commands set outcome = result, frees_key = result = 'canceled'
    where message_id = id and action = 'cancel' and issued = of_issued;
   return result;
+end
+$$;
+
+-- Cancels a message whose next attempt is known to have started, and counts that attempt. The handler's outcome can then no longer be
+-- settled. The lease stays with the consumer, which learns of the cancel from its next report.
+create or replace function ingestion.abort_job(id uuid, actor text, error_text text, cause uuid) returns boolean language plpgsql as $$
+declare
+  m ingestion.messages;
+begin
+  select * into m from ingestion.messages
+   where message_id = id and state = 'waiting' and version is null
+     and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id) for update;
+  if not found then return false; end if;
+  perform ingestion.mark_canceled(m, actor, error_text, cause, coalesce(m.title, m.kind), true);
+  return true;
+end
+$$;
+
+-- Discards a waiting message, which the caller has locked, and writes the audit entry.
+create or replace function ingestion.mark_canceled(m ingestion.messages, actor text, error_text text, cause uuid, new_title text, has_started boolean)
+returns void language plpgsql as $$
+begin
+  update ingestion.messages
+     set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = error_text, cause_key = cause, error_stack = null,
+         attempt = attempt + has_started::integer, deaths = 0, title = new_title,
+         due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
+   where message_id = m.message_id;
+  insert into ingestion.audit (actor, action, detail) values (actor, 'cancel_message', jsonb_build_object('message_id', m.message_id, 'kind', m.kind));
 end
 $$;
 
@@ -83,45 +111,6 @@ begin
   result := case when m.state is null then 'unknown' when m.state = 'waiting' then 'due' else 'too_late' end;
   update ingestion.commands set outcome = result where message_id = id and action = 'run_now' and issued = of_issued;
   return result;
-end
-$$;
-
--- Reuses the row of a canceled message for a new one with the same key. Returns false unless the new one was issued after the cancel.
-create or replace function ingestion.replace_canceled(
-  id uuid, of_issued bigint, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, send_at timestamptz,
-  new_title text default null, new_priority integer default null, new_debounce json default null
-) returns boolean language plpgsql as $$
-declare
-  -- For a member of a list, consumers of release 1.3.0 pass 0, and leave the time at the end of the body.
-  called constant bigint := coalesce(
-    nullif(of_issued, 0), substring(encode(new_body, 'escape') from '"ingestion:headers":[{]"issued":"([0-9]{1,16})"[^{}]*[}][}]$')::bigint, 0
-  );
-  sent constant timestamptz := least(to_timestamp(called / 1e6), now());
-  scheduled constant timestamptz := case when send_at > sent then send_at end;
-  m ingestion.messages;
-begin
-  select * into m from ingestion.messages where message_id = id for update;
-  if (m.reason = 'canceled' and called > (select max(issued) from ingestion.commands where message_id = id and frees_key)) is not true then
-    return false;
-  end if;
-  update ingestion.commands set frees_key = false where message_id = id and frees_key;
-  if m.lane is not null then
-    -- If the canceled message has not been admitted yet, its pending entry would admit the new one before its time.
-    perform ingestion.lock_any_lane(m.lane);
-    delete from ingestion.arrivals where lane = m.lane collate "C" and at = '-infinity' and message_id = id;
-  end if;
-  update ingestion.messages
-     set kind = new_kind, lane = new_lane, group_key = new_group, state = 'waiting', due_at = coalesce(scheduled, now()),
-         -- The attempts of the canceled message keep their positions in the attempt log.
-         cycle = cycle + (attempt > 0)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = now(), changed_at = now(),
-         died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
-         failures = null, follows_failure = null, operation = null, title = new_title, priority = new_priority, debounce = new_debounce
-   where message_id = id;
-  insert into ingestion.message_bodies (message_id, traceparent, body) values (id, new_traceparent, new_body)
-  on conflict (message_id) do update set traceparent = excluded.traceparent, body = excluded.body, progress = null;
-  insert into ingestion.arrivals (lane, at, message_id, sent_at)
-  select new_lane, coalesce(scheduled, '-infinity'), id, sent where new_lane is not null;
-  return true;
 end
 $$;
 

@@ -1,4 +1,4 @@
--- Tracks and aborts the running attempts of kinds with `timeout`. Call these functions outside a transaction.
+-- Tracks the running attempts of kinds with `timeout`. Call this function outside a transaction.
 
 -- Stores the progress of running attempts. Returns the messages that were canceled or erased, even if their key has been used again.
 create or replace function ingestion.report_jobs(
@@ -30,24 +30,5 @@ begin
   return query select j.id from unnest(ids, cycles) as j (id, cycle)
    cross join lateral (select * from ingestion.messages where message_id = j.id limit 1) m
    where m.state = 'discarded' or m.version is null and m.cycle <> j.cycle;
-end
-$$;
-
--- Cancels a message whose next attempt is known to have started, and counts that attempt. The handler's outcome can then no longer be
--- settled. The lease stays with the consumer, which learns of the cancel from its next report.
-create or replace function ingestion.abort_job(id uuid, actor text, error_text text, cause uuid) returns boolean language plpgsql as $$
-begin
-  with aborted as (
-    update ingestion.messages m
-       set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = error_text, cause_key = cause, deaths = 0,
-           attempt = attempt + 1, error_stack = null, title = coalesce(title, kind),
-           due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
-     where message_id = id and state = 'waiting' and version is null
-       and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id)
-    returning kind
-  )
-  insert into ingestion.audit (actor, action, detail)
-  select actor, 'cancel_message', jsonb_build_object('message_id', id, 'kind', kind) from aborted;
-  return found;
 end
 $$;

@@ -35,6 +35,8 @@ begin
   if cardinality(kept) > 0 then
     renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
   end if;
+  renewed := renewed || ingestion.poll_placeholders(
+    l, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
   if l.ordered and l.has_intake then
     l.intake_lags_until := ingestion.expect_intake_lag(l, moment);
   end if;

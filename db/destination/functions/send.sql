@@ -6,43 +6,70 @@ create or replace function ingestion.send_in(kind text, messages text, keys inte
 begin
   set constraints ingestion.accept_sent deferred;
   insert into ingestion.sends values (kind, messages, keys > 0);
-  if keys > 0 then
-    perform set_config('ingestion.keys', (concat('0', current_setting('ingestion.keys', true))::integer + keys)::text, true);
-  end if;
+  perform set_config('ingestion.calls', (ingestion.counter('ingestion.calls') + 1)::text, true);
 end
 $$;
 
--- Runs as the owner, so that a sender needs no permission on any other table.
+-- Reads a setting that counts within a transaction. A rollback to a savepoint restores it, along with table `sends`.
+create or replace function ingestion.counter(setting text) returns integer language sql stable
+  return concat('0', current_setting(setting, true))::integer;
+
+-- Fires once for each call, and accepts all calls together at the last one. It collects their rows in settings, because a scan of the table
+-- would make serializable senders conflict. Runs as the owner, so that a sender needs no permission on any other table.
 create or replace function ingestion.accept_sent() returns trigger language plpgsql security definer
   set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off
 as $$
 declare
+  -- Appending copies a setting, so each one holds only this many rows.
+  page_size constant integer := 1000;
+  earlier constant integer := ingestion.counter('ingestion.collected');
+  page constant text := 'ingestion.collected_' || earlier / page_size;
+  spots tid[];
+begin
+  perform set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true),
+          set_config('ingestion.collected', (earlier + 1)::text, true);
+  if earlier + 1 < ingestion.counter('ingestion.calls') then return null; end if;
+  for n in 0 .. earlier / page_size loop
+    spots := spots || string_to_array(current_setting('ingestion.collected_' || n), ' ')::tid[];
+  end loop;
+  perform set_config('ingestion.calls', '', true), set_config('ingestion.collected', '', true), ingestion.accept_calls(spots);
+  return null;
+end
+$$;
+
+-- Turns rows of table `sends` into messages. It takes their IDs in ascending order, as all writers do. So a commit waits only for those
+-- that have one of its keys, and they cannot deadlock. The pending entries keep the order of the calls.
+create or replace function ingestion.accept_calls(spots tid[]) returns void language plpgsql as $$
+declare
   moment constant timestamptz := clock_timestamp();
-  known_lane text := (select lane from ingestion.kinds where name = new.kind);
   s record;
   verdict text;
+  entry ingestion.arrivals;
+  entries ingestion.arrivals[];
+  reused uuid[];
+  old_lanes text[];
+  known_lanes text[] := '{}';
   created integer := 0;
   repeated integer := 0;
 begin
-  if known_lane is null then
-    -- Release 1.3.0 registers its kinds only here.
-    known_lane := (select min(name) from ingestion.lanes where new.kind = any (kinds));
-  end if;
-  if new.has_keys and current_setting('ingestion.keys') <> '1' then
-    -- Two commits that take the same keys in a different order would deadlock.
-    perform pg_advisory_xact_lock(hashtextextended('ingestion.keys', 0));
-  end if;
-
   for s in
-    select id, decode(body, 'base64') as body, traceparent, ingestion.storable(title) as title, coalesce(known_lane, 'primary') as lane,
+    select c.kind, c.has_keys, c.known_lane, coalesce(c.known_lane, 'primary') as lane, (i.call << 32) + j.nth as n,
+           id, decode(body, 'base64') as body, traceparent, ingestion.storable(title) as title,
            coalesce(ingestion.storable("group"), '') as group_key, greatest(at, moment) as due_at, priority, debounce
-      from json_to_recordset(new.messages::json)
-        as (id uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
+      from unnest(spots) with ordinality as i (spot, call)
+     cross join lateral (
+       -- Release 1.3.0 registers its kinds only in table `lanes`.
+       select *, coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds))) as known_lane
+         from ingestion.sends where ctid = i.spot limit 1) c
+     cross join lateral rows from (
+       json_to_recordset(c.messages::json) as (id uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
+     ) with ordinality as j (id, body, traceparent, title, "group", at, priority, debounce, nth)
+     order by id, n
   loop
-    verdict := case when new.has_keys then ingestion.state_of_key(s.id) else 'unused' end;
+    verdict := case when s.has_keys then ingestion.state_of_key(s.id) else 'unused' end;
     if verdict = 'unused' then
       insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
-      values (s.id, new.kind, 'ingestion:send-in', 'waiting', s.title, s.lane, s.group_key, s.due_at, s.priority, s.debounce, moment, moment)
+      values (s.id, s.kind, 'ingestion:send-in', 'waiting', s.title, s.lane, s.group_key, s.due_at, s.priority, s.debounce, moment, moment)
       on conflict (message_id) do nothing;
       if not found then verdict := 'taken'; end if;
     end if;
@@ -54,25 +81,26 @@ begin
       created := created + 1;
     else
       -- A commit is never redelivered, so every cancel frees the key, whoever issued it and whatever their clock said.
-      insert into ingestion.commands values (s.id, 'cancel', 0, 'canceled', true) on conflict on constraint commands_pkey do update set frees_key = true;
-      perform ingestion.replace_canceled(s.id, 1e17::bigint, new.kind, s.body, s.traceparent, null, null, null, s.title);
-      update ingestion.messages
-         set lane = s.lane, group_key = s.group_key, due_at = s.due_at, priority = s.priority, debounce = s.debounce,
-             first_seen_at = moment, changed_at = moment
-       where message_id = s.id;
+      reused := reused || s.id;
+      old_lanes := array(select distinct unnest(old_lanes || array[lane, '?' || kind]) from ingestion.messages where message_id = s.id);
+      perform ingestion.reuse_id(s.id, moment, s.kind, s.body, s.traceparent, s.lane, s.group_key, s.due_at, s.title, s.priority, s.debounce);
     end if;
     -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`.
-    insert into ingestion.arrivals (lane, at, message_id)
-    values (coalesce(known_lane, '?' || new.kind), case when s.due_at > moment then s.due_at else '-infinity' end, s.id);
+    entry.lane := coalesce(s.known_lane, '?' || s.kind);
+    entry.at := case when s.due_at > moment then s.due_at else '-infinity' end;
+    entry.n := s.n;
+    entry.message_id := s.id;
+    entries := entries || entry;
+    if s.known_lane is not null and s.known_lane <> all (known_lanes) then known_lanes := known_lanes || s.known_lane; end if;
   end loop;
 
   insert into ingestion.received_totals values ('ingestion:send-in', nextval('ingestion.send_slots'), created, repeated, 0);
-  delete from ingestion.sends where ctid = new.ctid;
+  delete from ingestion.sends where ctid = any (spots);
+  if reused is not null then perform ingestion.detach_entries(reused, old_lanes); end if;
+  insert into ingestion.arrivals (lane, at, message_id) select lane, at, message_id from unnest(entries) order by n;
   -- Transactions that notify commit one at a time, so only one of several concurrent senders does. Consumers poll again for the others.
-  if pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || known_lane, 0)) then
-    perform pg_notify('ingestion_sent', known_lane);
-  end if;
-  return null;
+  perform pg_notify('ingestion_sent', lane) from unnest(known_lanes) lane
+    where pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || lane, 0));
 end
 $$;
 

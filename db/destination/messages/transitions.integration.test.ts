@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
@@ -8,52 +8,25 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
 import { eraseMessages } from '../erasure/erase.ts';
 import { change, deleteOf, type Transition } from './change.ts';
-import { readMessages } from './messages.ts';
+import {
+  type Case,
+  from,
+  insert,
+  MOVED,
+  NEW,
+  NO_ERROR,
+  NOTIFIED,
+  read,
+  REVISED,
+  type Row,
+  rowIn,
+  STATES,
+  testChanges,
+  uuidOf,
+} from './changes.fixture.ts';
 import * as transitions from './transitions.ts';
 
 const { pool } = await openEndput();
-
-type Row = Record<string, unknown>;
-const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
-const [OLD, NEW] = [randomUUID(), randomUUID()];
-const PAST = '2020-01-01T00:00:00Z';
-const uuidOf = (hex: string) => hex.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})/, '$1-$2-$3-$4-');
-
-/** Nearly every column has a value, so that a transition cannot clear or keep one unnoticed. */
-const rowIn = (state: MessageState): Row => ({
-  ...{ kind: 'old', source: 'old', state, cycle: 2, attempt: 3, revision: 7, deaths: 1, title: 'old', owner: 'old' },
-  ...{ operation: OLD, request_hash: OLD, reused_as: OLD, version: 5, content: OLD, row_key: 'old', erased_cycle: 0 },
-  ...{ lane: 'old', group_key: 'old', first_seen_at: PAST, changed_at: PAST, follows_failure: false, failures: 'old' },
-  ...{ error_kind: 'transient', error_message: 'old', error_stack: 'old' },
-  ...(state === 'waiting' && { due_at: PAST }),
-  ...((state === 'dead' || state === 'discarded') && { died_at: PAST, reason: 'attempts_exhausted', cause_key: OLD }),
-});
-
-async function insert(row: Row): Promise<KeptMessage> {
-  const id = randomUUID();
-  await pool.query(
-    `with m as (insert into messages select * from json_populate_record(null::messages, $1))
-     insert into message_bodies (message_id, body, progress, kept_cycle) values ($2, 'old', '{}', $3)`,
-    [{ ...row, message_id: id }, id, row.kept_cycle ?? row.cycle],
-  );
-  return (await readMessages(pool, [id])).get(id) ?? expect.unreachable();
-}
-
-/** Reads the whole row, its body, and the lanes that were notified. Times become `past`, `now` or `future`. */
-async function read(id: string): Promise<Row | undefined> {
-  const [row] = await rowsOf<Row>(
-    pool,
-    `select m.*, m.version::int, encode(b.body, 'escape') as body, b.progress,
-            array(select lane from arrivals where message_id = $1) as notified
-       from messages m left join message_bodies b using (message_id) where message_id = $1`,
-    [id],
-  );
-  const when = (time: Date) => ['past', 'now', 'future'][1 + Math.sign(Math.round((+time - Date.now()) / 3_600_000))];
-  return (
-    row &&
-    Object.fromEntries(Object.entries(row).map(([name, value]) => [name, value instanceof Date ? when(value) : value]))
-  );
-}
 
 const placement = { lane: 'new', group: '' };
 const version = { number: 6, digest: NEW, key: 'new' };
@@ -78,27 +51,6 @@ const itemOf = (message: KeptMessage) => ({
 const apply = (transition: Transition<ReturnType<typeof itemOf>>) => (message: KeptMessage) =>
   change(pool, transition, [itemOf(message)]);
 
-interface Case {
-  run: (message: KeptMessage) => Promise<unknown>;
-  given?: Row;
-  /** The columns that change, by the state before. Nothing may change in other states. */
-  changes: Partial<Record<MessageState, Row>>;
-  /** If another process makes one of these assignments after the message was read, nothing may change. */
-  unless?: string[];
-}
-const from = (states: readonly MessageState[], row: Row) => Object.fromEntries(states.map((state) => [state, row]));
-
-const MOVED = ['cycle = 3', 'attempt = 4'];
-const REVISED = { revision: 8, changed_at: 'now' };
-const NOTIFIED = { notified: ['old'] };
-const NO_ERROR = {
-  died_at: null,
-  reason: null,
-  error_kind: null,
-  error_message: null,
-  error_stack: null,
-  cause_key: null,
-};
 const NEW_CYCLE = {
   ...REVISED,
   ...NO_ERROR,
@@ -262,7 +214,7 @@ const CASES: Record<string, Case> = {
   },
   'rename to an ID that is taken': {
     run: async ({ messageId }) =>
-      change(pool, transitions.rename, [{ messageId, newId: (await insert(rowIn('stored'))).messageId }]),
+      change(pool, transitions.rename, [{ messageId, newId: (await insert(pool, rowIn('stored'))).messageId }]),
     changes: {},
   },
   erase: { run: apply(transitions.erase('ann', false)), changes: erased({ group_key: '' }) },
@@ -290,51 +242,18 @@ const CASES: Record<string, Case> = {
       },
     },
   },
-  'the SQL function cancel_message': {
-    run: ({ messageId }) => pool.query(`select cancel_message($1, 2, 3, 'ann', null, null, $2)`, [messageId, NEW]),
-    given: { error_stack: null },
-    changes: {
-      waiting: {
-        ...REVISED,
-        state: 'discarded',
-        due_at: null,
-        died_at: 'now',
-        reason: 'canceled',
-        error_kind: 'canceled',
-        error_message: 'canceled by ann',
-        cause_key: NEW,
-      },
-    },
-  },
-  'the SQL function run_message_now': {
-    async run({ messageId }) {
-      await pool.query(`update messages set due_at = due_at + '100 years' where message_id = $1`, [messageId]);
-      await pool.query(`select run_message_now($1, 2, 3, 'ann', null, 'new')`, [messageId]);
-    },
-    changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
-  },
 };
 
 test('the table has every transition', () => {
   expect(Object.keys(transitions).filter((name) => !(name in CASES))).toEqual([]);
 });
 
-describe.each(Object.entries(CASES))('%s', (_name, { run, given, changes, unless = [] }) => {
-  test.each(STATES)('changes exactly the expected columns of a %s message', async (state) => {
-    for (const concurrent of [undefined, ...(changes[state] ? unless : [])]) {
-      const message = await insert({ ...rowIn(state), ...given });
-      const id = message.messageId;
-      if (concurrent) await pool.query(`update messages set ${concurrent} where message_id = $1`, [id]);
-      const before = await read(id);
-      await run(message);
-      expect(await read(id), concurrent).toEqual(concurrent ? before : { ...before, ...changes[state] });
-    }
-  });
-});
+testChanges(pool, CASES);
 
 test('the scheduler is notified of the changed messages in the order of the list', async () => {
   const messages = [];
-  for (let n = 0; n < 20; n += 1) messages.push(await insert({ ...rowIn(n % 4 ? 'dead' : 'stored'), lane: 'ordered' }));
+  for (let n = 0; n < 20; n += 1)
+    messages.push(await insert(pool, { ...rowIn(n % 4 ? 'dead' : 'stored'), lane: 'ordered' }));
   await change(pool, transitions.redrive, messages.map(itemOf));
   expect(await rowsOf(pool, `select message_id as id from arrivals where lane = 'ordered' order by at, n`)).toEqual(
     messages.filter(({ state }) => state === 'dead').map(({ messageId }) => ({ id: messageId })),
@@ -342,16 +261,16 @@ test('the scheduler is notified of the changed messages in the order of the list
 });
 
 test.each(STATES)('a %s message is only deleted if that state is final', async (state) => {
-  const { messageId } = await insert(rowIn(state));
+  const { messageId } = await insert(pool, rowIn(state));
   await pool.query(deleteOf('message_id = $1'), [messageId]);
-  expect((await read(messageId)) !== undefined).toBe(state === 'waiting' || state === 'dead');
+  expect((await read(pool, messageId)) !== undefined).toBe(state === 'waiting' || state === 'dead');
 });
 
 test.each(['orders', '', ',', 'a",', 'a","b', 'a\\', 'B ¢ 注文 😀'])(
   'an erasure keeps only the queue %j of a route',
   async (queue) => {
     for (const route of [{ queue }, { queue, routingKey: 'ann' }]) {
-      const { messageId } = await insert({ ...rowIn('stored'), version: null, row_key: null });
+      const { messageId } = await insert(pool, { ...rowIn('stored'), version: null, row_key: null });
       await pool.query('insert into sent_letters values ($1, 1, $1, $1, $1, $2)', [
         messageId,
         Buffer.from(JSON.stringify(route)),

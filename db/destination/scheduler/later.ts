@@ -1,4 +1,4 @@
-// Commands for waiting messages. The rules are in ../functions/commands.sql and holds.sql.
+// Commands for waiting messages. The rules are in ../functions/commands.sql, reuse.sql and holds.sql.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { causeKey } from '../../../messages/cause.ts';
@@ -104,11 +104,13 @@ async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): 
 
 /**
  * Reads a message and logs its last attempt before a command such as a cancel overwrites it, in case the consumer crashed before logging
- * it. Messages in the scheduler need no such logging, because their lease is held until the record is written.
+ * it. Messages in the scheduler need no such logging, because their lease is held until the record is written. The exception is
+ * a job that has timed out, which can be canceled while it still has its lease.
  */
 async function readAndRecord(messageId: string, context: LaterContext) {
   const message = (await readMessages(context.pool, [messageId])).get(messageId);
-  if (message?.state === 'waiting' && !message.placement) await recordLastAttempts([message], context);
+  if (message?.state === 'waiting' && (!message.placement || context.kinds.get(message.kind)?.timeout))
+    await recordLastAttempts([message], context);
   return message;
 }
 

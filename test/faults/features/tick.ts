@@ -5,7 +5,7 @@ import { KEEP } from './kinds.ts';
 import { numberOf, reporting } from './reports.ts';
 
 export const TICK_TIMEOUT = 2_000;
-/** Milliseconds that the runs take in turn. One lasts beyond the next time, and one dies of its timeout. */
+/** Milliseconds that the runs take in turn. One lasts beyond the next time, and one ignores its timeout. */
 const TAKES = [0, 1_300, 0, 3 * TICK_TIMEOUT, 0, 0];
 
 export const tick = defineKind({
@@ -16,10 +16,10 @@ export const tick = defineKind({
   timeout: `${TICK_TIMEOUT}ms`,
   retries: { attempts: 1 },
   keep: KEEP,
-  handle(_, { scheduledAt, messageId, signal }) {
+  handle(_, { scheduledAt, messageId }) {
     const name = String(scheduledAt?.toISOString());
     const takes = TAKES[numberOf(name) % TAKES.length];
-    return reporting({ name, lane: 'tick', group: '', messageId }, () => sleep(takes, takes, { signal }));
+    return reporting({ name, lane: 'tick', group: '', messageId }, () => sleep(takes, takes));
   },
   store: (takes, { client, scheduledAt }) =>
     client.query('insert into ticks values ($1, $2)', [scheduledAt?.toISOString(), takes]),
