@@ -347,6 +347,22 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     expect(named(fixed, 'HorizontalPodAutoscaler').size).toBe(0);
   });
 
+  test.each([
+    ['rabbitmq', 'hostFromEnv', 'postgresql'],
+    ['postgresql', 'connectionFromEnv', 'rabbitmq'],
+  ])('the trigger %s can stand alone, with its own connection', async (type, field, other) => {
+    const triggersWith = async (own: object) => {
+      const values = { 'consumer.autoscaling': { by: 'queue', [type]: own, [other]: { enabled: false } } };
+      return named(await render(values), 'ScaledObject').get('orders-consumer')?.spec.triggers;
+    };
+    expect(await triggersWith({ urlFromEnv: 'OWN' })).toMatchObject([{ type, metadata: { [field]: 'OWN' } }]);
+    const authenticationRef = { name: 'own' };
+    const triggers = await triggersWith({ authenticationRef });
+    expect(triggers).toMatchObject([{ type, authenticationRef }]);
+    expect(triggers).not.toHaveProperty([0, 'metadata', field]);
+    await expect(triggersWith({ enabled: false })).rejects.toThrow('has no trigger');
+  });
+
   test('the autoscaler and the alerts use the prefix of the queues', async () => {
     const values = { 'consumer.autoscaling.by': 'queue', 'monitoring.enabled': true };
     const all = await render({ ...values, 'settings.RABBITMQ_PREFIX': 'shop.' });

@@ -51,15 +51,19 @@ consumer:
     # if KEDA is installed and `cpu` otherwise. `helm template` cannot see this, so select one of them if you use it.
     by: auto
     # For `queue`: waiting deliveries per consumer. A delivery contains up to 50 messages. Each message that is ready to run in the
-    # scheduler counts as one delivery. KEDA reads those with the consumer's DESTINATION_DATABASE_URL, so it must reach that database.
+    # scheduler counts as one delivery.
     queueLength: 100
     # For `queue`: the longest queue of these lanes counts. Add those of your other kinds, for example [primary, payments]. If the
     # consumers only process some lanes (setting LANES), name the same ones.
     lanes: [primary]
     cpu: 80 # For `cpu`: average use, in percent of the CPU request.
-    # More fields for KEDA's RabbitMQ trigger. KEDA reads the consumer's RABBITMQ_URL, which must be a single URL. If it is a list, add
-    # a variable with one URL to `env` of the consumer, and name it here: { hostFromEnv: KEDA_RABBITMQ_URL }
-    trigger: {}
+    # KEDA's triggers. They connect from KEDA's own pod, by default with the consumer's RABBITMQ_URL and DESTINATION_DATABASE_URL. If KEDA
+    # cannot use one of these, turn that trigger off or give it its own connection, because a failing trigger can stop all scaling:
+    #   urlFromEnv: KEDA_DATABASE_URL          a variable in `env` of the consumer
+    #   authenticationRef: { name: database }  your TriggerAuthentication. Without `urlFromEnv`, it must also provide the address
+    rabbitmq: { enabled: true }
+    postgresql: { enabled: true }
+    trigger: {} # More metadata for the RabbitMQ trigger.
   replicas: 1
 
 # The web process, which serves the page, the feed, the desk and the API that accepts messages. Set its values here, such as

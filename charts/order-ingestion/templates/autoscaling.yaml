@@ -3,6 +3,12 @@
 {{- $name := printf "%s-consumer" (include "ingestion.name" .) }}
 {{- $hasKeda := .Capabilities.APIVersions.Has "keda.sh/v1alpha1/ScaledObject" }}
 {{- if eq $scaling.by "queue" | or (and (eq $scaling.by "auto") $hasKeda) }}
+{{- /* With --reuse-values, Helm uses the defaults of the installed chart, which may lack these and `lanes`. */}}
+{{- $rabbitmq := $scaling.rabbitmq | default dict }}
+{{- $postgresql := $scaling.postgresql | default dict }}
+{{- if not (or (dig "enabled" true $rabbitmq) (dig "enabled" true $postgresql)) }}
+{{- fail "consumer.autoscaling has no trigger: enable rabbitmq or postgresql, or set `by` to cpu" }}
+{{- end }}
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
@@ -20,22 +26,36 @@ spec:
   advanced:
     horizontalPodAutoscalerConfig: { name: {{ $name }} }
   triggers:
-    {{- /* With --reuse-values, Helm uses the defaults of the installed chart, and those of 1.1.0 have no lanes. */}}
+    {{- if dig "enabled" true $rabbitmq }}
     {{- range $lane := $scaling.lanes | default (list "primary") }}
     {{- $queue := eq $lane "primary" | ternary "primary_queue" (printf "lane_%s" $lane) | print (include "ingestion.prefix" $) }}
     - type: rabbitmq
+      {{- with $rabbitmq.authenticationRef }}
+      authenticationRef: {{ toJson . }}
+      {{- end }}
       metadata:
-        {{- $metadata := dict "queueName" $queue "mode" "QueueLength" "value" (toString (int $scaling.queueLength)) "hostFromEnv" "RABBITMQ_URL" }}
+        {{- $metadata := dict "queueName" $queue "mode" "QueueLength" "value" (toString (int $scaling.queueLength)) }}
+        {{- if or $rabbitmq.urlFromEnv (not $rabbitmq.authenticationRef) }}
+        {{- $_ := set $metadata "hostFromEnv" ($rabbitmq.urlFromEnv | default "RABBITMQ_URL") }}
+        {{- end }}
         {{- mergeOverwrite $metadata $scaling.trigger | toYaml | nindent 8 }}
     {{- end }}
+    {{- end }}
+    {{- if dig "enabled" true $postgresql }}
     {{- /* Messages with groups, shared limits or a send time wait in the destination. Its setting may have its earlier name. */}}
     {{- $consumer := (include "ingestion.processes" . | fromJson).consumer }}
     {{- $settings := include "ingestion.settings" (dict "root" . "name" "consumer" "process" $consumer) | fromJson }}
     - type: postgresql
+      {{- with $postgresql.authenticationRef }}
+      authenticationRef: {{ toJson . }}
+      {{- end }}
       metadata:
-        connectionFromEnv: {{ hasKey $settings "DESTINATION_DATABASE_URL" | ternary "DESTINATION_DATABASE_URL" "ENDPUT_DATABASE_URL" }}
+        {{- if or $postgresql.urlFromEnv (not $postgresql.authenticationRef) }}
+        connectionFromEnv: {{ $postgresql.urlFromEnv | default (hasKey $settings "DESTINATION_DATABASE_URL" | ternary "DESTINATION_DATABASE_URL" "ENDPUT_DATABASE_URL") | quote }}
+        {{- end }}
         query: {{ $scaling.lanes | default (list "primary") | join "', '" | printf "select max(ingestion.runnable_messages(lane)) from unnest(array['%s']) lane" | quote }}
         targetQueryValue: {{ int $scaling.queueLength | quote }}
+    {{- end }}
 {{- else }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
