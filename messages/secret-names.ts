@@ -20,3 +20,10 @@ export const baseNameOf = (name: string): string =>
 /** Whether a name suggests a secret. True for `passwordHash`, false for `token_type`. */
 export const looksSecret = (name: string): boolean =>
   SECRET.test(wordsOf(name).join('_')) || SECRET.test(baseNameOf(name));
+
+/** Strings, bytes, JSON, arrays and composite types can hold any value. `category` is as in `pg_type.typcategory`. */
+export const holdsAnything = ({ category = 'S' }: { category?: string }): boolean => 'SUAC'.includes(category);
+
+/** A numeric column with a plural name, such as `tokens`, is a count rather than a secret. */
+export const isSecretColumn = (column: { name: string; category?: string }): boolean =>
+  looksSecret(column.name) && (holdsAnything(column) || (column.category === 'N' && !column.name.endsWith('s')));

@@ -1,6 +1,8 @@
 // Decides what `init --from` writes and suggests.
 import type { ListedTable } from '../../tables/capture/listing.ts';
+import { looksSecret } from '../../messages/secret-names.ts';
 import { copyOf } from '../../messages/source-table.ts';
+import { plainNameOf } from '../../messages/table-names.ts';
 
 const OPTIONS = "create: true, record: 'failures'";
 
@@ -32,6 +34,8 @@ export const entryOf = (name: string, except: readonly string[] = []): string =>
   return `${literal(name)}: { kind: copyOf({ ${OPTIONS}${more} }), deletes: 'follow' },`;
 };
 
+export const exclusionOf = (name: string): string => `${literal(name)}: [],`;
+
 /** Marks a table as unusable if its kind name would collide with an earlier table's, as with `"a b"` and `a_b`. */
 export function withNameConflicts(tables: readonly ListedTable[]): ListedTable[] {
   const owners = new Map<string, string>();
@@ -53,16 +57,24 @@ export function configOf(source: string, tables: readonly ListedTable[]): string
     ...[...schemas].map((schema) => entryOf(`${schema}.*`)),
     ...tables.flatMap(({ name, obstacle }) =>
       obstacle && schemas.has(schemaOf(name))
-        ? [`// ${obstacle.reason.replaceAll(/\s/g, ' ')}`, `${literal(name)}: [],`]
+        ? [`// ${obstacle.reason.replaceAll(/\s/g, ' ')}`, exclusionOf(name)]
         : [],
     ),
   ];
+  const harmless = tables.flatMap(({ name, columns, obstacle }) =>
+    obstacle && schemas.has(schemaOf(name)) && ![plainNameOf(name), ...columns].some(looksSecret)
+      ? literal(`* from ${name}`)
+      : [],
+  );
+  const allow = `
+      // These tables cannot be copied, but are not hidden, so other tables may have their data.
+      allow: [${harmless.join(', ')}],`;
   return `import { copyOf, defineConfig } from 'order-ingestion';
 
 export default defineConfig({
   sources: {
     ${source}: {
-      url: process.env.${variableOf(source)},
+      url: process.env.${variableOf(source)},${harmless.length > 0 ? allow : ''}
       // New columns and tables named like secrets wait for a decision.
       newSecrets: 'wait',
       tables: {

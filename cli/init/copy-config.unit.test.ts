@@ -15,7 +15,7 @@ test('the config has a pattern for each schema with a usable table, and leaves o
   ]);
   const copy = "{ kind: copyOf({ create: true, record: 'failures' }), deletes: 'follow' },";
   const lines = configOf('app', tables).split('\n');
-  expect(lines.slice(9, -8).map((line) => line.trim())).toEqual([
+  expect(lines.slice(11, -8).map((line) => line.trim())).toEqual([
     `'"Ana\\'s.shop".*': ${copy}`,
     `'public.*': ${copy}`,
     expect.stringContaining('// public.a_b would get the same kind as public."a b"'),
@@ -23,6 +23,13 @@ test('the config has a pattern for each schema with a usable table, and leaves o
     '// It has no key',
     "'public.log': [],",
   ]);
+});
+
+test('a table that cannot be copied counts as hidden only if it seems to have secrets', () => {
+  const logins = { ...table('public.logins', 'No key'), columns: ['token'] };
+  const tables = [table('public.a'), logins, table('public.api_keys', 'No key')];
+  expect(configOf('app', tables)).not.toContain('allow');
+  expect(configOf('app', [...tables, table('public.log', 'No key')])).toContain("allow: ['* from public.log'],");
 });
 
 test('a source is named after its database, unless that name is invalid or would replace one of our settings', () => {

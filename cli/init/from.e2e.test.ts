@@ -61,6 +61,30 @@ test('init --from names tables without a key and secrets, and keeps the password
   ]);
 });
 
+test('the plan names what will not be copied, and the secrets that except cannot hide', async () => {
+  const { url, init, output } = await setUp();
+  await queryOnce(
+    url,
+    `create table logins (n int, token text, primary key (n, token)); create table api_keys (value text primary key);
+     create domain blob as oid; create table cards (id serial primary key, cvv int, tokens int, scan blob);
+     create view recent as select 1; create materialized view sums as select 1; create function one() returns int return 1;
+     create schema other; create table other.notes (id int primary key)`,
+  );
+  await init({ dryRun: true, schemas: ['public'] });
+  for (const text of [
+    "'public.logins': [], // The secret is in the key (token)",
+    "'public.api_keys': [],",
+    "except: ['cvv']",
+    'large objects: the copy gets only their numbers, as in public.cards.scan.',
+    '  views: public.recent\n',
+    'materialized views: public.sums\n',
+    'sequences and their values: public.cards_id_seq\n',
+    'functions and procedures: public.one\n',
+    'tables in other schemas: other.notes\n',
+  ])
+    expect(output()).toContain(text);
+});
+
 test('a dry run and a refusal change neither the folder nor the database', async () => {
   const { url, folder, init, output } = await setUp();
   expect(await init({ dryRun: true })).toBe(false);

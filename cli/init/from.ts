@@ -8,15 +8,15 @@ import { runPlan } from '../../tables/capture/steps.ts';
 import {
   findExisting,
   findPublished,
-  readTextColumns,
+  readColumnCategories,
   restartStep,
   discoverDatabase,
 } from '../../tables/capture/discover.ts';
 import { PARTIAL_DUMPS, warnOfPublications, warnOfSetup } from '../../tables/capture/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
 import { isSameDatabase } from '../../db/same-database.ts';
-import { looksSecret } from '../../messages/secret-names.ts';
-import { identityOf } from '../../messages/table-names.ts';
+import { isSecretColumn, looksSecret } from '../../messages/secret-names.ts';
+import { identityOf, plainNameOf } from '../../messages/table-names.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { dataFolder } from '../../runtime/data-folder.ts';
 import { CodedError, inColumns, reasonOf } from '../../runtime/logger.ts';
@@ -25,6 +25,7 @@ import { onDatabase } from '../connection.ts';
 import { print, warn } from '../output.ts';
 import * as copyConfig from './copy-config.ts';
 import { planSecrets, savedSettings } from './dot-env.ts';
+import { listOmissions } from './omissions.ts';
 import { findConfig, initCopyProject } from './project.ts';
 
 export interface FromOptions {
@@ -101,7 +102,10 @@ async function makePlan(
   const variable = copyConfig.variableOf(source);
   const saveSecrets = await planSecrets(folder, { [variable]: from, ...(to && { DESTINATION_DATABASE_URL: to }) });
 
-  const tables = copyConfig.withNameConflicts(inSchemas(await listTables(client), options.schemas));
+  const all = await listTables(client);
+  const selected = inSchemas(all, options.schemas);
+  const unselected = all.flatMap((table) => (selected.includes(table) ? [] : table.name));
+  const tables = copyConfig.withNameConflicts(selected);
   const taken = tables.filter(({ obstacle }) => !obstacle);
   const names = taken.map(({ name }) => name);
   const obstacles = tables.flatMap(({ obstacle }) => (obstacle ? `  ${obstacle.reason}` : []));
@@ -131,6 +135,7 @@ async function makePlan(
       ...tableOf(taken),
     ],
     obstacles.length > 0 ? [`${counted(obstacles.length, 'table')} cannot be copied:`, ...obstacles] : [],
+    await listOmissions(client, names, unselected),
     await adviseOnSecrets(client, taken),
     [PARTIAL_DUMPS],
     [
@@ -200,10 +205,13 @@ function inSchemas(tables: readonly ListedTable[], schemas: readonly string[] | 
 
 async function adviseOnSecrets(client: pg.Client, tables: readonly ListedTable[]): Promise<string[]> {
   const keys = new Map(tables.map(({ name, key }) => [name, key]));
-  const entries = (await readTextColumns(client, [...keys.keys()])).flatMap(({ table, columns }) => {
-    // Never suggest excluding key columns, because a copy needs them.
-    const secrets = columns.filter((column) => looksSecret(column) && !keys.get(table)?.includes(column));
-    return secrets.length > 0 ? `  ${copyConfig.entryOf(table, secrets)}` : [];
+  const entries = (await readColumnCategories(client, [...keys.keys()])).flatMap(({ table, columns }) => {
+    const secrets = columns.filter(isSecretColumn).map(({ name }) => name);
+    const inKey = secrets.filter((name) => keys.get(table)?.includes(name));
+    const leaveOut = (why: string) => `  ${copyConfig.exclusionOf(table)} // ${why}`;
+    if (inKey.length > 0) return leaveOut(`The secret is in the key (${inKey.join(', ')}), which a copy needs.`);
+    if (secrets.length > 0) return `  ${copyConfig.entryOf(table, secrets)}`;
+    return looksSecret(plainNameOf(table)) ? leaveOut('The name of the table suggests secrets.') : [];
   });
   const advice =
     'Some columns look like secrets, and will be copied. To keep them in the source, add these lines to the tables in the config before you start:';

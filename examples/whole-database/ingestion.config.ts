@@ -4,6 +4,8 @@ export default defineConfig({
   sources: {
     app: {
       url: process.env.APP_DATABASE_URL,
+      // These tables cannot be copied, but are not hidden, so other tables may have their data.
+      allow: ['* from public.audit_log'],
       // New columns and tables named like secrets wait for a decision.
       newSecrets: 'wait',
       tables: {

@@ -28,13 +28,13 @@ export async function discoverDatabase(client: pg.ClientBase): Promise<DatabaseF
   return facts;
 }
 
-/** For each table, lists the columns that can hold text or bytes. */
-export const readTextColumns = (client: pg.ClientBase, tables: readonly string[]) =>
-  rowsOf<{ table: string; columns: string[] }>(
+/** For each table, lists the columns with their `pg_type.typcategory`. */
+export const readColumnCategories = (client: pg.ClientBase, tables: readonly string[]) =>
+  rowsOf<{ table: string; columns: { name: string; category: string }[] }>(
     client,
-    `select name as table, array_agg(attname::text order by attnum) as columns
+    `select name as table, json_agg(json_build_object('name', attname, 'category', typcategory) order by attnum) as columns
        from unnest($1::text[]) name join pg_attribute on attrelid = to_regclass(name) join pg_type t on t.oid = atttypid
-      where attnum > 0 and not attisdropped and typcategory in ('S', 'U', 'A') group by name order by name`,
+      where attnum > 0 and not attisdropped group by name order by name`,
     [tables],
   );
 

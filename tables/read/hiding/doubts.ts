@@ -88,7 +88,7 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
         if (column.sample) clearance.awaited.push(column);
         for (const from of column.copiedFrom ?? []) {
           const what = `${table.name}.${column.name} from ${from}`;
-          if (!view.target.columns && !rules.allows(what))
+          if (!view.target.columns && !rules.allows(what) && !rules.hidesNothing(from))
             doubts.add(
               `Column ${column.name} of ${table.name} has values that ${from} does not publish. Hide ${column.name}, too. Or, to publish it, ${toAllow(what)}`,
             );
@@ -184,7 +184,10 @@ export function findUnknownEntries(
   rules: Rules,
 ): string[] {
   const known = new Set(named.map(identityOf));
-  const hiding = [...tables.filter(restricts).map(({ table }) => table), ...leftOut];
+  const hiding = [
+    ...tables.filter(restricts).map(({ table }) => table),
+    ...leftOut.filter((name) => !rules.hidesNothing(name)),
+  ];
   return hiding.filter((name) => !known.has(rules.resolve(name)) && !known.has(identityOf(name)));
 }
 

@@ -59,6 +59,11 @@ const CASES: Record<string, Case> = {
   as_array: [EXCEPT, filled('array[ssn] from t', 'text[]'), 'b'],
   as_bytes: [EXCEPT, filled('ssn::bytea from t', 'bytea'), 'b'],
   hidden_rows: [WHERE, filled('ssn from t'), 'b'],
+  keyless_backup: [
+    { ...NONE, 'u*': [] },
+    'create table u (staff_id int, pay int, at date); create table b (staff_id int primary key, pay int)',
+    'b',
+  ],
   table_swap: [{ ...NONE, open: copy() }, TABLE_SWAP, 'open'],
   attached: [NONE, ATTACH, 'parts'],
   detached: [
@@ -76,6 +81,10 @@ const CASES: Record<string, Case> = {
   dropped: [{ 't*': EXCEPT.t }, 'alter table t add nick text, drop ssn'],
   status: [NONE, `update t set note = 'completed'; ${filled('note from t')}`],
   keyless: [NONE, `alter table t drop id; update t set note = 'In a log'; ${filled('note from t')}`],
+  keyless_ids: [
+    { ...EXCEPT, 'u*': [] },
+    'create table u (post_id int, user_id int, at date, url text); create table b (post_id int primary key, user_id int, at date)',
+  ],
   shared: [
     WHERE,
     `update t set note = 'In both rows'; insert into t select 2, note, '', false from t; ${filled('note from t')}`,
@@ -164,6 +173,20 @@ test('a migration that moves hidden data stops that table until the operator fol
   ({ stopped } = await open({ allow }));
   expect(stopped.filter(({ reason }) => reason.includes('option allow'))).toEqual([]);
 });
+
+test.each(['before', 'after'])(
+  'an excluded table stops no other if allow says %s the migration that it hides nothing',
+  async (when) => {
+    const cases = only('backup_dropped', 'json_left_out', 'attached', 'keyless_backup');
+    const allow = Object.keys(cases).map((schema) => `* from ${schema}.t`);
+    const { open, migrate } = await createCases(cases);
+    const first = when === 'before' ? { allow } : {};
+    await open(first);
+    await migrate();
+    await open(first);
+    expect((await open({ allow })).stopped).toMatchObject([{ table: 'keyless_backup.b' }]);
+  },
+);
 
 test('hidden data stays hidden if the migration comes before the first start', async () => {
   const cases = only('reused', 'swapped_map', 'backup', 'table_swap', 'attached', 'detached', 'added', 'left_out');

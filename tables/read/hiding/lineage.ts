@@ -8,7 +8,7 @@ import type {
   KnownTable,
   TableOrigin,
 } from '../../capture/inventory.ts';
-import { baseNameOf, looksSecret } from '../../../messages/secret-names.ts';
+import { baseNameOf, holdsAnything, isSecretColumn, looksSecret } from '../../../messages/secret-names.ts';
 import { plainNameOf } from '../../../messages/table-names.ts';
 import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
 
@@ -132,17 +132,10 @@ function isNewTable({ stem, columns }: KnownTable, old: KnownTable | undefined, 
 const distinct = <Origin extends { name: string }>(all: readonly Origin[]): Origin[] =>
   all.filter(({ name }, n) => all.findIndex((one) => one.name === name) === n);
 
-/** Strings, bytes, JSON, arrays and composite types can hold any value. */
-export const holdsAnything = ({ category = 'S' }: KnownColumn): boolean => 'SUAC'.includes(category);
-
 const canHold = (column: KnownColumn, other: KnownColumn): boolean =>
   holdsAnything(column) || column.category === other.category;
 
-const isSecret = (column: KnownColumn, rules: Rules): boolean =>
-  // A numeric column with a plural name, such as `tokens`, is a count rather than a secret.
-  rules.holdsSecrets &&
-  looksSecret(column.name) &&
-  (holdsAnything(column) || (column.category === 'N' && !column.name.endsWith('s')));
+const isSecret = (column: KnownColumn, rules: Rules): boolean => rules.holdsSecrets && isSecretColumn(column);
 
 function inheritSecret(heir: KnownColumn, from: KnownColumn, table: string, rules: Rules): void {
   if (!from.isSecret || rules.allows(`${table}.${from.name}`)) return;
@@ -240,9 +233,15 @@ function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean 
   const isWhole = common.length === model.columns.length;
   if (!common.some((one) => isHidden(one) && (!one.isKey || (isWhole && hidesRows)))) return false;
   const [own, other] = [baseNameOf(plainNameOf(table.name)), baseNameOf(plainNameOf(model.name))];
+  // A table without a key has to be left out, so it may hide nothing. IDs and times are then no evidence of a copy.
+  const isCoincidence =
+    !model.origins?.length &&
+    !model.columns.some(({ isKey }) => isKey) &&
+    views.length === 0 &&
+    common.every(({ name, category }) => category === 'D' || (category !== 'S' && /(^|_)id$/.test(baseNameOf(name))));
   return (
     own === other ||
-    (common.length > 1 && table.columns.every((one) => one.isKey || twinOf(one))) ||
+    (common.length > 1 && !isCoincidence && table.columns.every((one) => one.isKey || twinOf(one))) ||
     (isWhole &&
       (common.filter((one) => !one.isKey && one.category !== 'D').length >= DISTINCTIVE || own.includes(other)))
   );

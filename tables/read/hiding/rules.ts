@@ -11,6 +11,7 @@ import { rememberingAll } from '../../../runtime/remembering.ts';
 interface Rule {
   /** Empty if the table is excluded or not covered by the config. */
   targets: readonly AttachedTable[];
+  /** True if the table is excluded in order to hide it, which we assume unless `allow` has `* from` this table. */
   isLeftOut: boolean;
   isExact: boolean;
   pattern: string | undefined;
@@ -26,6 +27,10 @@ export function createRules(config: ConfiguredTables, { tables }: Catalog) {
   };
   const named = config.tables.map((target) => ({ target, identity: resolve(target.table) }));
   const leftOut = new Set(config.leftOut?.map(identityOf));
+  const unquoted = (text: string) => text.replaceAll('"', '');
+  const allowed = new Set(config.allow?.map(unquoted));
+  const harmless = new Set(config.allow?.flatMap((entry) => /(?<=^\* from ).+/s.exec(entry)?.map(identityOf) ?? []));
+  const hidesNothing = (name: string): boolean => harmless.has(identityOf(name)) && leftOut.has(identityOf(name));
 
   function find(name: string): Rule {
     const identity = identityOf(name);
@@ -33,13 +38,13 @@ export function createRules(config: ConfiguredTables, { tables }: Catalog) {
     const isExact = own.length > 0 || leftOut.has(identity);
     const { pattern, entries = [] } = (isExact ? undefined : patternOf(config, name)) ?? {};
     const targets = [...own, ...entries.map((entry) => targetOf(name, entry))];
-    return { targets, isExact, pattern, isLeftOut: targets.length === 0 && (isExact || pattern !== undefined) };
+    const isLeftOut = targets.length === 0 && (isExact || pattern !== undefined) && !hidesNothing(name);
+    return { targets, isExact, pattern, isLeftOut };
   }
 
-  const unquoted = (text: string) => text.replaceAll('"', '');
-  const allowed = new Set(config.allow?.map(unquoted));
   return {
     resolve,
+    hidesNothing,
     holdsSecrets: config.newSecrets === 'wait',
     allows: (what: string): boolean => allowed.has(unquoted(what)),
     of: rememberingAll(find),
@@ -109,7 +114,7 @@ export function hidesData(rules: Rules, { name, columns, formerNames = [] }: Kno
 
 /** For a table whose rows came from another table (`origin`): whether the config already says what to hide, so that no operator has to decide. */
 export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin): boolean {
-  if (origin.name === table.name) return true;
+  if (origin.name === table.name || rules.hidesNothing(origin.name)) return true;
   const [own, other] = [rules.of(table.name), rules.of(origin.name)];
   if (own.targets.length === 0) return false;
   if (own.isExact && !table.isSuccessor && origin.how !== 'attached') return true;

@@ -4,11 +4,10 @@ import type { Catalog, Inventory, KnownColumn, KnownTable } from '../../capture/
 import { askBriefly } from '../../capture/pages.ts';
 import { isCanceled } from '../../capture/server.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
-import { baseNameOf, looksSecret } from '../../../messages/secret-names.ts';
+import { baseNameOf, holdsAnything, looksSecret } from '../../../messages/secret-names.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { concernsTable } from '../problems.ts';
 import { waits, waitsAsSecret } from './doubts.ts';
-import { holdsAnything } from './lineage.ts';
 import { isCovered, type Rules, viewsOf } from './rules.ts';
 import type { Database } from '../../../db/pool.ts';
 
