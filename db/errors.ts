@@ -39,6 +39,9 @@ export class RowLeftOutError extends Error {
   override readonly name = 'RowLeftOutError';
 }
 
+/** Thrown by `blamingValues`. Usually, the value names an object that the database lacks. */
+export class InvalidValueError extends RowLeftOutError {}
+
 /** Thrown when a write would cascade through a foreign key and delete or update copied rows. */
 export class StillReferencedError extends Error {
   readonly code = 'STILL_REFERENCED';
@@ -74,6 +77,23 @@ export const isTableError = (error: unknown): error is pg.DatabaseError =>
 
 export function ignoreTableError(error: unknown): undefined {
   if (!isTableError(error)) throw error;
+}
+
+/**
+ * Some types reject a value with the SQLSTATE of a table error, as `regclass` does for the name of a missing table. If `read` fails in this
+ * way only when it gets its values, this rejects with an `InvalidValueError`. Each call of `read` needs its own transaction.
+ */
+export async function blamingValues<T>(read: (withValues: boolean) => Promise<T>): Promise<T> {
+  try {
+    return await read(true);
+  } catch (error) {
+    if (!isTableError(error)) throw error;
+  }
+  await read(false);
+  // The table may have been repaired since the first call.
+  return read(true).catch((cause: unknown) => {
+    throw isTableError(cause) ? new InvalidValueError(`a value is invalid: ${cause.message}`, { cause }) : cause;
+  });
 }
 
 /** Whether the error was caused by a character that the database encoding cannot represent. */

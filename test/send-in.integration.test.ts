@@ -168,7 +168,7 @@ test('many calls keep their order and take few locks, also if their early accept
   const { pool, begin } = await open();
   const client = await begin();
   const ids = [];
-  for (let n = 0; n < 1_002; n += 1) ids.push(await sendIn(client, note, { text: String(n) }, { key: textOf }));
+  for (let n = 0; n < 1_002; n += 1) ids.push(await sendIn(client, note, { text: 'a' }, { key: String(n) }));
   await client.query('savepoint early; set constraints all immediate');
   expect((await rowsOf(client, 'select from pg_locks where pid = pg_backend_pid()')).length).toBeLessThan(64);
   await client.query('rollback to early');

@@ -12,7 +12,7 @@ type Run = JobContext & { name: string; finish: () => void; fail: (error: Error)
 export function createJobKind(
   options: Pick<KindOptions, 'timeout' | 'lane' | 'ordered' | 'retries'> & {
     group?: () => string;
-    debounce?: { key: (data: { name: string }) => string; wait: '0s' };
+    debounce?: { key: () => string; wait: '0s' };
   } = {},
 ) {
   const runs: Run[] = [];

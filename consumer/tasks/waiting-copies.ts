@@ -2,7 +2,7 @@ import type { Task } from '../../runtime/tasks.ts';
 import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
 import { copiesAmong, usesCopySink } from '../../tables/copy/parts.ts';
 import { hasUnfinished, readWaiting, retryRefused, SELECTIONS, writeAhead } from '../../tables/copy/waiting.ts';
-import { probeCopy } from '../../tables/copy/write.ts';
+import { ALL_SINKS, probeCopy } from '../../tables/copy/write.ts';
 import { withSessionLock } from '../../db/destination/pool.ts';
 import { retireOutdatedLetters } from '../../db/destination/messages/replaced-keys.ts';
 import { isTableError, refusalOf } from '../../db/errors.ts';
@@ -138,7 +138,11 @@ export async function writeWaitingCopies(
   };
   const successes = messages.flatMap((message) => successOf(message, kinds) ?? []);
   // Rejected rows keep waiting. Each row's next regular attempt reports the error.
-  await isolateRefused(await inWorkingTables(pool, successes), writeInOrder, refusalOf);
+  await isolateRefused(
+    await inWorkingTables(pool, successes),
+    (some) => writeInOrder(some).catch((error: unknown) => ALL_SINKS.blame(pool, some, error)),
+    refusalOf,
+  );
   return { written, isAll, areDead: messages.every(({ state }) => state === 'dead') };
 }
 

@@ -1,6 +1,6 @@
 // Row hashing. The source and the destination run the same statements, so rows can be compared without transferring their values.
 import pg from 'pg';
-import { refusalOf } from '../../db/errors.ts';
+import { blamingValues, refusalOf } from '../../db/errors.ts';
 import { baseTypeOf, textOf } from '../../db/exact-text.ts';
 import { type Database, isolateRefused, rowsOf } from '../../db/pool.ts';
 
@@ -201,7 +201,10 @@ export async function forKeys<Item, Found>(
   const found = new Map<Item, Found>();
   await isolateRefused(
     keys,
-    async (some) => (await find(some)).forEach((one, n) => found.set(some[n] as Item, one)),
+    async (some) =>
+      (await blamingValues((withValues) => find(withValues ? some : []))).forEach((one, n) =>
+        found.set(some[n] as Item, one),
+      ),
     refusalOf,
   );
   return keys.map((key) => found.get(key) ?? null);

@@ -3,7 +3,7 @@ import type pg from 'pg';
 import { createSinks } from '../../db/destination/sinks/sinks.ts';
 import type { Row, TableKind } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
-import { refusalOf, RowLeftOutError } from '../../db/errors.ts';
+import { blamingValues, InvalidValueError, refusalOf, RowLeftOutError } from '../../db/errors.ts';
 import { hasRow, rowsOf } from '../../db/pool.ts';
 import { findFences, withoutOutdated } from '../../db/destination/messages/replaced-keys.ts';
 import type { Plan, PlanOptions, Sink } from '../../db/destination/sinks/sink.ts';
@@ -37,6 +37,7 @@ const copySink: Sink<TableKind> = {
   statementOf: (attempt) =>
     changesCopy(attempt) ? (attempt.outcome.state === 'deleted' ? 'delete' : 'replace') : undefined,
   probe: (client, kind, how) => probeCopy(client, kind, how === 'delete'),
+  parse: parseCopies,
   plan: planCopies,
 };
 
@@ -123,18 +124,22 @@ export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollow
   await client.query(`explain ${text}, ${[...steps.put, ...(isFollowed ? steps.gone : [])].join(', ')} select`, values);
 }
 
+async function parseCopies(client: pg.ClientBase, attempts: readonly Attempt[], withValues: boolean): Promise<void> {
+  for (const part of await partsOf(client, attempts))
+    for (const one of [part, { ...part, columns: part.key, put: part.gone }]) {
+      const { text, values } = withChanges([{ ...one, put: withValues ? one.put : [], gone: [] }]);
+      await client.query(`${text} select from put0`, values);
+    }
+}
+
 /** True if a deletion's key is invalid for the destination's column types, in which case the row cannot exist there. */
 export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promise<boolean> {
   try {
-    const parts = await partsOf(client, [attempt]);
-    const { text, values } = withChanges(
-      parts.map((part) => ({ ...part, columns: part.key, put: part.gone, gone: [] })),
-    );
-    await client.query(`${text} select from put0`, values);
+    await blamingValues((withValues) => parseCopies(client, [attempt], withValues));
     return false;
   } catch (error) {
     if (refusalOf(error) === undefined) throw error;
-    return !(error instanceof RowLeftOutError);
+    return !(error instanceof RowLeftOutError) || error instanceof InvalidValueError;
   }
 }
 

@@ -56,6 +56,9 @@ export interface Comparison {
 /** A source table paired with one of its kinds. */
 export type Target = Pick<Comparison, 'system' | 'source' | 'table'>;
 
+/** Types such as `regclass` have a different order in each database. */
+const SORTS_BY_OID = /^reg[a-z]+(\[\])?$/;
+
 /** If the table cannot be compared, rejects with a `CodedError` that explains why. */
 export async function openComparison(given: Target & Pick<Comparison, 'pool'>, kinds: Kinds): Promise<Comparison> {
   const { table, pool } = given;
@@ -97,7 +100,10 @@ export async function openComparison(given: Target & Pick<Comparison, 'pool'>, k
     evidence,
     about: { ...about, forms: columns.map(({ form }) => form) },
     stored: { table: name, key, columns, transact },
-    hashesRanges: evidence === 'copy' && isHashed && key.every((one, n) => one.order === table.key[n]?.order),
+    hashesRanges:
+      evidence === 'copy' &&
+      isHashed &&
+      key.every((one, n) => one.order === table.key[n]?.order && !SORTS_BY_OID.test(one.type)),
   };
 }
 

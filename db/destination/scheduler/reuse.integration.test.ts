@@ -8,7 +8,7 @@ import { registerRules } from './rules.ts';
 import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
 
 const { pool } = await openEndput();
-const keyOf = () => ({ debounce: { key: randomUUID(), wait: 0 } });
+const keyOf = () => ({ debounce: { key: randomUUID(), wait: 0, maxWait: undefined } });
 
 /** Starts job `a1` and cancels it. */
 async function open(rules = {}, placement = {}) {

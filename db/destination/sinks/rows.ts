@@ -22,6 +22,12 @@ export const rowSink: Sink<TableKind> = {
   ],
   statementOf,
   probe: (client, kind, how) => writeRows(client, { kind, how, rows: [] }),
+  async parse(client, attempts, withValues) {
+    for (const write of writesOf(attempts)) {
+      const { table, values } = await serialize(client, withValues ? write : { ...write, rows: [] });
+      await client.query(`select from ${rowsFrom(table)}`, values);
+    }
+  },
   plan: planRows,
 };
 
@@ -94,11 +100,16 @@ function writesOf(attempts: readonly Attempt[]): Write[] {
   return writes.sort((a, b) => a.version - b.version);
 }
 
-async function writeRows(client: pg.ClientBase, { kind, how, rows }: Omit<Write, 'version'>): Promise<void> {
+async function serialize(client: pg.ClientBase, { kind, how, rows }: Omit<Write, 'version'>) {
   const table = tableOf(kind);
   const given = how === 'delete' ? [] : kind.columns;
   const described = areSimple(given, rows) ? undefined : await describeColumns(client, table, given);
-  const values = [described ? jsonOf(described, rows) : simpleJsonOf(rows)];
+  return { table, given, described, values: [described ? jsonOf(described, rows) : simpleJsonOf(rows)] };
+}
+
+async function writeRows(client: pg.ClientBase, write: Omit<Write, 'version'>): Promise<void> {
+  const { kind, how, rows } = write;
+  const { table, given, described, values } = await serialize(client, write);
   const inSql = (name: string) => pg.escapeIdentifier(described?.find((one) => one.given === name)?.name ?? name);
   const target: Target = {
     table,

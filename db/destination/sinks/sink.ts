@@ -17,6 +17,8 @@ export interface Sink<Kind extends AnyKind = AnyKind> {
   statementOf(attempt: Attempt): How | undefined;
   /** Runs a statement with zero rows, so that PostgreSQL validates the table, columns and privileges. */
   probe(client: pg.ClientBase, kind: Kind, how: How): Promise<void>;
+  /** Has PostgreSQL convert the attempts' values to their column types, and writes nothing. Without `withValues`, the statements get no rows. */
+  parse?(client: pg.ClientBase, attempts: readonly Attempt[], withValues: boolean): Promise<void>;
   /** Plans the writes for `attempts`, which are passed in the order their handlers finished. */
   plan(attempts: readonly Attempt[], options: PlanOptions): Plan;
 }

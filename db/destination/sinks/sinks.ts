@@ -1,6 +1,8 @@
 import { refuseError } from '../../../messages/failure.ts';
 import { type AnyKind, type SinkName, sinkNameOf } from '../../../messages/message-kind.ts';
 import type { Attempt } from '../../../messages/message.ts';
+import { blamingValues, ignoreTableError, isTableError } from '../../errors.ts';
+import { inTransaction, type Pool } from '../../pool.ts';
 import { rowSink } from './rows.ts';
 import { type How, noSink, type Plan, type PlanOptions, type Sink } from './sink.ts';
 
@@ -29,6 +31,16 @@ export function createSinks(copySink?: Sink) {
     of,
     /** Returns the statement type for this attempt, or undefined if the attempt writes nothing to its kind's table. */
     statementOf: (attempt: Attempt): How | undefined => ofAttempt(attempt).statementOf(attempt),
+    /** Rethrows the error of a write. If it only looks like a table error, and a value is its cause, throws a refusal of the row instead. */
+    async blame(pool: Pool, attempts: readonly Attempt[], error: unknown): Promise<never> {
+      for (const sink of isTableError(error) ? new Set(attempts.map(ofAttempt)) : []) {
+        const own = attempts.filter((attempt) => ofAttempt(attempt) === sink);
+        await blamingValues((withValues) =>
+          inTransaction(pool, async (client) => sink.parse?.(client, own, withValues)),
+        ).catch(ignoreTableError);
+      }
+      throw error;
+    },
     /** Combines the plans of all sinks that the attempts write to. */
     plan(attempts: readonly Attempt[], options: PlanOptions): Plan {
       const sinks = attempts.map(ofAttempt);
