@@ -6,13 +6,10 @@ create or replace function ingestion.send_in(kind text, messages text, keys inte
 begin
   set constraints ingestion.accept_sent deferred;
   insert into ingestion.sends values (kind, messages, keys > 0);
-  perform set_config('ingestion.calls', (ingestion.counter('ingestion.calls') + 1)::text, true);
+  -- A rollback to a savepoint restores this count along with the table.
+  perform set_config('ingestion.calls', (concat('0', current_setting('ingestion.calls', true))::integer + 1)::text, true);
 end
 $$;
-
--- Reads a setting that counts within a transaction. A rollback to a savepoint restores it, along with table `sends`.
-create or replace function ingestion.counter(setting text) returns integer language sql stable
-  return concat('0', current_setting(setting, true))::integer;
 
 -- Fires once for each call, and accepts all calls together at the last one. It collects their rows in settings, because a scan of the table
 -- would make serializable senders conflict. Runs as the owner, so that a sender needs no permission on any other table.
@@ -22,13 +19,13 @@ as $$
 declare
   -- Appending copies a setting, so each one holds only this many rows.
   page_size constant integer := 1000;
-  earlier constant integer := ingestion.counter('ingestion.collected');
+  earlier constant integer := concat('0', current_setting('ingestion.collected', true))::integer;
   page constant text := 'ingestion.collected_' || earlier / page_size;
   spots tid[];
 begin
   perform set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true),
           set_config('ingestion.collected', (earlier + 1)::text, true);
-  if earlier + 1 < ingestion.counter('ingestion.calls') then return null; end if;
+  if earlier + 1 < concat('0', current_setting('ingestion.calls', true))::integer then return null; end if;
   for n in 0 .. earlier / page_size loop
     spots := spots || string_to_array(current_setting('ingestion.collected_' || n), ' ')::tid[];
   end loop;

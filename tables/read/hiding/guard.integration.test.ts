@@ -61,7 +61,7 @@ const CASES: Record<string, Case> = {
   hidden_rows: [WHERE, filled('ssn from t'), 'b'],
   keyless_backup: [
     { ...NONE, 'u*': [] },
-    'create table u (staff_id int, pay int, at date); create table b (staff_id int primary key, pay int)',
+    'create table u (staff_id int, pay int, since date); create table b (staff_id int primary key, pay int)',
     'b',
   ],
   table_swap: [{ ...NONE, open: copy() }, TABLE_SWAP, 'open'],
