@@ -27,6 +27,7 @@ import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
 import type { PipelineContext } from './pipeline.ts';
 import { sweeperTask } from './tasks/sweeper.ts';
 import { type CopyProgress, waitingCopiesTask } from './tasks/waiting-copies.ts';
+import { releaseTask } from './untrusted.ts';
 
 /** Time allowed for settling an attempt after its handler times out, in milliseconds. */
 const TIME_TO_SETTLE = 5_000;
@@ -113,6 +114,7 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
     }),
     waitingCopiesTask({ ...shared, stop: tasks.signal }, context.copies),
     context.strays.task(shared),
+    releaseTask(shared),
   );
 }
 

@@ -25,6 +25,7 @@ import type { ConsumerMetrics } from './observers/metrics.ts';
 import { DestinationOutageError } from './outage/hold.ts';
 import { addNeighbor } from './quarantine/isolation.ts';
 import { supersede } from './supersede.ts';
+import { lacksTrust, setAsideUntrusted } from './untrusted.ts';
 
 export interface PipelineContext extends AttemptsContext, PumpContext {
   lane: Lane;
@@ -103,10 +104,10 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
     const { otherKinds } = attempts;
     await otherKinds.refreshFor(raw);
+    const read = raw.map((delivery) => readDelivery(delivery, kinds, given.trust.sources, otherKinds.has));
+    for (const one of read) if (lacksTrust(one.raw, given.trust)) one.members = await setAsideUntrusted(one, context);
     const leased: Member[] = [];
-    const deliveries = raw.map((delivery) =>
-      pump.withoutLeased(readDelivery(delivery, kinds, given.trust.sources, otherKinds.has), leased),
-    );
+    const deliveries = read.map((delivery) => pump.withoutLeased(delivery, leased));
     if (leased.length > 0) await replaceCanceledJobs(leased, context, otherKinds);
     const descriptions = deliveries.flatMap(({ description }) => description ?? []);
     if (descriptions.length > 0) await hold(() => tables.receive(descriptions));

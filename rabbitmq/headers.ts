@@ -30,6 +30,8 @@ export const HEADERS = {
   error: 'dead-letter-error',
   /** The size of a dead letter's body, in bytes. Set only if the body was omitted as too large for our queues. */
   omitted: 'omitted-bytes',
+  /** How often a consumer has published the message again after it had died for lack of trust. */
+  released: 'released',
   /** The tally of unrecorded successful attempts, as JSON. Used on the `attempts` exchange. */
   tally: 'tally',
   /** Delay of a message in the delayed-message exchange, in milliseconds. */

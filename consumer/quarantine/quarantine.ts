@@ -21,6 +21,7 @@ import { createInFlight } from '../in-flight.ts';
 import type { LeaseKeeper } from '../scheduler/keeper.ts';
 import { createSuspectLeases } from '../scheduler/suspects.ts';
 import { supersede } from '../supersede.ts';
+import { lacksTrust, setAsideUntrusted } from '../untrusted.ts';
 import { crashed, CRASHES_ALLOWED } from './crashed.ts';
 import { aloneInQuarantine, originalOf } from './suspects.ts';
 
@@ -83,6 +84,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     const original = originalOf(raw, trust);
     await attempts.otherKinds.refreshFor([original]);
     const delivery = await suspects.takeOver(readDelivery(original, kinds, trust.sources, attempts.otherKinds.has));
+    if (lacksTrust(original, trust)) delivery.members = await setAsideUntrusted(delivery, context);
     const { description } = delivery;
     if (description) {
       await context.hold(() => context.tables.receive([description]));

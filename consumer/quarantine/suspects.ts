@@ -7,6 +7,7 @@ import type { Subscription } from '../../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import type { Member, Properties, Trust } from '../deliveries.ts';
+import { lacksTrust } from '../untrusted.ts';
 
 /** `lane` selects the quarantine queue for suspects. `trust` lists the trusted RabbitMQ users. */
 interface Quarantine {
@@ -69,26 +70,25 @@ export async function spareFromSuspicion(
 ): Promise<void> {
   const isNext = (delivery: ConsumeMessage) =>
     !isSuspect(delivery) && readCount(delivery.properties.headers, HEADERS.deliveries) === SUSPICIOUS_DELIVERIES - 1;
-  const endangered = subscription.cancel().filter(isNext);
+  // A copy cannot keep the name of an untrusted user, but the quarantine can.
+  const needsUser = (one: ConsumeMessage) => one.properties.userId !== undefined && lacksTrust(one, quarantine.trust);
+  const endangered = subscription.cancel().filter((one) => isNext(one) && !needsUser(one));
   if (endangered.length === 0) return;
   await publish(endangered.map((delivery) => copyInLane(delivery, quarantine)));
   subscription.acknowledge(endangered);
 }
 
-export function copyInLane({ properties, content }: ConsumeMessage, { lane, trust }: Quarantine): Publication {
+export function copyInLane(raw: ConsumeMessage, { lane, trust }: Quarantine): Publication {
+  const { properties, content } = raw;
   // Fall back to the ID in the body. Otherwise, the publisher would generate an ID that doesn't match.
   const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Properties;
   const traceparent = readTraceparent(headers);
   // We republish as the consumer's own user, so make sure that an untrusted version or ticket doesn't become trusted.
-  const isTrusted = trust.sources.has(userId);
-  const counts = [
-    HEADERS.members,
-    HEADERS.issued,
-    ...(isTrusted ? [HEADERS.version, HEADERS.walk, HEADERS.rerun] : []),
-  ];
+  const mayVouch = type === TICKET_TYPE ? trust.sources.has(userId) : !lacksTrust(raw, trust);
+  const counts = [HEADERS.members, HEADERS.issued, HEADERS.version, HEADERS.walk, HEADERS.rerun, HEADERS.released];
   return {
     ...{ exchange: '', routingKey: laneQueue(lane.name), mandatory: true, body: content },
-    ...((isTrusted || type !== TICKET_TYPE) && { userId: trust.user }),
+    ...(mayVouch && { userId: trust.user }),
     ...(typeof type === 'string' && { type }),
     ...(typeof messageId === 'string' && { messageId }),
     headers: {
@@ -110,8 +110,8 @@ const quarantined = (original: Properties, body: Buffer, { lane, trust }: Quaran
 
 function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quarantine): Publication {
   const { type, messageId, userId, headers } = properties as Properties;
-  const { traceparent, version, walk, rerun, issued } = headers ?? {};
-  const original = { type, messageId, userId, headers: { traceparent, version, walk, rerun, issued } };
+  const { traceparent, version, walk, rerun, issued, released } = headers ?? {};
+  const original = { type, messageId, userId, headers: { traceparent, version, walk, rerun, issued, released } };
   return quarantined(original, content, quarantine);
 }
 
@@ -151,8 +151,10 @@ export function originalOf(delivery: ConsumeMessage, { sources }: Trust): Consum
   const { headers, userId } = delivery.properties as Properties;
   const text = headers?.[HEADERS.original];
   const original = typeof text === 'string' ? (JSON.parse(text) as Properties) : {};
-  // Anyone could forge this header, so only honor its user ID if the publisher is trusted.
-  if (!sources.has(userId)) delete original.userId;
+  // Anyone could forge this header, so only honor its user ID if the publisher is trusted. Otherwise, the publisher takes that
+  // user's place if trusting it would be enough, as with the previous user of the consumers.
+  if (!sources.has(userId))
+    original.userId = original.userId === userId || sources.has(original.userId) ? userId : undefined;
   return {
     ...delivery,
     fields: { ...delivery.fields, redelivered: true },

@@ -7,13 +7,13 @@ import { isolateRefused } from '../../db/pool.ts';
 import { MAX_IN_LIST, parsedOf } from '../../messages/body.ts';
 import { contentOf } from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
-import { laneOf } from '../../messages/lanes.ts';
+import { laneOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { isScheduled, placementOf } from '../../messages/placement.ts';
 import type { Message } from '../../messages/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { heartbeatIn } from '../../rabbitmq/heartbeats.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
-import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { TICKET_TYPE, ticketsNow } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from '../deliveries.ts';
 import type { SharedContext } from '../lane.ts';
 import { sendTimesOf, timestampOf } from './intake-lag.ts';
@@ -21,6 +21,7 @@ import { wakeUpsFor } from './wake-ups.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { copyInLane } from '../quarantine/suspects.ts';
+import { isFromSource, lacksTrust, setAsideUntrusted } from '../untrusted.ts';
 
 export interface IntakeContext extends Pick<
   SharedContext,
@@ -40,12 +41,27 @@ export interface IntakeContext extends Pick<
 export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
   const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
   for (const { properties, content } of raws) {
-    const heartbeat = properties.type === TICKET_TYPE && trust.sources.has(properties.userId) && heartbeatIn(content);
-    if (heartbeat) await hold(() => noteHeartbeat(pool, heartbeat));
+    const heartbeat = properties.type === TICKET_TYPE && heartbeatIn(content);
+    if (!heartbeat) continue;
+    const user: unknown = properties.userId;
+    if (trust.sources.has(user)) await hold(() => noteHeartbeat(pool, heartbeat));
+    else
+      context.logger.warn(
+        { source: heartbeat.source, user },
+        'retention waits for a source whose RabbitMQ user is not in SOURCE_USERS',
+      );
+  }
+  const untrusted = new Set(raws.filter((raw) => lacksTrust(raw, trust) && isFromSource(raw)));
+  for (const raw of untrusted) {
+    const members = await setAsideUntrusted(readDelivery(raw, kinds), context);
+    const unreadable = members.flatMap(({ message }) => message ?? []);
+    if (unreadable.length > 0) await insertInOrder(unreadable, context);
+    const due = members.map(({ messageId: id, cycle, attempt }) => ({ id, cycle, attempt, lane: PRIMARY_LANE }));
+    await publish(ticketsNow(due, trust.user));
   }
   // Skip tickets. Apart from heartbeats, they are just probes that senders use to check whether a kind is ordered.
   const deliveries = raws
-    .filter(({ properties }) => properties.type !== TICKET_TYPE)
+    .filter((raw) => raw.properties.type !== TICKET_TYPE && !untrusted.has(raw))
     .flatMap(partsOf)
     .map((raw) => ({
       raw,

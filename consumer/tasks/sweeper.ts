@@ -3,6 +3,7 @@ import { forgetBodies } from '../../db/destination/messages/bodies.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { forgetChunks } from '../../tables/copy/chunks.ts';
 import { sweepOverdue } from '../../db/destination/messages/messages.ts';
+import { forgetUntrusted } from '../../db/destination/dead-letters/untrusted.ts';
 import type { Pool } from '../../db/pool.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
@@ -58,7 +59,10 @@ export function leftoversTask(pool: Pool, ttl: number): Task {
     interval: Math.max(CLEANUP_INTERVAL, kept),
     waitsFirst: true,
     warning: 'deleting bodies that are no longer needed failed and will be repeated',
-    runOnce: (stop) => forgetBodies(pool, kept, stop).then(() => forgetChunks(pool)),
+    runOnce: (stop) =>
+      forgetBodies(pool, kept, stop)
+        .then(() => forgetChunks(pool))
+        .then(() => forgetUntrusted(pool)),
   };
 }
 

@@ -288,6 +288,13 @@ CREATE TABLE ingestion.totals_changes (
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
 ALTER TABLE ingestion.totals_changes REPLICA IDENTITY FULL;
 
+CREATE TABLE ingestion.untrusted (
+  message_id uuid NOT NULL, publisher bytea NOT NULL, body_hash bytea NOT NULL,
+  noted_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT untrusted_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX untrusted_by_publisher ON ingestion.untrusted USING btree (publisher, noted_at);
+
 CREATE TABLE ingestion.users (
   name text NOT NULL, password_hash text NOT NULL, role text NOT NULL,
   created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), disabled_at timestamp with time zone,
