@@ -3,18 +3,12 @@ import type { ConsumeMessage } from 'amqplib';
 import { MAX_IN_LIST } from '../messages/body.ts';
 import { type Lane, laneOf, PRIMARY_LANE } from '../messages/lanes.ts';
 import { usesScheduler } from '../messages/placement.ts';
-import {
-  type BrokerConnection,
-  BrokerUnavailableError,
-  onChannel,
-  openConnection,
-  replyCodeOf,
-} from '../rabbitmq/connection.ts';
+import { type BrokerConnection, BrokerUnavailableError, openConnection } from '../rabbitmq/connection.ts';
 import { adviseOnTimeout } from '../rabbitmq/consumer-timeout.ts';
 import { HEADERS, readCount } from '../rabbitmq/headers.ts';
 import { createSubscription, type Subscription } from '../rabbitmq/subscription.ts';
 import { MAX_NAMED } from '../rabbitmq/tickets.ts';
-import { intakeQueue, laneQueue, listsKey, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
+import { laneQueue, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
 import { follow } from '../runtime/abort.ts';
 import { type Closers, createClosers } from '../runtime/lifecycle.ts';
 import { createTasks } from '../runtime/tasks.ts';
@@ -28,6 +22,7 @@ import type { PipelineContext } from './pipeline.ts';
 import { sweeperTask } from './tasks/sweeper.ts';
 import { type CopyProgress, waitingCopiesTask } from './tasks/waiting-copies.ts';
 import { releaseTask } from './untrusted.ts';
+import { formatsTask } from './formats.ts';
 
 /** Time allowed for settling an attempt after its handler times out, in milliseconds. */
 const TIME_TO_SETTLE = 5_000;
@@ -78,7 +73,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     await Promise.allSettled(subscribing);
     const subscriptions = new Map(await Promise.all(subscribing));
     const intakes = await openIntakes(served, { ...context, broker, cutOff }, closers);
-    await allowLists(broker.publishing, context);
+    if (served.some(({ name }) => name === PRIMARY_LANE)) await announceFormats(broker, context, closers);
     lost.signal.throwIfAborted();
     const onError = (error: unknown) => {
       if (error instanceof DestinationOutageError) throw error;
@@ -151,24 +146,17 @@ function limitsOfQueue(lane: Lane, { kinds, lanes }: ConnectionsContext): Lane {
   return onlyAccepts ? laneOf(lane.name) : lane;
 }
 
-/**
- * Tells publishers which lanes take lists. A limited lane takes none, because one consumer would hold many messages while the others are
- * idle. Call this only after the migrations, because consumers of release 1.3.0 need the current `replace_canceled` to process lists.
- */
-async function allowLists(connection: BrokerConnection, context: ConnectionsContext): Promise<void> {
-  // The publishers' probes go to the intake queue of the primary lane, which ignores them. Only consumers of that lane declare it.
-  if (!context.served.some(({ name }) => name === PRIMARY_LANE)) return;
-  const ends = [realName(connection, intakeQueue(PRIMARY_LANE)), realName(connection, ORDERS_EXCHANGE)] as const;
-  await onChannel(connection, async (channel) => {
-    for (const lane of context.lanes.all.values()) {
-      const { concurrency, rate } = limitsOfQueue(lane, context);
-      if (concurrency === Infinity && !rate) await channel.bindQueue(...ends, listsKey(lane.name));
-      else await channel.unbindQueue(...ends, listsKey(lane.name));
-    }
-  }).catch((error: unknown) => {
-    // Without permissions on that queue, publishers keep sending single messages.
-    if (replyCodeOf(error) !== 403 && replyCodeOf(error) !== 404) throw error;
+/** A limited lane takes no lists, because one consumer would hold many messages while the others are idle. */
+async function announceFormats({ publishing }: Broker, context: ConnectionsContext, closers: Closers): Promise<void> {
+  const takesLists = [...context.lanes.all.values()].map((lane) => {
+    const { concurrency, rate } = limitsOfQueue(lane, context);
+    return [lane.name, concurrency === Infinity && !rate] as const;
   });
+  const tasks = createTasks(context.logger);
+  closers.push('announcement of formats', tasks.stop);
+  const task = formatsTask(context.pool, publishing, new Map(takesLists));
+  await task.runOnce(context.cutOff);
+  tasks.start(task);
 }
 
 /** Returns the number of messages in a delivery. The count is capped, because any publisher can set the header. */

@@ -36,6 +36,7 @@ import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
 import { runQuarantineProcess } from './quarantine/child.ts';
 import { createRecorder } from './observers/recorder.ts';
 import { createTraces } from './observers/traces.ts';
+import { withFormat } from './formats.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
@@ -99,7 +100,7 @@ export function consumerService(
       address = { url, port };
     }
 
-    const pool = createDestinationPool(destinationUrl, { name: 'consumer', logger });
+    const pool = createDestinationPool(destinationUrl, { name: withFormat('consumer'), logger });
     closers.push('destination pool', () => pool.end());
     const attemptLog = await openAttemptLog(attemptLogUrl, ttl, logger, configuration.migrates);
     closers.push('attempt log', () => attemptLog.close());

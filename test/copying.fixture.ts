@@ -38,6 +38,7 @@ export async function startCopying(entry: SourceTable, sql: { source: string; de
   const source = stopLater(await startSource(config, 'app', optionsOf('source')));
   const apis = { SOURCE_API_URLS: `app=${source.url}` };
   return {
+    destinationUrl: copy.url,
     inSource,
     inDestination,
     verify: (options = {}) => verify({ ...env, ...apis }, config, options),

@@ -4,6 +4,7 @@ import { applySettings } from '../../db/server-settings.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Task } from '../../runtime/tasks.ts';
+import { withFormat } from '../formats.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import type { WakeUps } from './wake-ups.ts';
 
@@ -17,7 +18,7 @@ export const listenTask = (url: string, { wakeUp }: WakeUps): Task => ({
   async runOnce(stop) {
     const client = new Client({
       connectionString: url,
-      application_name: 'consumer wake-ups',
+      application_name: withFormat('consumer wake-ups'),
       connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,

@@ -9,7 +9,7 @@ import type { Running } from '../running.ts';
 /** The duration of the faults in milliseconds. Longer than OUTAGE_HOLD. */
 const WHILE = isWhole ? 20_000 : 7_000;
 
-const END_CONSUMERS_CONNECTIONS = `select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'consumer'`;
+const END_CONSUMERS_CONNECTIONS = `select pg_terminate_backend(pid) from pg_stat_activity where application_name like 'consumer (%'`;
 
 const SEES = 'Orders wait, and no attempt is spent. `/health/ready` says why.';
 
