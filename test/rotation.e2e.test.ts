@@ -1,7 +1,10 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { Client } from '../db/client.ts';
 import { copyOf, defineConfig, defineKind, startConsumer, startSource, Type } from '../index.ts';
 import { userOf } from '../rabbitmq/connection.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { createDatabase, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { callManagement } from './harness/management.ts';
@@ -31,6 +34,9 @@ async function setUp() {
   await inCopy(PRICES);
   await inSource(`${PRICES}; insert into prices values (1, 100), (2, 100);
                   create table files (id int primary key, note text); insert into files values (1, 'a'), (2, 'b')`);
+  const client = new Client({ connectionString: app.url });
+  await client.connect();
+  await runPlan(client, await planAttach(client, ['public.prices'])).finally(() => client.end());
   const tables = {
     'public.prices': { kind: price },
     'public.f*': { kind: copyOf({ create: true }), deletes: 'follow' as const },
