@@ -1,8 +1,10 @@
 // The rule for the work that standstills.ts has found.
 import type { Standstill } from '../../../db/destination/status/waiting-work.ts';
+import { intakeQueue, laneQueue, quarantineQueue } from '../../../rabbitmq/topology.ts';
 import type { Facts } from './facts.ts';
 import { type Fields, overIf, rule, STANDSTILL } from './rule.ts';
 
+const QUEUES = [laneQueue, intakeQueue, quarantineQueue];
 const CHECK_CONSUMERS = 'Check the logs of the consumers, and restart one that hangs.';
 
 const PLACES = {
@@ -23,6 +25,10 @@ const PLACES = {
 /** Whether another problem already says why this work waits. */
 function isExplained({ place, name }: Standstill, { lanes, kinds, standstills = [] }: Facts): boolean {
   if (place === 'kind') return kinds.some(({ kind, lane }) => kind === name && !lane?.consumers);
+  if (place === 'queue') {
+    const unread = lanes.filter((lane) => lane.consumers === 0 && lane.kinds.length > 0);
+    return unread.some((lane) => QUEUES.some((queueOf) => name.endsWith(queueOf(lane.name).unprefixed)));
+  }
   if (place === 'overdue' && standstills.some((one) => one.place === 'lane' && one.name === name)) return true;
   const lane = PLACES[place][0] === 'lane' ? lanes.find((one) => one.name === name) : undefined;
   return lane !== undefined && lane.kinds.length > 0 && (!lane.consumers || lane.waits_for !== null);
