@@ -68,7 +68,7 @@ test.each([
   [
     'row security on the list',
     'alter table ingestion.changes_public_t enable row level security, force row level security',
-    'alter table ingestion.changes_public_t disable row level security',
+    'alter role clerk bypassrls',
   ],
 ])('writes succeed after %s, and cause a snapshot even if that is undone', async (_, fault, remedy) => {
   const { admin, app, clerk, as, take } = await createAttachedTable();
@@ -86,6 +86,16 @@ test.each([
   expect(await take('t')).toEqual(['4: 1']);
   expect(await takeRequest(admin)).toBe(true);
   expect(await rowsOf(admin, 'select from pg_largeobject_metadata')).toEqual([]);
+});
+
+test('a write succeeds that has waited for its list to get another owner', async () => {
+  const { admin, app, untilWaiting } = await createAttachedTable();
+  await app.query('insert into t values (1)');
+  await admin.query('begin; alter table ingestion.changes_public_t owner to app');
+  const write = app.query('insert into t values (2)');
+  await untilWaiting('ingestion.changes_public_t');
+  await admin.query('commit');
+  expect((await write).rowCount).toBe(1);
 });
 
 test.each(['app', 'admin'] as const)(

@@ -66,17 +66,20 @@ export function functionsSql(table: TableShape): string {
   begin
     if ${isClone} then return null; end if;
     ${prepare(row)}
-    if pg_catalog.has_schema_privilege('ingestion', 'usage') and ${mayUse(`changes_${stem}`, 'insert')}
-      and ${key
-        .map(({ name, customType }, n) => {
-          const [given, listed] = [typeOf(`coalesce(${row}.${name}, null)`), typeOf(`${row}_key.k${n + 1}`)];
-          return customType
-            ? `pg_catalog.oidge(${given}, ${FIRST_CUSTOM_ID}) and pg_catalog.oideq(${listed}, 'pg_catalog.text'::pg_catalog.regtype)`
-            : `pg_catalog.oideq(${given}, ${listed})`;
-        })
-        .join('\n      and ')} then
-      ${copy(row)}
-      ${statement}
+    if ${key
+      .map(({ name, customType }, n) => {
+        const [given, listed] = [typeOf(`coalesce(${row}.${name}, null)`), typeOf(`${row}_key.k${n + 1}`)];
+        return customType
+          ? `pg_catalog.oidge(${given}, ${FIRST_CUSTOM_ID}) and pg_catalog.oideq(${listed}, 'pg_catalog.text'::pg_catalog.regtype)`
+          : `pg_catalog.oideq(${given}, ${listed})`;
+      })
+      .join('\n      and ')} then
+      -- Checks the schema, and keeps the list from getting another owner before the insert.
+      lock table ${list} in row exclusive mode;
+      if ${mayUse(`changes_${stem}`, 'insert')} then
+        ${copy(row)}
+        ${statement}
+      end if;
     end if;
   exception when others then null;
   end;`;

@@ -1,30 +1,19 @@
 // What administrators do to a database, without regard to our objects in it.
 import type { Random } from '../faults/random.ts';
+import { ODD_SETTINGS } from '../harness/server-settings.ts';
 
-const SETTINGS = [
-  ...[
-    `datestyle = 'SQL, DMY'`,
-    `timezone = 'America/St_Johns'`,
-    `intervalstyle = 'sql_standard'`,
-    `bytea_output = 'escape'`,
-  ],
-  ...[
-    'extra_float_digits = -3',
-    'standard_conforming_strings = off',
-    'array_nulls = off',
-    'transform_null_equals = on',
-  ],
-  ...[`default_transaction_isolation = 'repeatable read'`, 'check_function_bodies = off', 'enable_indexscan = off'],
-];
-/** The test itself could not work with these. */
-const SETTINGS_OF_SOURCE = ['quote_all_identifiers = on', 'synchronous_commit = off', `search_path = ''`];
+const ALL = Object.entries({ ...ODD_SETTINGS, search_path: '' }).map(([name, value]) => `${name} = '${value}'`);
+/** The application itself could not work with the others. */
+const FOR_APPLICATION = ALL.filter(
+  (one) => !/_timeout|exit_on_error|quote_all|synchronous_commit|search_path/.test(one),
+);
 
 /** Draws the statements that give both databases and the source's role unusual defaults. */
 export function drawSettings(random: Random): string[] {
   const some = (settings: string[]) => settings.filter(() => random.chance(0.4));
   return [
-    ...some(SETTINGS).flatMap((one) => ['plain', 'attached'].map((name) => `alter database ${name} set ${one}`)),
-    ...some([...SETTINGS, ...SETTINGS_OF_SOURCE]).map((one) => `alter role copier set ${one}`),
+    ...some(FOR_APPLICATION).flatMap((one) => ['plain', 'attached'].map((name) => `alter database ${name} set ${one}`)),
+    ...some(ALL).map((one) => `alter role copier set ${one}`),
   ];
 }
 
