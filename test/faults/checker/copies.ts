@@ -148,7 +148,7 @@ async function readAttachment(source: Snapshot, table: string, kind = table.repl
                             from pg_constraint, unnest(conkey) with ordinality as k (attnum, place) join pg_attribute using (attnum)
                            where conrelid = t.oid and attrelid = t.oid and contype = 'p' order by place)) as key
       from pg_class t join ingestion.attached_tables a on a.name = format('%s.%I', t.relnamespace::regnamespace, t.relname)
-           join pg_trigger on tgrelid = t.oid and tgname = 'ingestion_insert' join pg_proc p on p.oid = tgfoid
+           join pg_trigger on tgrelid = t.oid and tgname ~ '^ingestion_insert' join pg_proc p on p.oid = tgfoid
            join pg_class list on list.relnamespace = p.pronamespace and list.relname = regexp_replace(proname, '^note_new_', 'changes_')
      where t.oid = ${pg.escapeLiteral(table)}::regclass`);
   if (!found) throw new CannotLookError(`${table} is not attached`);
