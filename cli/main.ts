@@ -19,6 +19,7 @@ import { messages, schedules } from './messages.ts';
 import { migrate } from './migrate.ts';
 import { notify } from './notify.ts';
 import { audit, operations } from './operations.ts';
+import { recovery } from './recovery.ts';
 import { republish } from './republish.ts';
 import { retire } from './retire.ts';
 import { source } from './source.ts';
@@ -34,7 +35,21 @@ const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
   ...[status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
-  ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser, token],
+  ...[
+    attach,
+    detach,
+    retire,
+    importQueue,
+    migrate,
+    doctor,
+    notify,
+    balance,
+    verify,
+    republish,
+    recovery,
+    deskUser,
+    token,
+  ],
 ];
 for (const command of COMMANDS) program.addCommand(command);
 program.addCommand(storefront, { hidden: !isDemonstration() });

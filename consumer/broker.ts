@@ -21,6 +21,8 @@ export interface Broker {
 
 interface BrokerContext extends Pick<ConsumerSetup, 'configuration' | 'delays' | 'lanes'> {
   onBlocked: (reason: string | undefined) => void;
+  /** Runs before anything is declared, and may refuse the broker. */
+  approve?: (connection: BrokerConnection) => Promise<unknown>;
   stop: AbortSignal;
   logger: Logger;
 }
@@ -34,6 +36,7 @@ export async function openBroker(context: BrokerContext, closers: Closers): Prom
   const { outageHold, retryTransport, rabbitmq } = configuration;
   const publishing = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'consumer: publishing', onBlocked });
   closers.push('publishing connection', () => publishing.close());
+  await context.approve?.(publishing);
   const delayedExchange = await offersDelayedExchange({ ...rabbitmq, url: publishing.url });
   const { version } = publishing;
   const transport = chooseRetryTransport(retryTransport, delays, { offersDelayedExchange: delayedExchange, version });

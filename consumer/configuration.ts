@@ -10,6 +10,7 @@ import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import { checkRuns } from '../messages/runs.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
+import { PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import {
   attemptLogSettings,
   consumerSettings,
@@ -69,6 +70,7 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
     rabbitmq: brokerOf(settings),
     prefixes: { prefix: settings.RABBITMQ_PREFIX, previous: settings.RABBITMQ_PREVIOUS_PREFIX },
+    isBrokerPrivate: Boolean(env[PRIVATE_BROKER_VARIABLE]),
     retryTransport: settings.RETRY_TRANSPORT,
     /** The default retry policy, which a kind can override. */
     policy: retryPolicyOf(settings.MAX_ATTEMPTS, settings.RETRY_DELAYS),

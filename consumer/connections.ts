@@ -1,17 +1,20 @@
 import { once, setMaxListeners } from 'node:events';
 import type { ConsumeMessage } from 'amqplib';
+import { pair } from '../db/destination/recovery/pairing.ts';
 import { MAX_IN_LIST } from '../messages/body.ts';
 import { type Lane, laneOf, PRIMARY_LANE } from '../messages/lanes.ts';
 import { usesScheduler } from '../messages/placement.ts';
 import { type BrokerConnection, BrokerUnavailableError, openConnection } from '../rabbitmq/connection.ts';
 import { adviseOnTimeout } from '../rabbitmq/consumer-timeout.ts';
 import { HEADERS, readCount } from '../rabbitmq/headers.ts';
+import { markersOf } from '../rabbitmq/markers.ts';
 import { createSubscription, type Subscription } from '../rabbitmq/subscription.ts';
 import { MAX_NAMED } from '../rabbitmq/tickets.ts';
 import { laneQueue, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
-import { follow } from '../runtime/abort.ts';
+import { follow, unlessAborted } from '../runtime/abort.ts';
 import { type Closers, createClosers } from '../runtime/lifecycle.ts';
-import { createTasks } from '../runtime/tasks.ts';
+import { CodedError } from '../runtime/logger.ts';
+import { createTasks, type Tasks } from '../runtime/tasks.ts';
 import { type Broker, openBroker } from './broker.ts';
 import { longestInFlight, prefetchOf } from './configuration.ts';
 import { openIntakes } from './scheduler/intake.ts';
@@ -26,6 +29,8 @@ import { formatsTask } from './formats.ts';
 
 /** Time allowed for settling an attempt after its handler times out, in milliseconds. */
 const TIME_TO_SETTLE = 5_000;
+/** How often to check that the broker still belongs to this destination, in milliseconds. */
+const PAIRING_INTERVAL = 10_000;
 
 interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<PipelineContext, 'metrics' | 'onSettled'> {
   stop: AbortSignal;
@@ -34,6 +39,7 @@ interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<Pipelin
   hold: OutageHold;
   copies: CopyProgress;
   onBlocked: (reason: string | undefined) => void;
+  onPaired: () => void;
 }
 
 interface OpenConnections extends Connections {
@@ -56,8 +62,12 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     model.once('close', onClose);
     closers.push('listener of a connection', () => void model.off('close', onClose));
   };
+  const approve = (connection: BrokerConnection) =>
+    pair(context.pool, markersOf(connection), { logger, takesOver: configuration.isBrokerPrivate }).then(
+      context.onPaired,
+    );
   try {
-    const broker = await openBroker({ ...context, lanes: { ...lanes, all } }, closers);
+    const broker = await openBroker({ ...context, approve, lanes: { ...lanes, all } }, closers);
     watch(broker.publishing);
     const advice = await adviseOnTimeout(
       configuration.rabbitmq.replication.management,
@@ -65,7 +75,17 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
       longestInFlight(configuration),
     );
     if (advice !== undefined) logger.warn(advice);
-    startPublishingTasks({ ...context, broker }, closers);
+    startPublishingTasks({ ...context, broker }, closers).start({
+      // Another database can appear behind the destination's address while this connection stays open.
+      name: 'pairing',
+      interval: PAIRING_INTERVAL,
+      waitsFirst: true,
+      runOnce: (stop) =>
+        unlessAborted(approve(broker.publishing), stop).catch((error: unknown) => {
+          if (error instanceof CodedError) lost.abort(error);
+          throw error;
+        }),
+    });
     const subscribing = served.map(
       async (lane) => [lane.name, await subscribe(lane, broker.url, context, closers, watch)] as const,
     );
@@ -92,7 +112,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
 }
 
 /** Starts the background tasks that publish. They are safe to abort on disconnect, because the next run picks up the same messages. */
-function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, closers: Closers): void {
+function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, closers: Closers): Tasks {
   const { configuration, pool, logger, metrics } = context;
   const tasks = createTasks(logger);
   closers.push('tasks', tasks.stop);
@@ -111,6 +131,7 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
     context.strays.task(shared),
     releaseTask(shared),
   );
+  return tasks;
 }
 
 /**

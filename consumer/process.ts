@@ -23,6 +23,7 @@ import {
 } from '../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
 import { requireFilesInBundle } from '../runtime/package-files.ts';
+import { createTasks } from '../runtime/tasks.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createActivity } from './observers/activity.ts';
 import { createAnnouncer } from './observers/announcer.ts';
@@ -30,6 +31,7 @@ import { setUpConsumer } from './configuration.ts';
 import { warnOfMisplaced } from './scheduler/rules.ts';
 import { createEvents } from './observers/events.ts';
 import { createAttemptsLog } from './observers/log.ts';
+import { watchForLostCommits } from './observers/lost-commits.ts';
 import { createConsumerMetrics, metricsListener } from './observers/metrics.ts';
 import { consumeWhilePossible } from './outage/circuit-breaker.ts';
 import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
@@ -119,20 +121,27 @@ export function consumerService(
     const cutOff = new AbortController();
     const log = createAttemptsLog(logger);
     closers.push('log of attempts', log.close);
-    const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics });
+    const lostCommits = watchForLostCommits({ pool, kinds, logger });
+    const tasks = createTasks(logger);
+    closers.push('the check for lost commits', tasks.stop);
+    tasks.start(lostCommits.task);
+    let onPaired = (): void => undefined;
+    const paired = new Promise<void>((resolve) => (onPaired = resolve));
+    const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics, paired });
     // Processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
     const problem = () => state ?? recorder.outage();
     startReporting({ role: 'consumer', rabbitmq, notReady: problem, write: (one) => writeReport(pool, one) }, host);
     const recording = recorder.run(stop.signal);
     const activity = createActivity(kinds);
     const consuming = consumeWhilePossible({
-      ...{ ...setup, attached, sources, pool, metrics, activity, tracing, logger, isEmbedded },
+      ...{ ...setup, attached, sources, pool, metrics, activity, tracing, logger, isEmbedded, onPaired },
       // An application may run several consumers in one process.
       consumerId: isEmbedded ? `${CONSUMER}:${randomUUID()}` : CONSUMER,
       events: createEvents(
         [
           metricsListener(metrics),
           activity.listener,
+          lostCommits.listener,
           log,
           createTraces(tracing, (kind) => realName(rabbitmq, laneQueue(lanes.of(kind)))),
           ...warnOfMisplaced({ ...setup, logger }),

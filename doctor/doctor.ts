@@ -29,7 +29,7 @@ import { checkPostgres, type Database } from './postgres.ts';
 import { checkProcess, isHere } from './processes.ts';
 import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
-import { checkExpiry, checkPrefix, checkTables } from './tables.ts';
+import { checkBroker, checkExpiry, checkPrefix, checkTables } from './tables.ts';
 
 /** @internal */
 declare module '../messages/plugin.ts' {
@@ -139,6 +139,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
           if (!hasConfig) return;
           await checkTables(report, client, kinds, tables);
           await checkPrefix(report, client, consumer.prefixes);
+          if (env.RABBITMQ_URL) await checkBroker(report, client, consumer.rabbitmq);
           await checkDeliveries(report, client, notify);
         },
       }),

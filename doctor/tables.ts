@@ -7,6 +7,7 @@ import { warnOfOrderChanges } from '../db/destination/scheduler/changes.ts';
 import { kindsOf, sampleMoves } from '../db/destination/scheduler/regroup.ts';
 import { readRules } from '../db/destination/scheduler/rules.ts';
 import { faultOfChange, type PrefixSettings, readPrefix } from '../db/destination/prefix.ts';
+import { examinePairing } from '../db/destination/recovery/pairing.ts';
 import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import { tableExists, tableOf } from '../db/destination/sinks/table.ts';
 import { hasRow } from '../db/pool.ts';
@@ -14,6 +15,8 @@ import { warnOfSearchPath } from '../db/search-path.ts';
 import { appearsLater, hasTable, type Kinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
+import type { BrokerAccess } from '../rabbitmq/connection.ts';
+import { withMarkers } from '../rabbitmq/markers.ts';
 import type { Report } from './finding.ts';
 
 /** Checks that consumers can insert rows for every kind, and update or delete rows where needed. Does not modify any data. */
@@ -63,6 +66,12 @@ async function checkGroups(report: Report, client: pg.Client, kinds: Kinds): Pro
 export async function checkPrefix(report: Report, client: pg.Client, settings: PrefixSettings): Promise<void> {
   const fault = faultOfChange((await readPrefix(client)) ?? settings.prefix, settings);
   if (fault !== undefined) report.problem('prefix', fault);
+}
+
+/** Checks that the broker belongs to this destination. The checks of RabbitMQ report a broker that is unavailable. */
+export async function checkBroker(report: Report, client: pg.Client, broker: BrokerAccess): Promise<void> {
+  const found = await withMarkers(broker, (markers) => examinePairing(client, markers)).catch(() => undefined);
+  if (found?.refusal) report.problem('broker', found.refusal.message);
 }
 
 /** Consumers purge expired attempts every minute. If an attempt is this far past its expiry, the purge is not running. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDuration } from '../runtime/configuration.ts';
-import { deskFolder, ROOT } from '../runtime/data-folder.ts';
+import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import { overriding, withBothNames } from '../runtime/released-names.ts';
 import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
 import { commandLine } from './command-line.ts';
@@ -51,6 +51,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   const sharedOf = ({ env, settings }: Version): NodeJS.ProcessEnv => ({
     ...env,
     [DATA_FOLDER_VARIABLE]: folder,
+    [PRIVATE_BROKER_VARIABLE]: '1',
     DESK_SECRETS_FOLDER: deskFolder(env),
     STOP_TIMEOUT: settings.STOP_TIMEOUT,
   });

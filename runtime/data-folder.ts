@@ -25,6 +25,9 @@ export const DESK_FOLDER = 'desk';
 export const deskFolder = (env: NodeJS.ProcessEnv): string =>
   env.DESK_SECRETS_FOLDER ? env.DESK_SECRETS_FOLDER : join(dataFolder(env), DESK_FOLDER);
 
+/** The launcher sets this variable, because its broker serves one project, and its databases may get other ports at each start. */
+export const PRIVATE_BROKER_VARIABLE = 'ORDER_INGESTION_PRIVATE_BROKER';
+
 /** Settings that `local/` and docker-compose.yml always set for the processes they start, overriding any user-supplied values. */
 export const GIVEN_BY_LAUNCHER = [
   'SYSTEM',

@@ -127,4 +127,6 @@ test('after a switchover, every connection leaves the old primary, and a redrive
   await query(project.source, 'update items set price = 1');
   await project.untilNotes(['a']);
   await project.untilCopied();
+  await runTasks('lost commits', 'pairing');
+  expect(await query(project.destination, 'table ingestion.losses')).toEqual([]);
 });

@@ -37,6 +37,8 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   onEnd: (session: PublisherSession) => void;
   /** Called after each batch with its size and the broker's confirm latency. */
   confirmed: (messages: number, seconds: number) => void;
+  /** Wraps each batch before it is published. */
+  watch?: (batch: SourceBatch) => SourceBatch;
   record?: HeldLease['record'] | undefined;
   /** Ends publishing after the current batch. */
   stop: AbortSignal;
@@ -116,7 +118,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     if (record) await keepTrying(() => record());
     let next = await batches.next();
     while (!next.done) {
-      const batch = next.value;
+      const batch = options.watch?.(next.value) ?? next.value;
       const readAt = Date.now();
       let prepared: Prepared;
       try {

@@ -11,6 +11,7 @@ import { createMeters } from '../../runtime/meters.ts';
 import type { SourceInlet } from '../../tables/read/inlet.ts';
 import type { HeldLease, Lease } from './lease.ts';
 import { publishInlet, type PublishOptions } from './publish.ts';
+import { createSamples } from './samples.ts';
 import { createKeptSession, openSession, type Reports, type SessionOptions } from './session.ts';
 
 export function createSourceMetrics(registry: Registry) {
@@ -94,6 +95,7 @@ export function createPublishing(
 ) {
   const { system, rabbitmq, lanes, metrics } = options;
   const kept = createKeptSession();
+  const samples = createSamples();
   const stopping = new AbortController();
   let isRequested = true;
   const withoutRun: Reports = { waits: () => undefined, logger: options.logger };
@@ -172,6 +174,7 @@ export function createPublishing(
           else kept.keep(session);
         },
         record: held?.record,
+        watch: samples.watch,
         confirmed: (rows, seconds) => {
           noteProgress();
           count(rows);
@@ -217,6 +220,7 @@ export function createPublishing(
     connect: async (): Promise<void> => kept.keep(await connect()),
     /** Closes the connection that is kept between runs. Never rejects. */
     disconnect: () => kept.close(),
+    samples: samples.list,
     latest: (): Run | undefined => latest?.run,
     /** Aborts the local run and force-releases the lease. Resolves with false if there was no run and no lease. */
     async unblock(): Promise<boolean> {

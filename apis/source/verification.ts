@@ -19,6 +19,7 @@ import {
   listRange,
 } from '../../tables/capture/compare.ts';
 import { refusalOf } from '../../db/errors.ts';
+import { readHistory } from '../../db/same-database.ts';
 import { fieldsOf, MAX_KEPT_BYTES, parsedOf } from '../../messages/body.ts';
 import { digestOf, FILTERED } from '../../messages/content.ts';
 import { writeEnvelope } from '../../messages/outgoing.ts';
@@ -38,7 +39,9 @@ import type { PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
 /** Answers verification requests directly from the source database. Methods reject with a 400 `ApiError` on invalid input. */
-export function localSource(services: Pick<SourceServices, 'system' | 'pool' | 'openTables'>): SourceSide {
+export function localSource(
+  services: Pick<SourceServices, 'system' | 'pool' | 'openTables'> & Partial<Pick<SourceServices, 'publishing'>>,
+): SourceSide {
   const { system, pool, openTables } = services;
   const described = new WeakMap<PublishedTable, ColumnType[]>();
 
@@ -99,6 +102,10 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   }
 
   return {
+    samples: async () => ({
+      samples: services.publishing?.samples() ?? [],
+      history: await onSource(() => readHistory(pool)),
+    }),
     async tables() {
       const opened = await openTables();
       const tables: SourceTable[] = [];

@@ -11,6 +11,7 @@ import type { BarrierOptions } from '../../tables/verify/barrier.ts';
 import type { Target } from '../../tables/verify/comparison.ts';
 import { remoteSource } from './remote.ts';
 import { differencesIn, isConclusive, summaryOf, type TableResult, unaccountedIn } from '../../tables/verify/result.ts';
+import { readDoubts } from './spot-check.ts';
 import { listTargets } from './targets.ts';
 import { createVerifier } from '../../tables/verify/verifier.ts';
 
@@ -88,11 +89,14 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
   }
 
   async function verifyDue(): Promise<void> {
+    const doubts = await readDoubts(pool);
     for (const { target, latest } of await withLatest()) {
+      const beganAt = latest ? latest.endedAt.getTime() - latest.seconds * 1_000 : 0;
+      const isDoubted = beganAt < (doubts.get(target.system) ?? 0);
       const isDue = latest
         ? latest.age >= pauseAfter(latest, interval)
         : knownFor(target) >= Math.min(interval, RECHECK_DELAY);
-      if (!isDue || target.table.is_walking) continue;
+      if (!(isDue || isDoubted) || target.table.is_walking) continue;
       workedSince = performance.now();
       const result = await verifier.verify(target);
       const level = isConclusive(result) && differencesIn(result) === 0 ? 'info' : 'warn';

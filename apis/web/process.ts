@@ -7,6 +7,7 @@ import { createTasks } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
+import { checkPairing, WrongBrokerError } from '../../db/destination/recovery/pairing.ts';
 import { createUserSessions } from '../../db/destination/access/user-sessions.ts';
 import type { ConfiguredChannel } from '../../messages/channels.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
@@ -15,8 +16,10 @@ import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
 import { checkRetention } from '../../messages/retention.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
 import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
+import { withMarkers } from '../../rabbitmq/markers.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { PRIVATE_BROKER_VARIABLE } from '../../runtime/data-folder.ts';
 import {
   type Address,
   addressOf,
@@ -32,6 +35,7 @@ import type { HttpServer } from '../http/http-server.ts';
 import { exposureOfWeb } from '../http/exposure.ts';
 import { createIntakeServer } from '../http/intake.ts';
 import { verifyTask } from '../verify/background.ts';
+import { spotCheckTask } from '../verify/spot-check.ts';
 import { createTickets } from './accept.ts';
 import { watchActivity } from './activity.ts';
 import { createApp } from './app.ts';
@@ -56,6 +60,8 @@ import { createSchedulerCounter } from './scheduler/counts.ts';
 
 /** Statement timeout for HTTP requests, in milliseconds. */
 const STATEMENT_TIMEOUT = 5_000;
+/** How long the start waits for the broker to say whose it is, in milliseconds. */
+const PAIRING_TIMEOUT = 2_000;
 
 /** The config options that the web process needs in addition to the kinds. */
 interface WebConfig {
@@ -177,6 +183,13 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const tasks = createTasks(logger);
     const { isIdle, noteActivity } = watchActivity(app, clients.count);
     const shared = { kinds, feed, metrics, stop: tasks.signal, logger };
+    /** Other errors are ignored, because a web process has to start while the broker is down. */
+    const refuseWrongBroker = () =>
+      withMarkers(rabbitmq, (markers) => checkPairing(operatorPool, markers)).catch((error: unknown) => {
+        if (!(error instanceof WrongBrokerError)) return;
+        host.fail(error);
+        throw error;
+      });
     const totals = await feedTotalsTask({
       ...shared,
       url: destinationUrl,
@@ -187,6 +200,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
           if (error instanceof WrongPrefixError) host.fail(error);
           throw error;
         });
+        if (!env[PRIVATE_BROKER_VARIABLE]) await inTime(refuseWrongBroker(), responseTimeout(PAIRING_TIMEOUT));
         if (!mount) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
       },
       onState: (reason) => {
@@ -214,6 +228,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       monitor.task,
       ...feedTasks(feed, clients),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
+      ...sourceApis.map((api) => spotCheckTask(api, comparing)),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
       { ...erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }), isIdle },
       { name: 'erasures in the feed', interval: 2_000, maxBackoff: 5_000, runOnce: () => cleanFeed(pool, feed) },

@@ -7,7 +7,7 @@ import { declareTopology, type BrokerSettings } from '../../rabbitmq/declare.ts'
 import type { Publish } from '../../rabbitmq/publisher.ts';
 import { createSubscription, type Subscription } from '../../rabbitmq/subscription.ts';
 import { ATTEMPT_LOG_QUEUE, consumerTopology } from '../../rabbitmq/topology.ts';
-import { inTime } from '../../runtime/abort.ts';
+import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
@@ -33,6 +33,8 @@ export function createRecorder(options: {
   rabbitmq: BrokerSettings;
   logger: Logger;
   metrics: ConsumerMetrics;
+  /** Resolves once the broker is known to belong to this destination. Until then, its queue may hold another system's records. */
+  paired?: Promise<void>;
 }) {
   const { attemptLog, rabbitmq, logger, metrics } = options;
   /** Records go through the queue until this time. */
@@ -97,6 +99,7 @@ export function createRecorder(options: {
   const writeQueued = async (stop: AbortSignal, works: () => void): Promise<void> => {
     await untilDone(() => attemptLog.prepare(), stop);
     isPrepared = true;
+    if (options.paired) await unlessAborted(options.paired, stop);
     const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'recorder' });
     let subscription: Subscription | undefined;
     try {

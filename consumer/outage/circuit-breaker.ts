@@ -1,7 +1,6 @@
-import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
+import { registerPrefix } from '../../db/destination/prefix.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import { probeDestination } from '../../db/destination/probes.ts';
-import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createTasks } from '../../runtime/tasks.ts';
@@ -10,7 +9,7 @@ import { createStrays } from '../late-attempts.ts';
 import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
-import { runSession, type SessionContext } from '../session.ts';
+import { isFatal, runSession, type SessionContext } from '../session.ts';
 import { createTables } from '../tables.ts';
 import { createSchedules } from '../tasks/schedules.ts';
 
@@ -23,8 +22,8 @@ type Provided =
 
 /**
  * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between
- * sessions. `stop` drains in-flight work first, whereas `cutOff` stops immediately. Only rejects on a `RetryTransportUnavailableError`
- * (unsupported transport), a `WrongPrefixError`, or a programming error during startup. Once consuming has begun, a programming error only
+ * sessions. `stop` drains in-flight work first, whereas `cutOff` stops immediately. Only rejects if an error `isFatal`,
+ * or on a programming error during startup. Once consuming has begun, a programming error only
  * ends the current session, because a single message may have caused it.
  */
 export function consumeWhilePossible(
@@ -80,7 +79,7 @@ export function consumeWhilePossible(
       stop,
       onFailure: (error) => {
         firstBatch = undefined;
-        if (error instanceof RetryTransportUnavailableError || error instanceof WrongPrefixError) throw error;
+        if (isFatal(error)) throw error;
         if (isProgrammingError(error) && !hasStarted) throw error;
         report(explainFailure(error, prefix), !isProgrammingError(error));
         logFailure(logger, { err: error }, 'consuming is paused until the destination database and the broker respond');

@@ -150,6 +150,12 @@ CREATE TABLE ingestion.line (
 CREATE INDEX line_leased ON ingestion.line USING btree (lane, group_key) WHERE (lease IS NOT NULL);
 CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place) WHERE (lease IS NULL);
 
+CREATE TABLE ingestion.losses (
+  server text NOT NULL, noticed_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT losses_pkey PRIMARY KEY (server),
+  CONSTRAINT losses_server_check CHECK ((server = ANY (ARRAY['broker'::text, 'destination'::text])))
+);
+
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
   kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone,
@@ -210,6 +216,13 @@ CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at,
 CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);
 CREATE INDEX operations_with_body ON ingestion.operations USING gin (message_ids) WHERE (body IS NOT NULL);
 
+CREATE TABLE ingestion.pairing (
+  single boolean NOT NULL DEFAULT true, marker uuid, prefix text NOT NULL, database_id text NOT NULL,
+  running_id text NOT NULL, addresses text[] NOT NULL, written_by xid8 NOT NULL,
+  CONSTRAINT pairing_pkey PRIMARY KEY (single),
+  CONSTRAINT pairing_single_check CHECK (single)
+);
+
 CREATE TABLE ingestion.process_reports (
   id uuid NOT NULL, process text NOT NULL, reason text, since timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),
@@ -263,6 +276,11 @@ CREATE TABLE ingestion.sent_letters (
   CONSTRAINT sent_letters_pkey PRIMARY KEY (message_id)
 );
 CREATE INDEX sent_letters_by_id ON ingestion.sent_letters USING btree (id_hash, body_hash) WHERE (id_hash IS NOT NULL);
+
+CREATE TABLE ingestion.spot_checks (
+  source text NOT NULL, history text NOT NULL, missing_version bigint NOT NULL, doubted_at timestamp with time zone,
+  CONSTRAINT spot_checks_pkey PRIMARY KEY (source)
+);
 
 CREATE TABLE ingestion.store_format (
   single boolean NOT NULL DEFAULT true, format integer NOT NULL, opens_from integer NOT NULL, release text NOT NULL,

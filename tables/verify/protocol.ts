@@ -52,6 +52,9 @@ const SourceRow = Type.Object({
 });
 export type SourceRow = Static<typeof SourceRow>;
 
+const Sample = Type.Object({ kind: Type.String(), message_id: Type.String(), version: Type.Number() });
+export type Sample = Static<typeof Sample>;
+
 const strict = { additionalProperties: false };
 const table = Type.String({ maxLength: 1_000 });
 const kind = Type.Optional(
@@ -120,6 +123,14 @@ export const QUESTIONS = {
         'The rows that a snapshot has published so far. Null unless one is in progress or requested.',
       ),
       version: Type.Number({ description: 'It rises as long as the source publishes any of its tables.' }),
+    }),
+  },
+  samples: {
+    summary: 'List some of the rows that this process has published',
+    question: Type.Object({}, strict),
+    answer: Type.Object({
+      samples: Type.Array(Sample),
+      history: Type.String({ description: 'Changes whenever the database may have lost commits.' }),
     }),
   },
   recount: {

@@ -27,7 +27,7 @@ export const UnaccountedPage = named('UnaccountedPage', {
 });
 
 const NOTE_ON_SENT =
-  'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/operations.md#backup says how to find lost ones and send them again.';
+  'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/recovery.md says how to find lost ones and send them again.';
 
 export function registerUnaccounted(
   app: HttpServer,

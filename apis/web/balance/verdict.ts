@@ -100,7 +100,7 @@ export function explainDifference({ source, difference, changed, sent, verified:
   const ofSent = (count: number | string) =>
     'The outbox keeps no copy once the broker has confirmed a message, so your application has to send them again. ' +
     `Then correct the count in the source database: update ingestion.outbox_sent set messages = messages - ${count}. ` +
-    'docs/operations.md#backup says how to find them.';
+    'docs/recovery.md says how to find them.';
   if (!sent) return `${counted(difference, 'row is', 'rows are')} unaccounted for. ${ofRows}`;
   if (!tables) return `${difference} messages of ingestion.send are unaccounted for. ${ofSent(difference)}`;
   return `${difference} rows or messages are unaccounted for. ${ofRows} Any that remain are messages of ingestion.send. ${ofSent('<their number>')}`;

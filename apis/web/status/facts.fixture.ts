@@ -57,6 +57,7 @@ export function factsWith(changes: Changes = {}): Facts {
     drift: [],
     balance: balanceWith(),
     reports: [],
+    losses: [],
     standstills: [],
     sourceErrors: new Map(),
   };

@@ -1,5 +1,6 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
+import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { filledIn } from '../../../messages/table-names.ts';
@@ -23,6 +24,7 @@ import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
 
 export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifications'>, Pick<Services, 'sources'> {
   now: Date;
+  losses: readonly Loss[];
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -88,6 +90,7 @@ export async function createHealth(
     const omitted = new Set(unknown.slice(MAX_UNKNOWN).map(({ kind }) => kind));
     const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
     const causes = await readTopCauses(pool, new Map(names.filter(([, name]) => !omitted.has(name))));
+    const losses = await readLosses(pool);
     const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
@@ -97,7 +100,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    return { ...monitored, ...ofSources, now: new Date(), kinds: shown, lanes, scheduler, drift, balance };
+    return { ...monitored, ...ofSources, now: new Date(), losses, kinds: shown, lanes, scheduler, drift, balance };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };
 }

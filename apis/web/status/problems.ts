@@ -1,5 +1,6 @@
 // Defines every problem that the system can detect. The pages, the CLI and notifications only display the findings. To add a problem, add
 // its code to schema.ts. The compiler then requires a rule here, UI strings, and a test case.
+import { LOSSES } from '../../../db/destination/recovery/losses.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
 import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
@@ -86,6 +87,18 @@ export const RULES: Record<ProblemType, Rule> = {
     text: ({ detail }) => `RabbitMQ has raised an alarm, so ${detail}. Free memory or disk space on its nodes.`,
     absence: (_, facts) => overIf(!isBrokerDown(facts)),
     over: () => 'the broker accepts messages again',
+  }),
+  data_lost: rule({
+    severity: 'problem',
+    find({ losses }) {
+      const what = losses.map(({ server }) => LOSSES[server]).join(', and ');
+      const detail = `${what}. Follow docs/recovery.md, and then run: order-ingestion recovery done`;
+      return losses.slice(0, 1).map(({ noticedAt }) => ({ kinds: [], since: noticedAt.toISOString(), detail }));
+    },
+    summary: () => 'A server has lost data',
+    text: ({ detail }) => `A server has lost data: ${detail}`,
+    absence: () => 'over',
+    over: () => 'an operator has dealt with the loss of data',
   }),
   not_ready: rule({
     severity: 'problem',

@@ -37,6 +37,7 @@ export const Problem = named('Problem', {
     'broker_blocked',
     'not_ready',
     'stalled',
+    'data_lost',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),

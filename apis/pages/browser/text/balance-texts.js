@@ -134,8 +134,8 @@ export const balanceTexts = {
     'Estas linhas foram publicadas, mas não há registro do que aconteceu com elas.',
   ],
   'unaccounted.lead.sent': [
-    'Only missing rows of tables are listed here. The rest are messages of ingestion.send, which your application has to send again. docs/operations.md#backup says how to find them and correct the balance.',
-    'Só as linhas de tabelas que faltam aparecem aqui. O restante são mensagens de ingestion.send, que a sua aplicação precisa enviar de novo. docs/operations.md#backup explica como encontrá-las e corrigir o balanço.',
+    'Only missing rows of tables are listed here. The rest are messages of ingestion.send, which your application has to send again. docs/recovery.md says how to find them and correct the balance.',
+    'Só as linhas de tabelas que faltam aparecem aqui. O restante são mensagens de ingestion.send, que a sua aplicação precisa enviar de novo. docs/recovery.md explica como encontrá-las e corrigir o balanço.',
   ],
   'unaccounted.lead.too-many': [
     'There {is|are} {n} more {message|messages} than the source has rows. Rows may have been deleted after they were published, the source may have been set up again, or another system may have published messages in its name. Deleted rows cannot be listed; existing rows without a message are listed here:',

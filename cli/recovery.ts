@@ -1,0 +1,58 @@
+import { Command } from 'commander';
+import { readConfiguration } from '../runtime/configuration.ts';
+import { print } from './output.ts';
+import { openProject } from './project.ts';
+
+export const recovery = new Command('recovery').description(
+  'confirms the steps after a restore, a move or a loss of data',
+);
+
+recovery
+  .command('take-over')
+  .description('lets a restored or moved destination database take the messages in the broker of its predecessor')
+  .addHelpText(
+    'after',
+    '\nStop the consumers first. Never run this on a staging copy with the RABBITMQ_URL of production.',
+  )
+  .action(async () => {
+    const { pair } = await import('../db/destination/recovery/pairing.ts');
+    const { withMarkers } = await import('../rabbitmq/markers.ts');
+    const { pool, broker, logger } = await openDestination();
+    const hasReplaced = await withMarkers(broker, (markers) =>
+      pair(pool, markers, { logger, takesOver: true }),
+    ).finally(() => pool.end());
+    print(
+      hasReplaced
+        ? 'This database has taken over the broker. You can start the processes.'
+        : 'The broker belongs to this database.',
+    );
+  });
+
+recovery
+  .command('done')
+  .description('ends the report that a server has lost data, once you have sent the messages again')
+  .action(async () => {
+    const { clearLosses } = await import('../db/destination/recovery/losses.ts');
+    const { pool } = await openDestination();
+    const losses = await clearLosses(pool).finally(() => pool.end());
+    for (const { server } of losses) print(`The loss in the ${server} is no longer reported.`);
+    if (losses.length === 0) print('No loss is reported.');
+  });
+
+async function openDestination() {
+  const { env, config } = await openProject();
+  const { prepareDestination } = await import('../db/destination/prepare.ts');
+  const { createPool } = await import('../db/pool.ts');
+  const { brokerOf } = await import('../rabbitmq/declare.ts');
+  const { createLogger } = await import('../runtime/logger.ts');
+  const { databaseSettings, destinationSettings, rabbitmqSettings } = await import('../runtime/settings.ts');
+  const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...rabbitmqSettings }, env);
+  const logger = createLogger('recovery', { LOG_LEVEL: 'error', LOG_FORMAT: 'auto' });
+  // A backup may be from an earlier release.
+  await prepareDestination(settings.DESTINATION_DATABASE_URL, config.kinds, logger, settings.MIGRATE === 'on');
+  return {
+    pool: createPool(settings.DESTINATION_DATABASE_URL, { name: 'recovery', logger, max: 1 }),
+    broker: brokerOf(settings),
+    logger,
+  };
+}

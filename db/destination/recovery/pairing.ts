@@ -1,0 +1,143 @@
+// Keeps a broker to one destination. A staging copy with production's RABBITMQ_URL would otherwise acknowledge messages that production
+// never sees. A restored backup looks just like such a copy, so an operator has to tell them apart.
+import { randomUUID } from 'node:crypto';
+import type pg from 'pg';
+import { CodedError, type Logger } from '../../../runtime/logger.ts';
+import { hasRow, inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
+import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../same-database.ts';
+import { noteLoss } from './losses.ts';
+
+/** The broker's side, see rabbitmq/markers.ts. Without the permission, `has` resolves with undefined, and `add` with false. */
+interface Markers {
+  prefix: string;
+  has(id?: string): Promise<boolean | undefined>;
+  add(id?: string): Promise<boolean>;
+  remove(id: string): Promise<unknown>;
+  hasConsumers(): Promise<boolean>;
+}
+
+export class WrongBrokerError extends CodedError {
+  constructor(reason: string) {
+    super(
+      'WRONG_BROKER',
+      `${reason}. If it is meant to run beside the other database, as in staging, give it its own virtual host in RABBITMQ_URL. If it ` +
+        'replaces that one, stop the consumers and run: order-ingestion recovery take-over. See docs/recovery.md',
+    );
+  }
+}
+
+interface Pairing {
+  marker: string | null;
+  prefix: string;
+  addresses: string[];
+  /** Whether this is the database that wrote the row, or has succeeded it in a restart, a failover or an upgrade. */
+  isOriginal: boolean;
+  isUpToDate: boolean;
+}
+
+// A promoted standby has the same ID as a clone from a snapshot, so only the address tells them apart. pg_upgrade changes the ID, but unlike
+// a dump, it keeps the transaction that wrote a row.
+const READ = `
+  select marker, prefix, addresses, is_running and is_known as "isUpToDate",
+         is_running or (is_known and (database_id = ${DATABASE_ID} or p.xmin = written_by::xid)) as "isOriginal"
+    from ingestion.pairing p, lateral (select running_id = ${RUNNING_DATABASE_ID} as is_running, $1 = any (addresses) as is_known) f`;
+
+const WRITE = `
+  insert into ingestion.pairing values (true, $1, $2, ${DATABASE_ID}, ${RUNNING_DATABASE_ID}, $3, pg_current_xact_id())
+  on conflict (single) do update
+    set marker = $1, prefix = $2, addresses = $3, database_id = excluded.database_id, running_id = excluded.running_id, written_by = excluded.written_by`;
+
+/** Processes may reach one database in several ways, such as directly and through a pooler. */
+const MAX_ADDRESSES = 20;
+
+function addressOf(client: pg.ClientBase): string {
+  const { host, port, database = '' } = client as pg.Client;
+  return `${host}:${port}/${database}`;
+}
+
+async function save(
+  client: pg.ClientBase,
+  { marker, prefix, addresses }: Pick<Pairing, 'marker' | 'prefix' | 'addresses'>,
+) {
+  await client.query(WRITE, [marker, prefix, [...new Set([addressOf(client), ...addresses])].slice(0, MAX_ADDRESSES)]);
+}
+
+interface Examination {
+  stored: Pairing | undefined;
+  /** Whether the broker has the stored marker. Undefined if we cannot tell. */
+  isMarked: boolean | undefined;
+  /** Whether the broker belongs to another destination. */
+  isTaken: boolean;
+  refusal: WrongBrokerError | undefined;
+}
+
+/** Compares both sides, and changes neither. */
+export async function examinePairing(client: pg.ClientBase, markers: Markers): Promise<Examination> {
+  const [stored] = await rowsOf<Pairing>(client, READ, [addressOf(client)]);
+  const isMarked = stored === undefined ? false : stored.marker === null ? undefined : await markers.has(stored.marker);
+  const isTaken = isMarked === false && (await markers.has()) === true;
+  let reason: string | undefined;
+  if (stored?.isOriginal === false && isMarked !== false)
+    reason = `this destination database is a copy of the one at ${stored.addresses[0] ?? ''}, or has moved, and would take that one's messages from the broker`;
+  // A new destination may follow another one, because developers drop their databases and keep their broker.
+  else if (isTaken && (stored || (await hasRow(client, 'select from ingestion.messages where attempt > 0 limit 1'))))
+    reason = 'the broker belongs to another destination database, and this one would take its messages';
+  return { stored, isMarked, isTaken, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
+}
+
+const whileLocked = <T>(
+  pool: Pool,
+  markers: Markers,
+  act: (client: pg.ClientBase, found: Examination) => Promise<T>,
+): Promise<T> =>
+  inTransaction(pool, async (client) => {
+    await client.query(`select pg_advisory_xact_lock(hashtextextended('ingestion.pairing', 0))`);
+    return act(client, await examinePairing(client, markers));
+  });
+
+/** Rejects with a `WrongBrokerError` if the broker belongs to another database. Leaves the first pairing to a consumer. */
+export const checkPairing = (pool: Pool, markers: Markers): Promise<void> =>
+  whileLocked(pool, markers, async (client, { stored, refusal }) => {
+    if (refusal) throw refusal;
+    if (stored?.isOriginal && !stored.isUpToDate) await save(client, stored);
+  });
+
+interface PairOptions {
+  logger: Logger;
+  /** Takes the broker from another database, whose processes are refused from then on. */
+  takesOver: boolean;
+}
+
+/** Pairs the destination with the broker unless they are paired already. Resolves with true if that has replaced another destination. */
+export async function pair(pool: Pool, markers: Markers, { logger, takesOver }: PairOptions): Promise<boolean> {
+  const seen = await withClient(pool, (client) => examinePairing(client, markers));
+  if (seen.stored?.isUpToDate && seen.isMarked !== false) return false;
+
+  const hasReplaced = await whileLocked(pool, markers, async (client, { stored, isMarked, isTaken, refusal }) => {
+    if (refusal && !takesOver) throw refusal;
+    const replaces = isTaken || refusal !== undefined;
+    if (replaces && (await markers.hasConsumers()))
+      throw new CodedError(
+        'BROKER_IN_USE',
+        'consumers of another destination database are reading from this broker. Stop them, or use another virtual host in RABBITMQ_URL',
+      );
+    if (replaces) logger.warn('this destination database takes over the broker from another one');
+    else if (stored?.isOriginal === false)
+      logger.warn('the destination is a copy with a broker of its own, so its waiting jobs run here');
+    if (refusal && stored?.marker) await markers.remove(stored.marker);
+
+    const kept = stored?.isOriginal && !refusal ? stored : undefined;
+    if (kept?.prefix === markers.prefix && isMarked === false) await noteLoss(client, 'broker', logger);
+    const marker = kept?.marker ?? randomUUID();
+    const isAdded = (kept && isMarked) || (await markers.add(marker));
+    if (!isAdded)
+      logger.warn(
+        `grant this RabbitMQ user configure on ^${markers.prefix}destination, so that a new or foreign broker is noticed`,
+      );
+    await save(client, { marker: isAdded ? marker : null, prefix: markers.prefix, addresses: kept?.addresses ?? [] });
+    return replaces;
+  });
+  // This follows the commit, so that a crash cannot leave a broker that is taken by nobody.
+  await markers.add();
+  return hasReplaced;
+}
