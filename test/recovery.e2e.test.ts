@@ -120,6 +120,11 @@ test.each(['destination', 'source'])(
     const web = await project.web();
     await project.untilCopied();
     await runTasks('spot check');
+    // Otherwise, a promoted source would repeat the first copy, which repairs the rows. The write flushes the source's own commits.
+    await eventually(async () =>
+      expect(await query(project.source, 'select walk from ingestion.attached_tables')).toEqual([{ walk: null }]),
+    );
+    await query(project.source, 'create schema flushed');
     await pair.stopReplication();
     await query(project.source, 'update items set price = 1');
     await project.untilCopied();

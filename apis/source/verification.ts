@@ -1,5 +1,5 @@
 // The source's side of `verify`.
-import { countRows, lastChange, latestVersion } from '../../tables/capture/changes.ts';
+import { countRows, lastChange, latestVersion, versionOfNow } from '../../tables/capture/changes.ts';
 import { publishAgain, spellKeys } from '../../tables/capture/former-keys.ts';
 import { countEntries, inspectRows, rowsThatFit, snapshotProgress } from '../../tables/capture/inspect.ts';
 import { OUTBOX } from '../../tables/capture/outbox.ts';
@@ -188,7 +188,7 @@ export function localSource(
         });
         rows.push(...inspected);
       }
-      return { version: await latestVersion(pool), rows };
+      return { version: await versionOfNow(pool), rows };
     },
     async publish({ table: name, keys }) {
       await publishAgain(pool, await tableOf(name, keys), keys);

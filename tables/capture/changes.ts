@@ -102,6 +102,12 @@ export async function latestVersion(pool: Pool): Promise<number> {
   return (await askSource<{ version: number }>(pool, text))[0]?.version ?? 0;
 }
 
+/** Like `latestVersion`, but also covers versions that the database has forgotten in a failover or a restore. */
+export async function versionOfNow(pool: Pool): Promise<number> {
+  const text = `select greatest(last_value, floor(date_part('epoch', clock_timestamp()) * 1000000)) as version from ingestion.versions`;
+  return (await askSource<{ version: number }>(pool, text))[0]?.version ?? 0;
+}
+
 interface RowCounts {
   rows: number;
   /** The number of unpublished inserts minus the number of unpublished deletes. */
