@@ -1,6 +1,8 @@
-// Runs all features together while faults occur. `TEST_SEED` draws other kinds, messages, actions of operators and faults.
+// Runs all features together while faults occur. `TEST_SEED` draws other surroundings, kinds, messages, actions of operators and faults.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { sendIn } from 'order-ingestion';
 import { expect, onTestFailed, test } from 'vitest';
+import { eventually } from '../harness/eventually.ts';
 import { FAULTS } from './features/faults.ts';
 import { startOperator } from './features/operator.ts';
 import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
@@ -16,6 +18,8 @@ import {
 } from './features/scenes.ts';
 import { createSenders } from './features/senders.ts';
 import { startStage } from './features/stage.ts';
+import { watchStandstills } from './features/standstills.ts';
+import { tick } from './features/tick.ts';
 import { createVerdict } from './features/verdict.ts';
 import { seed as seedOfAllFaults, wantedGround } from './form.ts';
 import { groundsHere } from './transports.ts';
@@ -31,10 +35,11 @@ for (const { title, broker, transport } of groundsHere()) {
     if (!broker) return;
     const plan = drawPlan(seed);
     onTestFailed(() => void process.stderr.write(`TEST_SEED=${seed} has drawn this plan:\n${describePlan(plan)}\n`));
-    const stage = await startStage(broker, plan.kinds);
+    const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
     const senders = createSenders(stage, plan.kinds);
     const verdict = createVerdict(stage, plan.kinds, senders.sent, startOperator(stage, senders.sent));
+    const standstills = watchStandstills(stage);
 
     const play = ({ series, rows, faults }: Round) => [
       ...series.map(senders.sendSeries),
@@ -65,5 +70,21 @@ for (const { title, broker, transport } of groundsHere()) {
       ({ name, end }) => started.has(name) || end === 'scheduled' || end === 'canceled',
     );
     if (seed === FIXED_SEED) expect(missingFeatures(plan, tried), 'features that no message has used').toEqual([]);
+
+    // No fault has lost data or lasted a minute, so a last one puts the rule for standstills to the test.
+    await eventually(async () =>
+      expect(
+        (await standstills.readProblems()).filter((code) => code !== 'blocked' && code !== 'late'),
+        'false alarms',
+      ).toEqual([]),
+    );
+    const [one, other] = stage.consumers;
+    await one.freeze(() =>
+      other.freeze(async () => {
+        await sendIn(stage.pools.destination, tick, {});
+        await eventually(() => expect(standstills.hasSeen('tick')).toBe(true));
+      }),
+    );
+    standstills.expectReported();
   });
 }

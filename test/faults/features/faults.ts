@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { despiteOutage } from '../outage.ts';
 import { TIMES } from './options.ts';
 import type { Stage } from './stage.ts';
+import { changeOwners } from './surroundings.ts';
 
 export const LONGER_THAN_A_LEASE = TIMES.lease + 2_000;
 
@@ -14,7 +15,7 @@ export const FAULTS = {
   'kill the destination': ({ destination }) => destination.restart('kill'),
   // Delayed messages become due meanwhile.
   'stop all consumers': ({ consumers }) => Promise.all(consumers.map((one) => one.restart('stop', () => sleep(3_000)))),
-  'freeze a consumer': ({ consumers }) => consumers[1].freeze(LONGER_THAN_A_LEASE),
+  'freeze a consumer': ({ consumers }) => consumers[1].freeze(() => sleep(LONGER_THAN_A_LEASE)),
   async 'cut the connections of a consumer'({ proxies }) {
     for (const proxy of proxies) proxy.cut();
     await sleep(3_000);
@@ -26,6 +27,13 @@ export const FAULTS = {
     await sleep(1_000);
     pauses.push({ lane, pid, until: Date.now() });
     await despiteOutage(() => desk('POST', `/v0/lanes/${lane}/resume`));
+  },
+  'switch over to the standby': ({ switchOver }) => switchOver(),
+  'give the tables a new owner': ({ urls }) =>
+    Promise.all([...urls.sources, urls.endput].map((url) => despiteOutage(() => changeOwners(url)))),
+  'rotate the user of the broker'({ useNextUser, consumers, source }) {
+    useNextUser();
+    return Promise.all([consumers[1].restart('stop'), source.restart('stop')]);
   },
 } satisfies Record<string, (stage: Stage, lane: string) => Promise<unknown>>;
 export type Fault = keyof typeof FAULTS;

@@ -6,6 +6,7 @@ import { type Fault, FAULTS } from './faults.ts';
 import { contentOf, type Job, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
 import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES } from './options.ts';
+import { drawSurroundings } from './surroundings.ts';
 
 const SEND_IN = ['sendIn', 'sendIn at the source'] as const;
 const COMMON_WAYS = ['publisher', 'outbox', ...SEND_IN] as const;
@@ -14,7 +15,7 @@ export type Way = (typeof WAYS)[number];
 
 /** Milliseconds over which a round spreads its messages, row changes and faults. */
 const ROUND = 6_000;
-const FAULTS_PER_ROUND = 3;
+const FAULTS_PER_ROUND = 4;
 const GROUPS_PER_LANE = isWhole ? 20 : 5;
 const MONTH = 30 * 86_400_000;
 
@@ -138,6 +139,7 @@ export function drawPlan(seed: number) {
   const faults = times(isWhole ? 2 : 1, () => random.shuffle(Object.keys(FAULTS) as Fault[])).flat();
   return {
     kinds,
+    surroundings: drawSurroundings(seed),
     calm,
     long: single(pick(random, withTimeout), 'stored', { untilAllowed: 'waits' }),
     aborted: (['canceled while running', 'erased while running'] as const).map((fate) =>
@@ -307,7 +309,7 @@ export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): 
   );
 }
 
-export function describePlan({ kinds, rounds }: Plan): string {
+export function describePlan({ kinds, rounds, surroundings }: Plan): string {
   const describeRound = ({ series, faults }: Round, n: number) => {
     const names = series.flatMap(({ messages }) => messages.map(({ name }) => name));
     const events = faults.map(({ fault, after, lane }) => `${fault.replace('a lane', lane)} at ${after} ms`);
@@ -317,5 +319,5 @@ export function describePlan({ kinds, rounds }: Plan): string {
     Object.entries(kind)
       .map((option) => option.join('='))
       .join(' ');
-  return [...kinds.map(describeKind), ...rounds.map(describeRound)].join('\n');
+  return [JSON.stringify(surroundings), ...kinds.map(describeKind), ...rounds.map(describeRound)].join('\n');
 }

@@ -1,7 +1,6 @@
 import { execFile } from 'node:child_process';
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import pLimit from 'p-limit';
 import pg from 'pg';
@@ -9,8 +8,12 @@ import { inject, onTestFinished } from 'vitest';
 import { nodeProgram } from '../../../local/services/node-program.ts';
 import { createDatabase } from '../../harness/databases.ts';
 import { logIn } from '../../harness/desk-login.ts';
+import { callManagement } from '../../harness/management.ts';
+import { asSuperuser, startPostgresPair } from '../../harness/postgres-pair.ts';
 import { privatePostgres, privateRabbitmq, type PrivateServer } from '../../harness/private-services.ts';
 import type { OurProcess } from '../../harness/processes.ts';
+import { PASSWORD } from '../../harness/secret.ts';
+import { withUsualSettings } from '../../harness/server-settings.ts';
 import { allOrFirstError } from '../../harness/servers.ts';
 import { call, createSystem } from '../../harness/system.ts';
 import { startTcpProxy, through } from '../../harness/tcp-proxy.ts';
@@ -19,8 +22,12 @@ import type { Pause } from '../checker/history.ts';
 import { isWhole } from '../form.ts';
 import { queueOf } from './kinds.ts';
 import { type KindPlan, TIMES } from './options.ts';
+import { arrange, type Surroundings } from './surroundings.ts';
+
+const NEXT_USER = 'next';
 
 const SETTINGS = {
+  SOURCE_USERS: `ingestion,${NEXT_USER}`,
   LEASE_TIME: `${TIMES.lease}ms`,
   HANDLER_TIMEOUT: `${TIMES.handlerTimeout}ms`,
   OUTAGE_HOLD: `${TIMES.outageHold}ms`,
@@ -35,30 +42,32 @@ const SETTINGS = {
 const ITEMS = `create table items (tenant text, name text, revision serial, behavior text not null default 'succeeds', primary key (tenant, name))`;
 
 /** Starts `ingestion.config.ts` with two consumers, a source and a web process, on servers that may be killed. All end with the test. */
-export async function startStage({ serverDir }: RunningBroker, kinds: readonly KindPlan[]) {
-  const [destination, rabbitmq, sourceDatabase, attemptLog, reports] = await allOrFirstError([
-    privatePostgres(['destination']),
+export async function startStage({ serverDir }: RunningBroker, kinds: readonly KindPlan[], surroundings: Surroundings) {
+  const [destination, rabbitmq, sourceServer, attemptLog, reports] = await allOrFirstError([
+    startPostgresPair(['destination']),
     privateRabbitmq(serverDir),
-    createDatabase(),
+    privatePostgres(['shop'], ['postgres']),
     createDatabase(),
     mkdtemp(join(inject('services').folder, 'reports-')),
   ] as const);
-  const urls = {
+  const urlsWith = (adapt: (url: string) => string) => ({
     rabbitmq: rabbitmq.url,
     management: rabbitmq.managementUrl,
     redis: '',
-    sources: [sourceDatabase.url],
-    endput: destination.url('destination'),
-    attemptLog: attemptLog.url,
-  };
+    sources: [adapt(sourceServer.url('shop'))] as [string],
+    endput: adapt(destination.url('destination')),
+    attemptLog: adapt(attemptLog.url),
+  });
+  /** The surroundings only apply to the system, and not to the test's own statements. */
+  const [given, urls] = [urlsWith(String), urlsWith(withUsualSettings)];
   const proxies = await Promise.all([startTcpProxy(rabbitmq.port), startTcpProxy(destination.port)]);
   const pools = {
-    source: poolOf(sourceDatabase.url),
+    source: poolOf(urls.sources[0]),
     destination: poolOf(urls.endput),
-    attemptLog: poolOf(attemptLog.url),
+    attemptLog: poolOf(urls.attemptLog),
   };
   const system = createSystem(
-    urls,
+    given,
     { ...SETTINGS, REPORTS: reports, DRAWN_KINDS: JSON.stringify(kinds) },
     'test/faults/features',
   );
@@ -69,11 +78,25 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
     await writeFile(join(reports, 'processes.log'), logs());
     await system.stop();
     await Promise.all([...Object.values(pools).map((pool) => pool.end()), ...proxies.map((proxy) => proxy.close())]);
-    await Promise.all([destination.remove(), rabbitmq.remove(), sourceDatabase.drop(), attemptLog.drop()]);
+    await Promise.all([destination.remove(), rabbitmq.remove(), sourceServer.remove(), attemptLog.drop()]);
   });
 
   await pools.source.query(ITEMS);
-  await promisify(execFile)(process.execPath, [...(await nodeProgram('attach')), sourceDatabase.url, 'public.items']);
+  await arrange(urls.sources[0], surroundings.source);
+  await arrange(urls.endput, surroundings.destination);
+  await arrange(urls.attemptLog, surroundings.attemptLog);
+  await callManagement(urls.management, `/users/${NEXT_USER}`, 'PUT', { password: PASSWORD, tags: 'monitoring' });
+  await callManagement(urls.management, `/permissions/%2F/${NEXT_USER}`, 'PUT', {
+    configure: '.*',
+    write: '.*',
+    read: '.*',
+  });
+  await promisify(execFile)(process.execPath, [
+    ...(await nodeProgram('attach')),
+    given.sources[0],
+    'public.items',
+    '--allow-publications',
+  ]);
   await withChannel(urls.rabbitmq, async (channel) => {
     for (const { name } of kinds.filter(({ inlet }) => inlet === 'queue'))
       await channel.assertQueue(queueOf(name), { arguments: { 'x-queue-type': 'quorum' } });
@@ -89,19 +112,22 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
     const first = await startOn('');
     return { url: first.url, ...breakable(first, () => startOn(String(first.port))) };
   }
-  const proxied = {
-    RABBITMQ_URL: through(proxies[0], urls.rabbitmq),
-    DESTINATION_DATABASE_URL: through(proxies[1], urls.endput),
-  };
+  const brokerUrl = new URL(urls.rabbitmq);
+  const direct = () => ({ RABBITMQ_URL: brokerUrl.href });
+  const proxied = () => ({
+    RABBITMQ_URL: through(proxies[0], brokerUrl.href),
+    DESTINATION_DATABASE_URL: through(proxies[1], given.endput),
+  });
   const [source, ...consumers] = await Promise.all([
-    run((port) => system.startSource(0, { SYSTEM: 'shop', HTTP_PORT: port })),
-    run(() => system.startConsumer(proxied)),
-    run(() => system.startConsumer()),
+    run((port) => system.startSource(0, { ...direct(), SYSTEM: 'shop', HTTP_PORT: port })),
+    run(() => system.startConsumer(proxied())),
+    run(() => system.startConsumer(direct())),
   ]);
   const web = await run((port) =>
-    system.startStorefront({ SOURCE_API_URLS: `shop=${source.url}`, WEB_HTTP_PORT: port }),
+    system.startStorefront({ ...direct(), SOURCE_API_URLS: `shop=${source.url}`, WEB_HTTP_PORT: port }),
   );
   const { token } = await logIn(web);
+  const primary = breakable(destination.primary(), () => destination.primary().start().then(destination.primary));
 
   return {
     urls,
@@ -113,7 +139,17 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
     source,
     consumers,
     web,
-    destination: breakable(destination, () => destination.start().then(() => destination)),
+    destination: primary,
+    switchOver: () =>
+      primary.replace(async () => {
+        await destination.switchOver();
+        // The test's own pools would stay on the old primary.
+        const own = `select pg_terminate_backend(pid) from pg_stat_activity where datname = 'destination' and application_name = ''`;
+        await asSuperuser(destination.first.url('postgres'), own);
+        return destination.primary();
+      }),
+    /** Processes that start from now on log in to the broker as another user. */
+    useNextUser: () => void (brokerUrl.username = NEXT_USER),
     rabbitmq: breakable(rabbitmq, () => rabbitmq.start().then(() => rabbitmq)),
     pauses: [] as Pause[],
     /** Sends a request as an operator. Rejects unless it succeeds. */
@@ -145,11 +181,11 @@ function breakable<Target extends Pick<PrivateServer, 'kill' | 'stop' | 'pause' 
         await meanwhile?.();
         return (target = await start());
       }),
-    freeze: (milliseconds: number) =>
+    replace: (next: () => Promise<Target>) => inTurn(async () => (target = await next())),
+    freeze: (meanwhile: () => Promise<unknown>) =>
       inTurn(async () => {
         target.pause();
-        await sleep(milliseconds);
-        target.resume();
+        await meanwhile().finally(target.resume);
       }),
   };
 }

@@ -1,0 +1,76 @@
+/** Holds one rule throughout a run: if due work stands still for 60 seconds, `status` is not ok. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished } from 'vitest';
+import { readRuns } from './reports.ts';
+import type { Stage } from './stage.ts';
+
+const LIMIT = 60_000;
+const INTERVAL = 2_000;
+
+/** The run plans these, so they would satisfy the rule at all times. */
+const PLANNED = ['dead_letters', 'failing'];
+
+/** The lanes with due messages, and the last time that any of their messages has changed. */
+const DUE = `
+  select k.lane, array_agg(distinct kind) as kinds, max(changed_at)::text as progress
+    from ingestion.messages m join ingestion.kinds k on k.name = m.kind group by k.lane having bool_or(due_at < now())`;
+
+type Judged = { problems: { code: string }[] };
+
+function isAlive(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
+
+export function watchStandstills({ pools, desk, reports }: Stage) {
+  let seen = new Map<string, { progress: string; since: number }>();
+  /** The lanes that have stood still, with the problems that were listed at each check. */
+  const standstills: { lane: string; codes: string[] }[] = [];
+
+  /** Resolves with the unplanned problems of the system, and those of some or all kinds. */
+  async function readProblems(kinds?: string[]): Promise<string[]> {
+    const overview = await desk<Judged & { kinds: (Judged & { kind: string })[] }>('GET', '/v0/overview');
+    return [overview, ...overview.kinds.filter(({ kind }) => kinds?.includes(kind) ?? true)]
+      .flatMap(({ problems }) => problems.map(({ code }) => code))
+      .filter((code) => !PLANNED.includes(code));
+  }
+
+  async function check(): Promise<void> {
+    const { rows } = await pools.destination.query<{ lane: string; kinds: string[]; progress: string }>(DUE);
+    const before = seen;
+    seen = new Map();
+    for (const { lane, kinds, progress } of rows) {
+      const known = before.get(lane);
+      const since = known?.progress === progress ? known.since : Date.now();
+      seen.set(lane, { progress, since });
+      if (Date.now() - since < LIMIT) continue;
+      const isWorking = readRuns(reports).some(
+        (run) => run.lane === lane && (run.end === undefined ? isAlive(run.pid) : run.end > Date.now() - LIMIT),
+      );
+      if (!isWorking) standstills.push({ lane, codes: await readProblems(kinds) });
+    }
+  }
+
+  const stop = new AbortController();
+  const watching = (async () => {
+    // If the destination or the web process is down, status is not ok either.
+    while (!stop.signal.aborted) await Promise.all([check().catch(() => undefined), sleep(INTERVAL)]);
+  })();
+  onTestFinished(() => {
+    stop.abort();
+    return watching;
+  });
+
+  return {
+    readProblems,
+    hasSeen: (lane: string): boolean => standstills.some((one) => one.lane === lane),
+    expectReported: () =>
+      expect(
+        standstills.filter(({ codes }) => codes.length === 0),
+        'standstills that status has missed',
+      ).toEqual([]),
+  };
+}
