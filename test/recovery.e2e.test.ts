@@ -88,13 +88,22 @@ test("with its own broker, a copy starts, runs no job after the manual's stateme
   await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
 });
 
-test('an empty destination waits until the consumers of its predecessor have stopped', async () => {
-  const { project, consumer } = await inProduction();
-  const starting = project.consumer(on(await newDatabase()));
-  await eventually(() => expect(project.log.lines.join()).toContain('consumers of another destination'));
-  await consumer.stop();
-  expect((await starting).notReady()).toBeUndefined();
-});
+test.each(['an empty destination', 'a copy from before the pairing'])(
+  '%s waits until the consumers of another one have stopped',
+  async (which) => {
+    const { project, consumer } = await inProduction();
+    const isEmpty = which === 'an empty destination';
+    const other = await (isEmpty ? newDatabase() : copyOf(project.destination));
+    if (!isEmpty) {
+      await query(other, 'delete from ingestion.pairing');
+      await withChannel(project.vhost.url, (channel) => channel.deleteExchange('destination'));
+    }
+    const starting = project.consumer(on(other));
+    await eventually(() => expect(project.log.lines.join()).toContain('consumers of another destination'));
+    await consumer.stop();
+    expect((await starting).notReady()).toBeUndefined();
+  },
+);
 
 test('a clone of the server is refused, but another address of the same server is not, even after a restart', async () => {
   const pair = await newPair();

@@ -47,6 +47,16 @@ const WRITE = `
   on conflict (single) do update
     set marker = $1, prefix = $2, addresses = $3, database_id = excluded.database_id, running_id = excluded.running_id, written_by = excluded.written_by`;
 
+const WAS_USED = 'select from ingestion.messages where attempt > 0 limit 1';
+
+/**
+ * Releases up to 1.4.0 leave no marker, so we can only check that a broker's consumers are also connected to this database. That is
+ * impossible if the URL renames the sessions, including this one.
+ */
+const LACKS_OLDER_CONSUMERS = `
+  select where starts_with(current_setting('application_name'), 'consumer (') and exists (${WAS_USED})
+           and not exists (select from pg_stat_activity where datname = current_database() and application_name = 'consumer')`;
+
 /** Processes may reach one database in several ways, such as directly and through a pooler. */
 const MAX_ADDRESSES = 20;
 
@@ -80,7 +90,7 @@ export async function examinePairing(client: pg.ClientBase, markers: Markers): P
   if (stored?.isOriginal === false && isMarked !== false)
     reason = `this destination database is a copy of the one at ${stored.addresses[0] ?? ''}, or has moved, and would take that one's messages from the broker`;
   // A new destination may follow another one, because developers drop their databases and keep their broker.
-  else if (isTaken && (stored || (await hasRow(client, 'select from ingestion.messages where attempt > 0 limit 1'))))
+  else if (isTaken && (stored || (await hasRow(client, WAS_USED))))
     reason = 'the broker belongs to another destination database, and this one would take its messages';
   return { stored, isMarked, isTaken, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
 }
@@ -116,7 +126,8 @@ export async function pair(pool: Pool, markers: Markers, { logger, takesOver }: 
   const hasReplaced = await whileLocked(pool, markers, async (client, { stored, isMarked, isTaken, refusal }) => {
     if (refusal && !takesOver) throw refusal;
     const replaces = isTaken || refusal !== undefined;
-    if (replaces && (await markers.hasConsumers()))
+    const expectsNoConsumers = replaces || (!stored && (await hasRow(client, LACKS_OLDER_CONSUMERS)));
+    if (expectsNoConsumers && (await markers.hasConsumers()))
       throw new CodedError(
         'BROKER_IN_USE',
         'consumers of another destination database are reading from this broker. Stop them, or use another virtual host in RABBITMQ_URL',
