@@ -31,8 +31,10 @@ const giveTo = (role: string) => [
   forOurTables(`alter table %s owner to ${role}`),
 ];
 
+type Lockout = Record<'begin' | 'end', string[]>;
+
 /** Statements that take permissions from our triggers, and those that give them back. */
-export const LOCKOUTS = [
+export const LOCKOUTS: [Lockout, Lockout] = [
   { begin: giveTo('stranger'), end: giveTo('copier') },
   { begin: ['revoke usage on schema ingestion from copier'], end: ['grant usage on schema ingestion to copier'] },
-] as const;
+];
