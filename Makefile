@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-triggers bench-sizing bench-retention soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -76,6 +76,9 @@ bench-intake: ## runs only the rows of bench-peers for webhooks and an existing 
 
 bench-copy: ## runs only the rows of bench-peers for copying a table; needs Java 17, Maven and pgbench
 	@npm run --silent bench-copy
+
+bench-triggers: ## measures the CPU time and WAL that our triggers add to bulk writes; results in docs/performance.md
+	@npm run --silent bench-triggers && npm run --silent bench-figures
 
 bench-sizing: ## measures what a message costs in each store, and sends 10,000,000 to one destination; about 30 minutes and 10 GB
 	@npm run --silent bench-sizing && npm run --silent bench-figures

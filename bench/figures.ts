@@ -50,6 +50,7 @@ export interface TableResult {
 const TABLES = {
   peers: 'Compared with other tools',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
+  triggers: 'Bulk writes to an attached table',
   costs: 'What a message costs in each store',
   growth: 'A growing destination',
   'page-at-rest': 'Storefront page, idle system',
@@ -62,7 +63,7 @@ const TABLES = {
 } as const;
 
 /** docs/performance.md has a marker for each of these tables. */
-const IN_PERFORMANCE: readonly TableResult['name'][] = ['peers', 'groups', 'costs', 'growth'];
+const IN_PERFORMANCE: readonly TableResult['name'][] = ['peers', 'groups', 'triggers', 'costs', 'growth'];
 
 const TITLES = {
   full: 'From source rows to stored orders',
@@ -139,7 +140,8 @@ export function shortfallsOf(scenarios: readonly ScenarioResult[]): string[] {
 const machineOf = (at: Surroundings & { rabbitmq?: string; postgres?: string }): string =>
   [
     `${at.cores} cores (${at.cpu}) with ${at.memoryGigabytes} GB of memory, shared by all processes and servers: Node ${at.node}`,
-    ...(at.rabbitmq === undefined ? [] : [`RabbitMQ ${at.rabbitmq}`, `PostgreSQL ${at.postgres ?? '?'}`]),
+    ...(at.rabbitmq === undefined ? [] : [`RabbitMQ ${at.rabbitmq}`]),
+    ...(at.postgres === undefined ? [] : [`PostgreSQL ${at.postgres}`]),
   ].join(', ');
 
 const runOf = ({ date, commit, loadBefore }: Surroundings): string =>
@@ -236,7 +238,9 @@ export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
 
 const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  name === 'peers' ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`] : [];
+  name === 'peers' || name === 'triggers'
+    ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
+    : [];
 
 /** Updates the tables of docs/performance.md. */
 export const withPerformance = (document: string, results = readLatest()): string =>
