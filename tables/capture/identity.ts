@@ -50,7 +50,7 @@ export const CALLING_TRIGGERS = `
             select proname, prosrc, substr(proname, 6 + strpos(substr(proname, 6), '_')) as stem from pg_proc
              where oid = tgfoid and pronamespace = ${OUR_SCHEMA} and proname ~ '^note_(new|gone|moved|truncated)_' offset 0) s
     where not tgisinternal and ${IS_ON_ROOT}
-      and (${readMark('s.stem')} is not null or prosrc ~ 'ingestion[.](note_slowly|key_columns)[(]')) g`;
+      and (${readMark('s.stem')} is not null or prosrc ~ 'ingestion[.](note_slowly[(]|changes_[a-z0-9_]+ [(]k1,)')) g`;
 
 /** Like `CALLING_TRIGGERS`, but only for the table that each list belongs to. A table has at most one list. Ties go to the older table. */
 export const OWN_TRIGGERS = `
