@@ -62,8 +62,8 @@ async function setUp() {
     return consumer;
   }
   const errors = async () =>
-    (await inCopy(`select error_message as error from ingestion.messages where state = 'dead'`)).map(
-      ({ error }) => error,
+    (await inCopy(`select error_message as error from ingestion.messages where state = 'dead'`)).map(({ error }) =>
+      String(error),
     );
   const untilEqual = (stateOfReminder: string) =>
     eventually(async () => {

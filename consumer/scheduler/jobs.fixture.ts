@@ -16,8 +16,10 @@ export function createJobKind(
   } = {},
 ) {
   const runs: Run[] = [];
+  // The types refuse options that could be both ordered and debounced.
+  const given: Omit<typeof options, 'debounce'> = options;
   const kind = defineKind({
-    ...{ name: 'export', data, timeout: '2h', ...options },
+    ...{ name: 'export', data, timeout: '2h', ...given },
     handle: ({ name }, context) =>
       new Promise<string>((resolve, fail) => runs.push({ ...context, name, finish: () => resolve(name), fail })),
     store: (name, { client }) => client.query('insert into public.results values ($1)', [name]),
