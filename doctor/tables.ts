@@ -7,6 +7,7 @@ import { warnOfOrderChanges } from '../db/destination/scheduler/changes.ts';
 import { kindsOf, sampleMoves } from '../db/destination/scheduler/regroup.ts';
 import { readRules } from '../db/destination/scheduler/rules.ts';
 import { faultOfChange, type PrefixSettings, readPrefix } from '../db/destination/prefix.ts';
+import { LOSSES, readLosses } from '../db/destination/recovery/losses.ts';
 import { examinePairing } from '../db/destination/recovery/pairing.ts';
 import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import { tableExists, tableOf } from '../db/destination/sinks/table.ts';
@@ -68,10 +69,12 @@ export async function checkPrefix(report: Report, client: pg.Client, settings: P
   if (fault !== undefined) report.problem('prefix', fault);
 }
 
-/** Checks that the broker belongs to this destination. The checks of RabbitMQ report a broker that is unavailable. */
+/** Checks that the broker belongs to this destination, and that neither has lost data. The checks of RabbitMQ report a broker that is unavailable. */
 export async function checkBroker(report: Report, client: pg.Client, broker: BrokerAccess): Promise<void> {
   const found = await withMarkers(broker, (markers) => examinePairing(client, markers)).catch(() => undefined);
   if (found?.refusal) report.problem('broker', found.refusal.message);
+  for (const { server } of await readLosses(client))
+    report.warning('broker', `${LOSSES[server]}: follow docs/recovery.md`);
 }
 
 /** Consumers purge expired attempts every minute. If an attempt is this far past its expiry, the purge is not running. */

@@ -1,5 +1,5 @@
-// A destination marks its broker with two exchanges that carry no messages: `destination` says that the broker is taken, and
-// `destination_<id>` says by whom. Unlike a message, an exchange survives purges and policies, and any number of clients can look at it.
+// A destination marks its broker with the exchange `ingestion_destination`, which carries no messages. Unlike a message, an exchange survives purges
+// and policies. AMQP cannot read its arguments, but the broker compares `alternate-exchange` when it is declared again, so that holds the ID.
 import { inTime } from '../runtime/abort.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import {
@@ -15,28 +15,31 @@ import { ownName, PRIMARY_QUEUE, realName } from './topology.ts';
 /** In milliseconds. A connection that the broker has blocked gets no answers. */
 const TIMEOUT = 5_000;
 
-/** Without an ID, each function concerns the exchange `destination`. */
+const REFUSALS: Record<number, 'forbidden' | 'none' | 'other'> = { 403: 'forbidden', 404: 'none', 406: 'other' };
+
 export function markersOf(connection: BrokerConnection) {
-  const nameOf = (id?: string) => realName(connection, ownName(id ? `destination_${id}` : 'destination'));
-  async function ask<T extends object>(request: Parameters<typeof onChannel<T>>[1]): Promise<T | 403 | 404> {
+  const name = realName(connection, ownName('ingestion_destination'));
+  async function ask<T extends object>(request: Parameters<typeof onChannel<T>>[1]) {
     const answering = onChannel(connection, request).catch((error: unknown) => {
-      const code = replyCodeOf(error);
-      if (code !== 403 && code !== 404) throw error;
-      return code;
+      const refusal = REFUSALS[replyCodeOf(error) ?? 0];
+      if (!refusal) throw error;
+      return refusal;
     });
     const answer = await inTime(answering, responseTimeout(TIMEOUT));
     if (answer === undefined) throw new BrokerUnavailableError('the broker does not respond');
     return answer;
   }
+  async function declare(id: string, first: 'checkExchange' | 'deleteExchange') {
+    const answer = await ask(async (channel) => {
+      await channel[first](name);
+      return channel.assertExchange(name, 'fanout', { internal: true, alternateExchange: `${name}_${id}` });
+    });
+    return typeof answer === 'object' ? ('same' as const) : answer;
+  }
   return {
     prefix: connection.prefix,
-    async has(id?: string): Promise<boolean | undefined> {
-      const answer = await ask((channel) => channel.checkExchange(nameOf(id)));
-      return answer === 403 ? undefined : answer !== 404;
-    },
-    add: async (id?: string): Promise<boolean> =>
-      (await ask((channel) => channel.assertExchange(nameOf(id), 'fanout', { internal: true }))) !== 403,
-    remove: (id: string): Promise<unknown> => ask((channel) => channel.deleteExchange(nameOf(id))),
+    compare: (id: string) => declare(id, 'checkExchange'),
+    replace: async (id: string): Promise<boolean> => (await declare(id, 'deleteExchange')) !== 'forbidden',
     async hasConsumers(): Promise<boolean> {
       const queue = await ask((channel) => channel.checkQueue(realName(connection, PRIMARY_QUEUE)));
       return typeof queue === 'object' && queue.consumerCount > 0;
@@ -44,7 +47,7 @@ export function markersOf(connection: BrokerConnection) {
   };
 }
 
-/** Like `markersOf`, on a connection of its own. */
+/** Like `markersOf`, on a separate connection. */
 export async function withMarkers<T>(
   access: BrokerAccess,
   use: (markers: ReturnType<typeof markersOf>) => Promise<T>,

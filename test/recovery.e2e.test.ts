@@ -76,12 +76,17 @@ test("with its own broker, a copy starts, runs no job after the manual's stateme
   const copy = await copyOf(project.destination);
   await query(copy, /```sql\n([^`]+)```/.exec(readFileSync('docs/recovery.md', 'utf8'))?.[1] ?? '');
   const staging = await project.consumer({ ...on(copy), RABBITMQ_URL: (await newVhost()).url });
-  await project.consumer();
+  const production = await project.consumer();
   await project.untilNotes(['a', 'b']);
-  await staging.stop();
+  await Promise.all([staging.stop(), production.stop()]);
   await project.untilNotes(['a'], copy);
   expect(await query(copy, 'table ingestion.losses')).toEqual([]);
 
+  await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
+  // A take-over by mistake shows at once, and can be undone.
+  await recovery(project, 'take-over', on(copy));
+  await expect(project.consumer()).rejects.toThrow('belongs to another destination');
+  await recovery(project, 'take-over');
   await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
   // A dump of an earlier release has no pairing.
   await query(copy, 'delete from ingestion.pairing');
@@ -96,7 +101,7 @@ test.each(['an empty destination', 'a copy from before the pairing'])(
     const other = await (isEmpty ? newDatabase() : copyOf(project.destination));
     if (!isEmpty) {
       await query(other, 'delete from ingestion.pairing');
-      await withChannel(project.vhost.url, (channel) => channel.deleteExchange('destination'));
+      await withChannel(project.vhost.url, (channel) => channel.deleteExchange('ingestion_destination'));
     }
     const starting = project.consumer(on(other));
     await eventually(() => expect(project.log.lines.join()).toContain('consumers of another destination'));
@@ -188,6 +193,9 @@ test('a new broker is reported until an operator is done, and accepted requests 
   await runTasks('sweeper');
   await project.untilNotes(['a', 'b']);
   await untilReported(web, 'the broker is new');
+  expect(messagesOf(await complaints(project.env, 'destination database', project.config.kinds))).toContain(
+    'the broker is new',
+  );
   expect(await recovery(project, 'done')).toContain('no longer reported');
   await runTasks('pairing');
   await eventually(async () => expect(await overviewOf(web)).not.toContain('data_lost'));

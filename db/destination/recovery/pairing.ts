@@ -1,18 +1,21 @@
 // Keeps a broker to one destination. A staging copy with production's RABBITMQ_URL would otherwise acknowledge messages that production
 // never sees. A restored backup looks just like such a copy, so an operator has to tell them apart.
-import { randomUUID } from 'node:crypto';
 import type pg from 'pg';
+import { idOfName } from '../../../messages/body.ts';
 import { CodedError, type Logger } from '../../../runtime/logger.ts';
 import { hasRow, inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
 import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../same-database.ts';
 import { noteLoss } from './losses.ts';
 
-/** The broker's side, see rabbitmq/markers.ts. Without the permission, `has` resolves with undefined, and `add` with false. */
+/** How the broker's marker compares with an ID. */
+type Marking = 'same' | 'other' | 'none' | 'forbidden';
+
+/** The broker's side, see rabbitmq/markers.ts. */
 interface Markers {
   prefix: string;
-  has(id?: string): Promise<boolean | undefined>;
-  add(id?: string): Promise<boolean>;
-  remove(id: string): Promise<unknown>;
+  compare(id: string): Promise<Marking>;
+  /** Resolves with false if the user lacks the permission. */
+  replace(id: string): Promise<boolean>;
   hasConsumers(): Promise<boolean>;
 }
 
@@ -61,7 +64,7 @@ const LACKS_OLDER_CONSUMERS = `
 const MAX_ADDRESSES = 20;
 
 function addressOf(client: pg.ClientBase): string {
-  const { host, port, database = '' } = client as pg.Client;
+  const { host, port, database } = client as unknown as { host: string; port: number; database: string };
   return `${host}:${port}/${database}`;
 }
 
@@ -74,25 +77,35 @@ async function save(
 
 interface Examination {
   stored: Pairing | undefined;
-  /** Whether the broker has the stored marker. Undefined if we cannot tell. */
-  isMarked: boolean | undefined;
-  /** Whether the broker belongs to another destination. */
-  isTaken: boolean;
+  /** The marker that this database has or would get. */
+  marker: string;
+  marking: Marking;
   refusal: WrongBrokerError | undefined;
+}
+
+/** A new marker is not random, so that a consumer recognizes one that it has left in the broker just before a crash. */
+async function markerOf(client: pg.ClientBase, stored: Pairing | undefined): Promise<string> {
+  if (stored?.isOriginal && stored.marker) return stored.marker;
+  const [database] = await rowsOf<{ id: string }>(client, `select ${DATABASE_ID} as id`);
+  return idOfName(JSON.stringify([database?.id, addressOf(client), stored?.marker]));
 }
 
 /** Compares both sides, and changes neither. */
 export async function examinePairing(client: pg.ClientBase, markers: Markers): Promise<Examination> {
   const [stored] = await rowsOf<Pairing>(client, READ, [addressOf(client)]);
-  const isMarked = stored === undefined ? false : stored.marker === null ? undefined : await markers.has(stored.marker);
-  const isTaken = isMarked === false && (await markers.has()) === true;
+  const marker = await markerOf(client, stored);
+  // An unmarked broker is not asked again until the next restart, because each refusal is an error in its log.
+  const marking = stored?.isUpToDate && !stored.marker ? 'forbidden' : await markers.compare(marker);
   let reason: string | undefined;
-  if (stored?.isOriginal === false && isMarked !== false)
-    reason = `this destination database is a copy of the one at ${stored.addresses[0] ?? ''}, or has moved, and would take that one's messages from the broker`;
+  if (stored?.isOriginal === false) {
+    const isOwnBroker = marking === 'same' || (marking === 'none' && stored.marker !== null);
+    if (!isOwnBroker)
+      reason = `this destination database is a copy of the one at ${stored.addresses[0] ?? ''}, or has moved, and would take another's messages from the broker`;
+  }
   // A new destination may follow another one, because developers drop their databases and keep their broker.
-  else if (isTaken && (stored || (await hasRow(client, WAS_USED))))
+  else if (marking === 'other' && (stored || (await hasRow(client, WAS_USED))))
     reason = 'the broker belongs to another destination database, and this one would take its messages';
-  return { stored, isMarked, isTaken, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
+  return { stored, marker, marking, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
 }
 
 const whileLocked = <T>(
@@ -121,11 +134,11 @@ interface PairOptions {
 /** Pairs the destination with the broker unless they are paired already. Resolves with true if that has replaced another destination. */
 export async function pair(pool: Pool, markers: Markers, { logger, takesOver }: PairOptions): Promise<boolean> {
   const seen = await withClient(pool, (client) => examinePairing(client, markers));
-  if (seen.stored?.isUpToDate && seen.isMarked !== false) return false;
+  if (seen.stored?.isUpToDate && ['same', 'forbidden'].includes(seen.marking)) return false;
 
-  const hasReplaced = await whileLocked(pool, markers, async (client, { stored, isMarked, isTaken, refusal }) => {
+  return whileLocked(pool, markers, async (client, { stored, marker, marking, refusal }) => {
     if (refusal && !takesOver) throw refusal;
-    const replaces = isTaken || refusal !== undefined;
+    const replaces = marking === 'other' || refusal !== undefined;
     const expectsNoConsumers = replaces || (!stored && (await hasRow(client, LACKS_OLDER_CONSUMERS)));
     if (expectsNoConsumers && (await markers.hasConsumers()))
       throw new CodedError(
@@ -135,20 +148,16 @@ export async function pair(pool: Pool, markers: Markers, { logger, takesOver }: 
     if (replaces) logger.warn('this destination database takes over the broker from another one');
     else if (stored?.isOriginal === false)
       logger.warn('the destination is a copy with a broker of its own, so its waiting jobs run here');
-    if (refusal && stored?.marker) await markers.remove(stored.marker);
 
-    const kept = stored?.isOriginal && !refusal ? stored : undefined;
-    if (kept?.prefix === markers.prefix && isMarked === false) await noteLoss(client, 'broker', logger);
-    const marker = kept?.marker ?? randomUUID();
-    const isAdded = (kept && isMarked) || (await markers.add(marker));
-    if (!isAdded)
+    const kept = stored?.isOriginal ? stored : undefined;
+    if (kept?.marker && kept.prefix === markers.prefix && marking === 'none') await noteLoss(client, 'broker', logger);
+    const isMarked =
+      marking === 'forbidden' ? marker === kept?.marker : marking === 'same' || (await markers.replace(marker));
+    if (!isMarked)
       logger.warn(
-        `grant this RabbitMQ user configure on ^${markers.prefix}destination, so that a new or foreign broker is noticed`,
+        `give this RabbitMQ user all permissions on ^${markers.prefix}ingestion_destination, so that a new or foreign broker is noticed`,
       );
-    await save(client, { marker: isAdded ? marker : null, prefix: markers.prefix, addresses: kept?.addresses ?? [] });
+    await save(client, { marker: isMarked ? marker : null, prefix: markers.prefix, addresses: kept?.addresses ?? [] });
     return replaces;
   });
-  // This follows the commit, so that a crash cannot leave a broker that is taken by nobody.
-  await markers.add();
-  return hasReplaced;
 }
