@@ -109,7 +109,7 @@ describe('a source API', () => {
       'POST /v0/process/clear',
       'POST /v0/process/run',
       'POST /v0/process/unblock',
-      ...['backlog', 'find', 'hash', 'inspect', 'list', 'publish', 'recount', 'tables'].map(
+      ...['backlog', 'find', 'hash', 'inspect', 'list', 'publish', 'recount', 'samples', 'tables'].map(
         (name) => `POST /v0/verify/${name}`,
       ),
     ]);
