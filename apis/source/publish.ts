@@ -119,6 +119,8 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     let next = await batches.next();
     while (!next.done) {
       const batch = options.watch?.(next.value) ?? next.value;
+      // The inlet no longer waits, and its reason would hide that of a later step.
+      waitFor(inlet, undefined);
       const readAt = Date.now();
       let prepared: Prepared;
       try {
