@@ -13,7 +13,7 @@ const SLOW = [
   // They mostly wait for periodic work or for a timeout.
   'test/{erasure,large-rows,overview,prefix,problems,retention,stale-rows}.integration.test.ts',
   'apis/web/{balance/balance,dead-letters/worker,totals/totals}.integration.test.ts',
-  '{consumer/connections,consumer/descriptions,consumer/scheduler/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
+  '{consumer/broker/connections,consumer/tables/descriptions,consumer/scheduler/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
   'tables/{read/problems,schema/keys,schema/types}.integration.test.ts',
   // They try long random sequences.
   '{apis/web/any-request,tables/capture/attached,test/search-index}.integration.test.ts',

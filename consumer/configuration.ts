@@ -19,8 +19,8 @@ import {
   processSettings,
   rabbitmqSettings,
 } from '../runtime/settings.ts';
-import type { Trust } from './deliveries.ts';
-import { createDecide } from './outcome.ts';
+import type { Trust } from './broker/deliveries.ts';
+import { createDecide } from './pipeline/outcome.ts';
 
 /** @internal */
 declare module '../messages/plugin.ts' {

@@ -16,7 +16,7 @@ import type { Publication } from '../rabbitmq/publisher.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage, ticketOf } from '../test/harness/deliveries.ts';
 import { createFakeBroker, MAX_ATTEMPTS, TRUST } from '../test/harness/fake-broker.ts';
-import { spareFromSuspicion } from './quarantine/suspects.ts';
+import { spareFromSuspicion } from './broker/suspects.ts';
 
 const logger = pino({ level: 'silent' });
 const { pool } = await openEndput();

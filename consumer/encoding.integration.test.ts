@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { afterAll, expect, test } from 'vitest';
-import { createDecide } from './outcome.ts';
-import { settleAttempts } from './settle.ts';
+import { createDecide } from './pipeline/outcome.ts';
+import { settleAttempts } from './pipeline/settle.ts';
 import { escapeUnicode } from '../messages/failure.ts';
 import { kindsOf } from '../messages/message-kind.ts';
 import { type Attempt, type Message, messageAfter } from '../messages/message.ts';

@@ -18,13 +18,13 @@ import { chooseRetryTransport } from '../rabbitmq/tickets.ts';
 import { laneKey } from '../rabbitmq/topology.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';
-import { recordAttempts } from './after-settling.ts';
-import { createHandlers } from './handlers.ts';
+import { recordAttempts } from './pipeline/after-settling.ts';
+import { createHandlers } from './pipeline/handlers.ts';
 import { createOutageHold } from './outage/hold.ts';
-import { createDecide } from './outcome.ts';
+import { createDecide } from './pipeline/outcome.ts';
 import { passOf } from './tasks/retention.ts';
-import { settleAttempts } from './settle.ts';
-import { openStores } from './stores.ts';
+import { settleAttempts } from './pipeline/settle.ts';
+import { openStores } from './pipeline/stores.ts';
 
 const logger = pino({ level: 'silent' });
 const cutOff = new AbortController().signal;

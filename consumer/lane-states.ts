@@ -6,11 +6,11 @@ import type { Subscription } from '../rabbitmq/subscription.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
-import type { Limiter, Hold } from './limiter.ts';
+import type { Limiter, Hold } from './pipeline/limiter.ts';
 import type { WakeUps } from './scheduler/wake-ups.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
-import type { Tables } from './tables.ts';
+import type { Tables } from './tables/tables.ts';
 
 /** How often to renew reported holds so that they don't expire, in milliseconds. */
 const HOLD_REPORT_INTERVAL = 20_000;

@@ -6,22 +6,22 @@ import { type OwnName, realName } from '../rabbitmq/topology.ts';
 import type { Closers } from '../runtime/lifecycle.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Tracing } from '../runtime/tracing.ts';
-import { createWrap } from './around.ts';
-import type { AttemptsContext } from './attempt.ts';
-import type { Broker } from './broker.ts';
+import { createWrap } from './pipeline/around.ts';
+import type { AttemptsContext } from './pipeline/attempt.ts';
+import type { Broker } from './broker/broker.ts';
 import type { Claims } from './claims.ts';
 import type { ConsumerSetup } from './configuration.ts';
-import type { PublishContext } from './after-settling.ts';
-import type { Strays } from './late-attempts.ts';
+import type { PublishContext } from './pipeline/after-settling.ts';
+import type { Strays } from './tables/late-attempts.ts';
 import type { WakeUps } from './scheduler/wake-ups.ts';
 import type { LeaseKeeper } from './scheduler/keeper.ts';
 import type { Events } from './observers/events.ts';
-import { createTally } from './observers/tally.ts';
+import { createTally } from './broker/tally.ts';
 import type { OutageHold } from './outage/hold.ts';
-import { openQueries } from './queries.ts';
-import { openStores } from './stores.ts';
-import type { Tables } from './tables.ts';
-import { createTraces } from './traces.ts';
+import { openQueries } from './pipeline/queries.ts';
+import { openStores } from './pipeline/stores.ts';
+import type { Tables } from './tables/tables.ts';
+import { createTraces } from './pipeline/traces.ts';
 
 /** Dependencies shared by all lanes in a process. */
 export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {

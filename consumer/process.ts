@@ -28,7 +28,7 @@ import { requireFilesInBundle } from '../runtime/package-files.ts';
 import { createTasks } from '../runtime/tasks.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createActivity } from './observers/activity.ts';
-import { createAnnouncer } from './observers/announcer.ts';
+import { createAnnouncer } from './broker/announcer.ts';
 import { setUpConsumer } from './configuration.ts';
 import { warnOfMisplaced } from './scheduler/rules.ts';
 import { createEvents } from './observers/events.ts';
@@ -39,7 +39,7 @@ import { consumeWhilePossible } from './outage/circuit-breaker.ts';
 import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
 import { runQuarantineProcess } from './quarantine/child.ts';
 import { createRecorder } from './observers/recorder.ts';
-import { withFormat } from './formats.ts';
+import { withFormat } from './broker/formats.ts';
 import { type Application, findOwner, openServices } from './services.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */

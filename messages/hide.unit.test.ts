@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { holdOf } from '../consumer/handlers.ts';
-import { createDecide } from '../consumer/outcome.ts';
+import { holdOf } from '../consumer/pipeline/handlers.ts';
+import { createDecide } from '../consumer/pipeline/outcome.ts';
 import { defineConfig, defineKind, kindsOf, Type, Unavailable } from '../index.ts';
 import { createEmbeddedLogger } from '../runtime/logger.ts';
 import { contentOf, titleOf } from './content.ts';

@@ -1,5 +1,5 @@
 // Tells a source whether all consumers can read what it is about to publish. Consumers bind a routing key once they can (see
-// consumer/formats.ts), and a probe for that key needs only the permission to publish.
+// consumer/broker/formats.ts), and a probe for that key needs only the permission to publish.
 import { createBindingProbe } from './intake-keys.ts';
 import type { Publish } from './publisher.ts';
 import { INTAKE_KEY, listsKey } from './topology.ts';

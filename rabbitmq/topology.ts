@@ -70,7 +70,7 @@ export const quarantineQueue = (lane: string): OwnName =>
 /** A lane's routing key on the `orders` and `orders_delayed` exchanges. */
 export const laneKey = (lane: string): string => (lane === PRIMARY_LANE ? ORDER_ROUTING_KEY : `lane_${lane}`);
 
-/** The queue that feeds a lane's messages to the scheduler in order. See `consumer/scheduler/intake.ts`. */
+/** The queue that feeds a lane's messages to the scheduler in order. See `consumer/broker/intake.ts`. */
 export const intakeQueue = (lane: string): OwnName => ownName(`intake_${lane}`);
 /** The key that routes an ordered kind from `orders` to its intake queue. */
 export const orderedKey = (kind: string): string => `ordered_${kind}`;

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { readDuration } from '../cli/web-command.ts';
-import { createLimiter } from '../consumer/limiter.ts';
+import { createLimiter } from '../consumer/pipeline/limiter.ts';
 import { limitsOf as storedLimitsOf } from '../db/destination/scheduler/rules.ts';
 import { RetryLater } from '../messages/failure.ts';
 import { formatRate, limitsOf } from '../messages/lane-options.ts';

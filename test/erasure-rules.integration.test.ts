@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { select, type Selection } from '../apis/web/erasure/selection.ts';
-import { createStrays, type Strays } from '../consumer/late-attempts.ts';
+import { createStrays, type Strays } from '../consumer/tables/late-attempts.ts';
 import { passOf } from '../consumer/tasks/retention.ts';
 import { eraseMessages } from '../db/destination/erasure/erase.ts';
 import { readFollowUps, readParent } from '../db/destination/messages/follow-ups.ts';

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
-import { createWrap } from '../consumer/around.ts';
+import { createWrap } from '../consumer/pipeline/around.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
-import { createHandlers } from '../consumer/handlers.ts';
-import { createDecide } from '../consumer/outcome.ts';
-import { afterFailedStore, needsStore } from '../consumer/stores.ts';
+import { createHandlers } from '../consumer/pipeline/handlers.ts';
+import { createDecide } from '../consumer/pipeline/outcome.ts';
+import { afterFailedStore, needsStore } from '../consumer/pipeline/stores.ts';
 import { type Around, hasBuiltInHandler, markHandlerAsBuiltIn } from '../messages/around.ts';
 import { receivedMessageOf } from '../messages/incoming.ts';
 import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';

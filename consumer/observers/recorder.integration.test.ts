@@ -11,7 +11,7 @@ import { createPublisher, type Publication } from '../../rabbitmq/publisher.ts';
 import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE, consumerTopology, type Name } from '../../rabbitmq/topology.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, installedBroker, messagesIn, publishByHand, withChannel } from '../../test/harness/vhosts.ts';
-import { createAnnouncer } from './announcer.ts';
+import { createAnnouncer } from '../broker/announcer.ts';
 import { createEvents } from './events.ts';
 import { createConsumerMetrics } from './metrics.ts';
 import { createRecorder } from './recorder.ts';

@@ -5,12 +5,12 @@ import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { createClaims } from '../claims.ts';
-import { createStrays } from '../late-attempts.ts';
+import { createStrays } from '../tables/late-attempts.ts';
 import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
 import { isFatal, runSession, type SessionContext } from '../session.ts';
-import { createTables } from '../tables.ts';
+import { createTables } from '../tables/tables.ts';
 import { createSchedules } from '../tasks/schedules.ts';
 
 /** The initial batch size at startup. After an outage, batches start smaller. */

@@ -6,12 +6,12 @@ import { createClosers } from '../../runtime/lifecycle.ts';
 import { createLogger } from '../../runtime/logger.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { openTracing } from '../../runtime/tracing.ts';
-import { createAnnouncer } from '../observers/announcer.ts';
-import { openBroker } from '../broker.ts';
+import { createAnnouncer } from '../broker/announcer.ts';
+import { openBroker } from '../broker/broker.ts';
 import { createClaims } from '../claims.ts';
 import type { ConsumerSetup } from '../configuration.ts';
 import { publishContextOf } from '../lane.ts';
-import { createStrays } from '../late-attempts.ts';
+import { createStrays } from '../tables/late-attempts.ts';
 import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createEvents } from '../observers/events.ts';
@@ -20,7 +20,7 @@ import { createConsumerMetrics } from '../observers/metrics.ts';
 import { EXIT_FAILED, HEARTBEAT_INTERVAL, type Report } from './fork.ts';
 import { runWorker } from './worker.ts';
 import { type Application, openServices } from '../services.ts';
-import { createTables } from '../tables.ts';
+import { createTables } from '../tables/tables.ts';
 
 /** Entry point for the consumer's quarantine child process. Drains a lane's quarantine queue, then exits. */
 export async function runQuarantineProcess(

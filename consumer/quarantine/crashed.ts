@@ -1,9 +1,9 @@
 import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { contentOf } from '../../messages/content.ts';
-import { afterFailedStore } from '../stores.ts';
+import { afterFailedStore } from '../pipeline/stores.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
-import { attemptOf, type HandlerOptions } from '../handlers.ts';
+import { attemptOf, type HandlerOptions } from '../pipeline/handlers.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
 /** A message is dead-lettered once it has crashed the process this many times while running alone. */

@@ -7,8 +7,8 @@ import { namesOf } from '../../messages/message-kind.ts';
 import type { Message } from '../../messages/message.ts';
 import { follow, unlessAborted } from '../../runtime/abort.ts';
 import { retry } from '../../runtime/keep-running.ts';
-import type { Extension, RunHandler } from '../extension.ts';
-import type { End } from '../handlers.ts';
+import type { Extension, RunHandler } from '../pipeline/extension.ts';
+import type { End } from '../pipeline/handlers.ts';
 import type { Held, Leases } from '../scheduler/leases.ts';
 import { type CrashContext, crashed, CRASHES_ALLOWED } from './crashed.ts';
 

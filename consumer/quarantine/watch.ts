@@ -4,7 +4,7 @@ import { backoffDelay, unlessAborted } from '../../runtime/abort.ts';
 import type { Backoff } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import type { Broker } from '../broker.ts';
+import type { Broker } from '../broker/broker.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
 /** Starts a worker to drain a quarantine queue. Returns a stop function, or undefined if no worker can be started. */

@@ -10,7 +10,7 @@ import type { Message, Placement } from '../../messages/message.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { orderedKey } from '../../rabbitmq/topology.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { PublishContext } from '../after-settling.ts';
+import type { PublishContext } from '../pipeline/after-settling.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import type { WakeUps } from './wake-ups.ts';
 import { createWarningLimit } from './warnings.ts';

@@ -2,8 +2,8 @@
 import { REPORT_INTERVAL, reportJobs } from '../../db/destination/scheduler/jobs.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Message } from '../../messages/message.ts';
-import type { Extension, RunHandler } from '../extension.ts';
-import { attemptOf, type End, type HandlerOptions, type Job } from '../handlers.ts';
+import type { Extension, RunHandler } from '../pipeline/extension.ts';
+import { attemptOf, type End, type HandlerOptions, type Job } from '../pipeline/handlers.ts';
 import type { Held, Leases } from './leases.ts';
 
 export interface JobsContext extends Pick<HandlerOptions, 'kinds' | 'timeout' | 'logger'> {

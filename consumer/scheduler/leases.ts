@@ -3,7 +3,7 @@ import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/des
 import type { Pool } from '../../db/pool.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
 import { isInspectorOpen } from '../../runtime/debugger.ts';
-import type { Extension } from '../extension.ts';
+import type { Extension } from '../pipeline/extension.ts';
 import type { LeaseKeeper } from './keeper.ts';
 
 /**

@@ -24,7 +24,7 @@ import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { createVhost, installedBroker, publishByHand } from '../../test/harness/vhosts.ts';
-import { attemptOf } from '../handlers.ts';
+import { attemptOf } from '../pipeline/handlers.ts';
 
 const data = Type.Object({ group: Type.String(), n: Type.Integer() });
 const group = (event: { group: string }) => event.group;

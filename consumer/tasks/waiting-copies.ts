@@ -11,9 +11,9 @@ import { contentOf } from '../../messages/content.ts';
 import { type Kinds, namesOf, type Row } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
-import type { PublishContext } from '../after-settling.ts';
-import { attemptOf } from '../handlers.ts';
-import { recordBeforeNewCycle } from '../supersede.ts';
+import type { PublishContext } from '../pipeline/after-settling.ts';
+import { attemptOf } from '../pipeline/handlers.ts';
+import { recordBeforeNewCycle } from '../tables/supersede.ts';
 
 /** Tracks when table copying last made progress in this consumer. Startup counts as progress. */
 export function createCopyProgress() {

@@ -3,7 +3,7 @@ import { kindsOf } from '../../messages/message-kind.ts';
 import { type Attempt, type Message, newMessage } from '../../messages/message.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import { copyOf } from '../../messages/source-table.ts';
-import { createDecide } from '../outcome.ts';
+import { createDecide } from '../pipeline/outcome.ts';
 import { createCopyProgress } from './waiting-copies.ts';
 
 const kind = copyOf({ columns: [] })('rows');

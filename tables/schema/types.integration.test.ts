@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { openCopies } from '../../consumer/copies.fixture.ts';
+import { openCopies } from '../../consumer/tables/copies.fixture.ts';
 import { copyOf, republish, verify } from '../../index.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { rowsOf } from '../../db/pool.ts';

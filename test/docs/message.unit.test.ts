@@ -1,7 +1,7 @@
 import Type, { type TSchema } from 'typebox';
 import { describe, expect, test } from 'vitest';
 import { Reason } from '../../apis/web/dead-letters/filter.ts';
-import { readDelivery } from '../../consumer/deliveries.ts';
+import { readDelivery } from '../../consumer/broker/deliveries.ts';
 import { AttemptOutcome, type AttemptRecord } from '../../messages/attempt-record.ts';
 import { recordOf } from '../../messages/record.ts';
 import { MAX_BODY_BYTES, MAX_IN_LIST } from '../../messages/body.ts';

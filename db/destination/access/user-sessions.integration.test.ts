@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, queryOnce } from '../../../test/harness/databases.ts';
 import { createUserSessions, OpenTransactionError } from './user-sessions.ts';
 
-// `consumer/queries.integration.test.ts` tests sessions through the handlers that use them.
+// `consumer/pipeline/queries.integration.test.ts` tests sessions through the handlers that use them.
 
 test('a request leaves nothing to the next one on its connection, and keeps the limits of its pool', async () => {
   const { url, drop } = await createDatabase();

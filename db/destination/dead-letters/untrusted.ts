@@ -1,4 +1,4 @@
-// Remembers who published the dead letters that were refused for lack of trust. See consumer/untrusted.ts.
+// Remembers who published the dead letters that were refused for lack of trust. See consumer/broker/untrusted.ts.
 import { hash } from 'node:crypto';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
 import { change } from '../messages/change.ts';

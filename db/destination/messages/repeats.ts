@@ -1,4 +1,4 @@
-// Reruns a message with its current content. `consumer/late-attempts.ts` decides when a rerun is needed.
+// Reruns a message with its current content. `consumer/tables/late-attempts.ts` decides when a rerun is needed.
 import type { Attempt, KeptMessage, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
 import type { Pool, PoolClient } from '../../pool.ts';

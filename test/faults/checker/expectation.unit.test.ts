@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { messageOfOrder } from '../../../plugins/orders/source/outgoing.ts';
-import { createDecide } from '../../../consumer/outcome.ts';
+import { createDecide } from '../../../consumer/pipeline/outcome.ts';
 import { failureOf } from '../../../messages/failure.ts';
 import type { Message } from '../../../messages/message.ts';
 import { order } from '../../../plugins/orders/kind.ts';

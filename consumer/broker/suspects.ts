@@ -1,0 +1,163 @@
+import type { ConsumeMessage } from 'amqplib';
+import { claimedMessageId, parsedOf } from '../../messages/body.ts';
+import type { Lane } from '../../messages/lanes.ts';
+import { HEADERS, readCount, readTraceparent } from '../../rabbitmq/headers.ts';
+import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
+import type { Subscription } from '../../rabbitmq/subscription.ts';
+import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
+import type { Member, Properties, Trust } from './deliveries.ts';
+import { lacksTrust } from './untrusted.ts';
+
+/** `lane` selects the quarantine queue for suspects. `trust` lists the trusted RabbitMQ users. */
+interface Quarantine {
+  lane: Pick<Lane, 'name'>;
+  trust: Trust;
+}
+
+/** A delivery is suspected of crashing its consumer once it has been redelivered this many times. */
+const SUSPICIOUS_DELIVERIES = 2;
+
+/**
+ * True if a delivery may have crashed a consumer. The broker's delivery count is only a hint, because any crash or restart increments the
+ * count for all of that consumer's unacknowledged deliveries.
+ */
+const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
+  readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
+
+/** Caps the delivery count at one below the quarantine threshold. Not at 0, or `spareFromSuspicion` would miss that the broker's count is high. */
+function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
+  headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
+}
+
+/**
+ * Wraps a subscription to divert suspect deliveries to the lane's quarantine queue. Suspects aren't parsed, because parsing itself may have caused
+ * the crash. `onMoved` receives the number of deliveries moved. `isExplained` checks whether a lost connection caused the redeliveries.
+ */
+export function withoutSuspects(
+  subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
+  publish: Publish,
+  onMoved: (deliveries: number) => void,
+  quarantine: Quarantine & { isExplained?: () => Promise<boolean> },
+): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
+  return {
+    async next(...wanted) {
+      for (;;) {
+        const deliveries = await subscription.next(...wanted);
+        if (deliveries.some(isSuspect) && (await quarantine.isExplained?.())) deliveries.forEach(lowerCount);
+        const suspects = deliveries.filter(isSuspect);
+        if (suspects.length === 0) return deliveries;
+        await publish(suspects.map((delivery) => inQuarantine(delivery, quarantine)));
+        subscription.acknowledge(suspects);
+        onMoved(suspects.length);
+        const others = deliveries.filter((delivery) => !suspects.includes(delivery));
+        if (others.length > 0) return others;
+      }
+    },
+    acknowledge: (deliveries) => subscription.acknowledge(deliveries),
+    fail: (error) => subscription.fail(error),
+  };
+}
+
+/**
+ * Republishes deliveries that are one requeue away from quarantine, to reset their delivery count. Call this before deliberately closing a
+ * subscription. The count doesn't distinguish requeues from crashes, so two restarts or outages would otherwise quarantine healthy messages.
+ */
+export async function spareFromSuspicion(
+  subscription: Pick<Subscription, 'cancel' | 'acknowledge'>,
+  publish: Publish,
+  quarantine: Quarantine,
+): Promise<void> {
+  const isNext = (delivery: ConsumeMessage) =>
+    !isSuspect(delivery) && readCount(delivery.properties.headers, HEADERS.deliveries) === SUSPICIOUS_DELIVERIES - 1;
+  // A copy cannot keep the name of an untrusted user, but the quarantine can.
+  const needsUser = (one: ConsumeMessage) => one.properties.userId !== undefined && lacksTrust(one, quarantine.trust);
+  const endangered = subscription.cancel().filter((one) => isNext(one) && !needsUser(one));
+  if (endangered.length === 0) return;
+  await publish(endangered.map((delivery) => copyInLane(delivery, quarantine)));
+  subscription.acknowledge(endangered);
+}
+
+export function copyInLane(raw: ConsumeMessage, { lane, trust }: Quarantine): Publication {
+  const { properties, content } = raw;
+  // Fall back to the ID in the body. Otherwise, the publisher would generate an ID that doesn't match.
+  const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Properties;
+  const traceparent = readTraceparent(headers);
+  // We republish as the consumer's own user, so make sure that an untrusted version or ticket doesn't become trusted.
+  const mayVouch = type === TICKET_TYPE ? trust.sources.has(userId) : !lacksTrust(raw, trust);
+  const counts = [HEADERS.members, HEADERS.issued, HEADERS.version, HEADERS.walk, HEADERS.rerun, HEADERS.released];
+  return {
+    ...{ exchange: '', routingKey: laneQueue(lane.name), mandatory: true, body: content },
+    ...(mayVouch && { userId: trust.user }),
+    ...(typeof type === 'string' && { type }),
+    ...(typeof messageId === 'string' && { messageId }),
+    headers: {
+      ...Object.fromEntries(counts.map((name) => [name, readCount(headers, name)])),
+      ...(traceparent && { traceparent }),
+      [HEADERS.redelivered]: 1,
+    },
+  };
+}
+
+const quarantined = (original: Properties, body: Buffer, { lane, trust }: Quarantine): Publication => ({
+  exchange: '',
+  routingKey: quarantineQueue(lane.name),
+  mandatory: true,
+  userId: trust.user,
+  headers: { [HEADERS.original]: JSON.stringify(original) },
+  body,
+});
+
+function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quarantine): Publication {
+  const { type, messageId, userId, headers } = properties as Properties;
+  const { traceparent, version, walk, rerun, issued, released } = headers ?? {};
+  const original = { type, messageId, userId, headers: { traceparent, version, walk, rerun, issued, released } };
+  return quarantined(original, content, quarantine);
+}
+
+/** Builds a quarantine ticket for some of a delivery's messages. If they may have crashed a consumer, it is marked as a redelivery. */
+export function ticketInQuarantine(
+  members: readonly Member[],
+  quarantine: Quarantine,
+  mayHaveCrashed = false,
+): Publication {
+  const { isForeign, lease } = members[0] ?? {};
+  const ticket = quarantined(
+    { type: TICKET_TYPE, headers: { lease }, ...(!isForeign && { userId: quarantine.trust.user }) },
+    Buffer.from(JSON.stringify(members.map(({ messageId: id, cycle, attempt }) => ({ id, cycle, attempt })))),
+    quarantine,
+  );
+  return mayHaveCrashed ? { ...ticket, headers: { ...ticket.headers, [HEADERS.redelivered]: 1 } } : ticket;
+}
+
+/** Quarantines one message separately, to find out which member of a delivery crashes consumers. */
+export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publication {
+  const { messageId, message, issued } = member;
+  if (!message) return ticketInQuarantine([member], quarantine);
+  const { kind, traceparent, version } = message;
+  const headers = {
+    traceparent,
+    issued,
+    version: version?.number,
+    walk: Number(version?.isWalk),
+    rerun: version?.rerun,
+  };
+  const original = { type: kind, messageId, headers, ...(version && { userId: quarantine.trust.user }) };
+  return quarantined(original, message.body() ?? Buffer.alloc(0), quarantine);
+}
+
+/** Reconstructs the original delivery from its quarantined form, and marks it as redelivered. */
+export function originalOf(delivery: ConsumeMessage, { sources }: Trust): ConsumeMessage {
+  const { headers, userId } = delivery.properties as Properties;
+  const text = headers?.[HEADERS.original];
+  const original = typeof text === 'string' ? (JSON.parse(text) as Properties) : {};
+  // Anyone could forge this header, so only honor its user ID if the publisher is trusted. Otherwise, the publisher takes that
+  // user's place if trusting it would be enough, as with the previous user of the consumers.
+  if (!sources.has(userId))
+    original.userId = original.userId === userId || sources.has(original.userId) ? userId : undefined;
+  return {
+    ...delivery,
+    fields: { ...delivery.fields, redelivered: true },
+    properties: { headers: {}, ...original } as unknown as ConsumeMessage['properties'],
+  };
+}

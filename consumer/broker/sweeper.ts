@@ -1,0 +1,101 @@
+import { readLanes } from '../../db/destination/lanes.ts';
+import { forgetBodies } from '../../db/destination/messages/bodies.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import { forgetChunks } from '../../tables/copy/chunks.ts';
+import { sweepOverdue } from '../../db/destination/messages/messages.ts';
+import { forgetUntrusted } from '../../db/destination/dead-letters/untrusted.ts';
+import type { Pool } from '../../db/pool.ts';
+import { PRIMARY_LANE } from '../../messages/lanes.ts';
+import { recordLastAttempts } from '../../messages/record.ts';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
+import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
+import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { type PublishContext, ticketsOf } from '../pipeline/after-settling.ts';
+import type { ConsumerMetrics } from '../observers/metrics.ts';
+
+/** Maximum time to keep a stored message's body in case its consumer crashed before publishing, in milliseconds. */
+const LONGEST_KEPT = 60 * 60_000;
+/** Minimum milliseconds between cleanups. */
+const CLEANUP_INTERVAL = 10 * 60_000;
+
+interface SweeperContext extends PublishContext {
+  pool: Pool;
+  publishing: BrokerConnection;
+  interval: number;
+  overdue: number;
+  /** Used instead of `overdue` for lanes with a backlog inside a consumer, which queue depth does not reflect. */
+  overdueInBacklog: number;
+  /** How long the attempt log keeps a record, in milliseconds. */
+  ttl: number;
+  logger: Logger;
+  metrics: ConsumerMetrics;
+}
+
+/**
+ * Recovers messages whose ticket was lost. Every `interval` ms, publishes new tickets for messages more than `overdue` ms late, unless the
+ * lane's state accounts for the delay. Each message's last attempt is recorded first, in case the consumer crashed before recording it.
+ */
+export const sweeperTask = (context: SweeperContext): Task => ({
+  name: 'sweeper',
+  interval: context.interval,
+  waitsFirst: true,
+  warning: 'the search for overdue messages failed and will be repeated',
+  async runOnce() {
+    const late = await findLateKinds(context);
+    if (late === undefined) return undefined;
+    let swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
+    if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.skipped);
+    return swept >= MAX_NAMED ? { nextIn: 0 } : undefined;
+  },
+});
+
+/** Deletes bodies and chunks left behind by crashed consumers. `ttl` is the attempt log's TTL. */
+export function leftoversTask(pool: Pool, ttl: number): Task {
+  const kept = Math.min(LONGEST_KEPT, ttl);
+  return {
+    name: 'leftovers',
+    interval: Math.max(CLEANUP_INTERVAL, kept),
+    waitsFirst: true,
+    warning: 'deleting bodies that are no longer needed failed and will be repeated',
+    runOnce: (stop) =>
+      forgetBodies(pool, kept, stop)
+        .then(() => forgetChunks(pool))
+        .then(() => forgetUntrusted(pool)),
+  };
+}
+
+/** Resolves with the number of messages that got a new ticket. */
+async function sweep(context: SweeperContext, overdue: number, except: readonly string[]): Promise<number> {
+  const swept = await sweepOverdue(context.pool, { overdue, limit: MAX_NAMED, except }, async (messages) => {
+    await recordLastAttempts(messages, context);
+    await context.publish(ticketsOf(messages, context));
+  });
+  context.metrics.swept.inc(swept);
+  if (swept > 0) context.logger.warn({ messages: swept }, 'published new tickets for overdue messages');
+  return swept;
+}
+
+/**
+ * Finds kinds whose messages are overdue for a good reason, such as a backlog. Sweeping them would issue a second ticket and let two
+ * consumers run the same attempt. Resolves with undefined if the primary lane has quarantined messages, since those could be of any kind.
+ */
+async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
+  /** Kinds not to sweep: their lane is paused or held, has a long queue or quarantined messages, or belongs to another config. */
+  const skipped: string[] = [];
+  const inBacklog: string[] = [];
+  for (const lane of lanes.all.keys()) {
+    const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
+    const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
+    if (hasSuspects && lane === PRIMARY_LANE) return undefined;
+    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) skipped.push(...lanes.namesIn(lane));
+  }
+  for (const { name, pausedAt, service, sinceBacklog, kinds } of await readLanes(pool)) {
+    if (!lanes.all.has(name)) skipped.push(...lanes.unknownAmong(kinds));
+    else if (pausedAt || service) skipped.push(...lanes.namesIn(name));
+    // A recently cleared backlog still counts, because its last message may not have finished.
+    else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.namesIn(name));
+  }
+  return { skipped, inBacklog };
+}

@@ -1,0 +1,308 @@
+import { setMaxListeners } from 'node:events';
+import type { UserSession } from '../../db/destination/access/user-sessions.ts';
+import type { Wrap } from '../../messages/around.ts';
+import { contentOf, maskOfMessage } from '../../messages/content.ts';
+import { failureOf, refuseError, requestedDelay, TransientError, unavailableService } from '../../messages/failure.ts';
+import {
+  type Collector,
+  collectFollowUps,
+  refuseLateSend,
+  type Sending,
+  sendingOf,
+  withFollowUps,
+} from '../../messages/follow-ups.ts';
+import type { Send } from '../../messages/send.ts';
+import { type GroupHold, groupHoldOf } from '../../messages/group-hold.ts';
+import { timeoutOf } from '../../messages/job-options.ts';
+import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
+import { type Log, MessageLog } from '../../messages/log.ts';
+import type { Attempt, Content, Deletion, Message, Outcome } from '../../messages/message.ts';
+import { NO_SERVICES, type Services } from '../../messages/services.ts';
+import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../../messages/steps.ts';
+import { follow } from '../../runtime/abort.ts';
+import { setDeadline } from '../../runtime/debugger.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { rememberingLast } from '../../runtime/remembering.ts';
+import { ALL_SINKS } from '../../tables/copy/write.ts';
+import { createNumberWarnings } from './number-warnings.ts';
+import { DestinationOutageError } from '../outage/hold.ts';
+import type { Decide } from './outcome.ts';
+
+/** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
+export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | undefined;
+
+/** Connects a handler to whoever watches it. */
+export interface Job {
+  /** Aborts the handler's signal. Unlike an interruption, this waits for the handler to end. */
+  canceled: AbortController;
+  onProgress: (fraction: number) => void;
+}
+
+export interface HandlerOptions {
+  kinds: Kinds;
+  /** Handler timeout in milliseconds, for kinds without their own. A timeout counts as a transient error. */
+  timeout: number;
+  /** Aborts running handlers. Aborted attempts are not counted. */
+  cutOff: AbortSignal;
+  /** Called when a leased message's handler starts. The returned signal aborts the handler, like `cutOff`. */
+  startLease?: (messageId: string, timeout?: number) => AbortSignal;
+  jobOf?: (messageId: string) => Job | undefined;
+  decide: Decide;
+  /** Opens a database session for one attempt. When `signal` aborts, queries that are still waiting for a connection are canceled. */
+  openSession: (signal: AbortSignal) => UserSession;
+  /** Checks whether the destination database is responding. */
+  isAnswering: () => Promise<boolean>;
+  /** Tracks handlers that outlive their attempt and may still call an external service. */
+  strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
+  /** Called when a handler times out, before its attempt fails. `working` settles when the handler ends. */
+  onTimeout?: (message: Message, working: Promise<unknown>) => void;
+  /** Determines which kinds a handler can send as follow-ups. Defaults to all configured kinds. */
+  sending?: Sending;
+  services?: Services | undefined;
+  wrap?: Wrap | undefined;
+  logger: Logger;
+}
+
+/**
+ * Returns a function that runs a message's handler. For throughput, synchronous handlers don't allocate a promise. For async handlers, the
+ * promise rejects with a `DestinationOutageError` if the destination stops responding to the handler's queries.
+ */
+export function createHandlers(options: HandlerOptions) {
+  const { kinds, timeout, cutOff, decide, logger, wrap, sending = sendingOf(kinds), services = NO_SERVICES } = options;
+  const joinDeadline = createDeadlines(timeout, [cutOff]);
+  const deadlinesOfLeases = new WeakMap<AbortSignal, typeof joinDeadline>();
+  const joinDeadlineOf = (lost: AbortSignal) => {
+    const join = deadlinesOfLeases.get(lost) ?? createDeadlines(timeout, [cutOff, lost]);
+    deadlinesOfLeases.set(lost, join);
+    return join();
+  };
+  const warnOfNumbers = createNumberWarnings(logger);
+  let turns = 0;
+
+  const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
+    let outcome: Outcome;
+    if (deletion) {
+      refuseError(value, 'onDelete');
+      outcome = { state: 'deleted', kind, deletion };
+    } else outcome = isStepDone(value) ? progressed(message, value) : ALL_SINKS.of(kind).accept(kind, value);
+    if (sent) outcome = withFollowUps(outcome, sent.followUps);
+    return attemptOf(message, outcome, performance.now() - startedAt, turn);
+  };
+  const failed = ({ message, startedAt, lost }: Run, error: unknown): End => {
+    if (cutOff.aborted || lost?.aborted) return undefined;
+    const hold = holdOf(message, error);
+    const service = unavailableService(error);
+    if (service !== undefined) {
+      const unavailable = maskOfMessage(message, kinds)?.(service) ?? service;
+      return hold ? { unavailable, holdsGroup: true } : { unavailable };
+    }
+    const outcome = decide(message, failureOf(error), requestedDelay(error));
+    const attempt = attemptOf(message, outcome, performance.now() - startedAt);
+    return hold ? { ...attempt, hold } : attempt;
+  };
+  const wait = async (run: Run, working: Promise<unknown>): Promise<End> => {
+    const { deadline } = run;
+    try {
+      const value = await Promise.race([working, deadline.aborted]);
+      if (run.session) await Promise.race([run.session.finish(), deadline.aborted]);
+      return succeeded(run, value);
+    } catch (error) {
+      if (deadline.signal.aborted && run.kind.onDelete && run.message.version)
+        options.strays?.watch(run.message, working, timeout);
+      if (error instanceof DestinationOutageError) throw error;
+      const hasTimedOut = deadline.signal.aborted && !cutOff.aborted && !run.lost?.aborted;
+      if (hasTimedOut && run.pendingQueries > 0 && !(await options.isAnswering()))
+        throw new DestinationOutageError(
+          `the destination database did not answer a handler within ${timeoutOf(run.kind) ?? timeout} ms`,
+        );
+      if (hasTimedOut) options.onTimeout?.(run.message, working);
+      return failed(run, error);
+    } finally {
+      leave(run);
+    }
+  };
+
+  return function runHandler(message: Message): End | Promise<End> {
+    const ownTimeout = timeoutOf(kinds.get(message.kind));
+    const lost = message.placement && options.startLease?.(message.messageId, ownTimeout);
+    if (cutOff.aborted || lost?.aborted) return undefined;
+    const content = contentOf(message, kinds);
+    if ('unreadable' in content)
+      return attemptOf(message, decide(message, { kind: 'invalid_message', message: content.unreadable }));
+    const { kind } = content;
+    if ('message' in content && content.withLongNumbers) {
+      warnOfNumbers(kind, content.withLongNumbers);
+      // Check for long numbers only once per message, because the handler may mutate the data before later steps run.
+      content.withLongNumbers = undefined;
+    }
+    const deletion = 'deletion' in content ? content.deletion : undefined;
+    if (deletion && !kind.onDelete) return attemptOf(message, { state: 'deleted', kind, deletion });
+    const joinOwn = ownTimeout && createDeadlines(ownTimeout, lost ? [cutOff, lost] : [cutOff]);
+    const deadline = joinOwn ? joinOwn() : lost ? joinDeadlineOf(lost) : joinDeadline();
+    const job = options.jobOf?.(message.messageId);
+    // Both signals end with the attempt, so the listeners need no release.
+    const { signal } = job ? follow(deadline.signal, job.canceled.signal) : deadline;
+    if (job) setMaxListeners(0, signal);
+    turns += 1;
+    const run: Run = {
+      message,
+      kind,
+      deletion,
+      deadline,
+      lost,
+      turn: turns,
+      startedAt: performance.now(),
+      pendingQueries: 0,
+      session: undefined,
+      sent: undefined,
+      hasEnded: false,
+    };
+    const query: JobContext['query'] = (text, values) => {
+      run.pendingQueries += 1;
+      run.session ??= options.openSession(signal);
+      if (run.hasEnded) run.session.end();
+      return run.session.query<never>(text, values).finally(() => (run.pendingQueries -= 1));
+    };
+    const send: Send = (child, data, given) =>
+      run.hasEnded
+        ? refuseLateSend(message, child, logger)
+        : (run.sent ??= collectFollowUps(message, sending)).send(child, data, given);
+    const { messageId, progress, version } = message;
+    const attempt = nextAttempt(message, progress);
+    const results = progress?.results ?? {};
+    const log = new MessageLog(logger, message);
+    let working: unknown;
+    try {
+      const report = job ? progressOf(job, log) : ignoreProgress;
+      const about: JobContext = version
+        ? { messageId, attempt, results, signal, query, log, send, services, progress: report, version: version.number }
+        : { messageId, attempt, results, signal, query, log, send, services, progress: report };
+      if ('message' in content && content.metadata) Object.assign(about, content.metadata);
+      working = wrap ? callWrapped(wrap, message, content, about) : callHandler(content, about);
+      // Use the async path for thenables (from query builders or promise libraries), and for handlers that may have unawaited queries.
+      if (run.session || typeof (working as Partial<Promise<unknown>> | undefined)?.then === 'function')
+        working = Promise.resolve(working);
+      if (!(working instanceof Promise)) return succeeded(run, working);
+    } catch (error) {
+      return failed(run, error);
+    } finally {
+      if (!(working instanceof Promise)) leave(run);
+    }
+    return wait(run, working);
+  };
+}
+
+type Readable = Exclude<Content, { unreadable: string }>;
+
+const callHandler = (content: Readable, context: JobContext): unknown =>
+  'deletion' in content
+    ? content.kind.onDelete?.(content.deletion.keyData ?? content.deletion.key, context)
+    : content.kind.handle(content.message, context);
+
+/** A separate function, because a closure in `runHandler` would cost an allocation even without a wrapper. */
+const callWrapped = (wrap: Wrap, message: Message, content: Readable, context: JobContext): unknown =>
+  wrap('deletion' in content ? 'onDelete' : 'handle', [{ message, context }], () => callHandler(content, context));
+
+/** The state of a running handler. */
+interface Run {
+  message: Message;
+  kind: AnyKind;
+  deletion: Deletion | undefined;
+  deadline: ReturnType<ReturnType<typeof createDeadlines>>;
+  /** Aborted if the message's lease is lost. */
+  lost: AbortSignal | undefined;
+  turn: number;
+  startedAt: number;
+  pendingQueries: number;
+  /** Opened by the first query. */
+  session: UserSession | undefined;
+  /** Created by the first call to `send`. */
+  sent: Collector | undefined;
+  hasEnded: boolean;
+}
+
+const ignoreProgress = () => undefined;
+
+/** An invalid fraction, such as that of 0 / 0, is only logged, because it must not cost hours of work. */
+function progressOf({ onProgress }: Job, log: Log): JobContext['progress'] {
+  let hasWarned = false;
+  return (fraction) => {
+    const rounded = typeof fraction === 'number' ? Math.round(fraction * 10_000) / 10_000 : NaN;
+    if (rounded >= 0 && rounded <= 1) onProgress(rounded);
+    else if (!hasWarned) {
+      hasWarned = true;
+      log.warn(`ignoring progress(${rounded}). Pass a number from 0 to 1`);
+    }
+  };
+}
+
+function leave(run: Run): void {
+  run.hasEnded = true;
+  run.session?.end();
+  run.deadline.leave();
+}
+
+/** Returns the hold that a handler's error requests for the message's group. Returns undefined if it requests none or the message has no group. */
+export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
+  const hold = placement?.group ? groupHoldOf(error) : undefined;
+  const mask = content && 'kind' in content ? content.mask : undefined;
+  return mask && hold?.service !== undefined ? { service: mask(hold.service) } : hold;
+}
+
+export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number, turn?: number): Attempt => ({
+  message,
+  outcome,
+  endedAt: dateOf(Date.now()),
+  durationMs,
+  turn,
+});
+const dateOf = rememberingLast((time: number) => new Date(time));
+
+const progressed = ({ cycle, attempt, progress }: Message, { step, result, delay }: StepDone): Outcome => ({
+  state: 'waiting',
+  delay,
+  // If the step has to run again, `result` is undefined and JSON serialization drops it.
+  progress: { results: { ...progress?.results, [step]: result }, step, cycle, attempt: attempt + 1 },
+});
+
+/**
+ * Returns a function that acquires a shared deadline. Handlers that start in the same event loop iteration share one timer, because a timer
+ * per message would be expensive.
+ */
+function createDeadlines(timeout: number, interruptions: readonly AbortSignal[]) {
+  setMaxListeners(0, ...interruptions);
+  const open = () => {
+    const late = new AbortController();
+    const timer = setDeadline(() => late.abort(), timeout);
+    const { signal, release } = follow(late.signal, ...interruptions);
+    // Every handler may add a listener to this signal, for example through `fetch`.
+    setMaxListeners(0, signal);
+    const aborted = new Promise<never>((_, reject) => {
+      const abort = () => reject(new TransientError(`no result after ${timeout} ms`));
+      signal.addEventListener('abort', abort, { once: true });
+    });
+    aborted.catch(() => undefined);
+    // Reference count: one for the current event loop iteration, plus one per handler.
+    let users = 1;
+    const leave = () => {
+      users -= 1;
+      if (users > 0) return;
+      clearTimeout(timer);
+      release();
+    };
+    return { signal, aborted, join: () => (users += 1), leave };
+  };
+  let current: ReturnType<typeof open> | undefined;
+  return () => {
+    if (!current) {
+      const opened = open();
+      current = opened;
+      setImmediate(() => {
+        current = undefined;
+        opened.leave();
+      });
+    }
+    current.join();
+    return current;
+  };
+}

@@ -1,0 +1,85 @@
+import pLimit from 'p-limit';
+import { createStorePool } from '../../db/destination/pool.ts';
+import { jobsOf } from '../../db/destination/sinks/store/jobs.ts';
+import { type StoreOptions, storeSome } from '../../db/destination/sinks/store/transaction.ts';
+import { failureOf, LONGEST_MESSAGE, LONGEST_STACK, requestedDelay, storableError } from '../../messages/failure.ts';
+import { hasStore } from '../../messages/message-kind.ts';
+import type { Attempt } from '../../messages/message.ts';
+import { ALL_SINKS } from '../../tables/copy/write.ts';
+import { holdOf } from './handlers.ts';
+import type { OutageHold } from '../outage/hold.ts';
+import type { Decide } from './outcome.ts';
+
+/** Maximum connections per lane for running `store`. Connections are opened on demand. */
+const STORE_CONNECTIONS = 3;
+const JOBS_PER_CONNECTION = 20;
+const SECOND_ERROR = '\nThen storeDead failed: ';
+
+/** Whether the kind's `store`, `storeMany`, `storeDeletion` or `storeDead` must run to complete this attempt. */
+export const needsStore = ({ message: { content }, outcome, hasStoreDeadFailed }: Attempt): boolean =>
+  (outcome.state === 'stored' && hasStore(outcome.kind)) ||
+  (outcome.state === 'deleted' && outcome.kind.storeDeletion !== undefined) ||
+  (outcome.state === 'dead' &&
+    !hasStoreDeadFailed &&
+    content !== undefined &&
+    'message' in content &&
+    content.kind.storeDead !== undefined);
+
+/** Returns what an attempt becomes if one of those functions fails. A dead letter stays one, and gets both errors. */
+export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Decide): Attempt {
+  const { message, outcome } = attempt;
+  const failed = decide(message, failureOf(thrown), requestedDelay(thrown));
+  if (outcome.state !== 'dead')
+    return { ...attempt, outcome: failed, endedAt: new Date(), hold: holdOf(message, thrown) };
+  const errors = [outcome.error, failed.error];
+  const join = (part: 'message' | 'stack', longest: number) =>
+    errors
+      .map((one) => storableError(one?.[part] ?? one?.message ?? '', longest / 2 - SECOND_ERROR.length))
+      .join(SECOND_ERROR);
+  const error = {
+    kind: outcome.error.kind,
+    message: join('message', LONGEST_MESSAGE),
+    stack: join('stack', LONGEST_STACK),
+  };
+  return { ...attempt, outcome: { ...outcome, error }, hasStoreDeadFailed: true };
+}
+
+/** Runs `store` callbacks on a per-lane pool, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
+export function openStores(
+  url: string,
+  name: string,
+  context: Omit<StoreOptions, 'onFailure' | 'sinks'> & { hold: OutageHold; decide: Decide; concurrency: number },
+) {
+  const { hold, decide, cutOff, timeout, logger } = context;
+  const max = Math.min(STORE_CONNECTIONS, context.concurrency);
+  const pool = createStorePool(url, { name, logger, max }, timeout);
+  const inTurn = pLimit(max);
+
+  return {
+    /**
+     * Resolves with the settled and the failed attempts. The caller must settle the failed ones. Attempts in neither list were interrupted
+     * or already settled by another process. Rejects with a `DestinationOutageError` on an outage.
+     */
+    async run(attempts: readonly Attempt[]): Promise<{ settled: Attempt[]; failed: Attempt[] }> {
+      const queue = jobsOf(attempts);
+      const settled: Attempt[] = [];
+      const failed: Attempt[] = [];
+      const onFailure = (attempt: Attempt, error: unknown) =>
+        void failed.push(afterFailedStore(attempt, error, decide));
+      const hasWork = () => queue.length > 0 && !cutOff.aborted;
+      const transact = () =>
+        hasWork() ? hold(() => storeSome(pool, queue, { ...context, sinks: ALL_SINKS, onFailure })) : [];
+      const work = async () => {
+        while (hasWork()) settled.push(...(await inTurn(transact)));
+      };
+      // A few jobs need only one connection, but splitting a failed batch can turn them into many.
+      while (hasWork() && queue.length <= JOBS_PER_CONNECTION) settled.push(...(await inTurn(transact)));
+      const workers = Array.from({ length: Math.min(max, Math.ceil(attempts.length / JOBS_PER_CONNECTION)) }, work);
+      await Promise.allSettled(workers);
+      await Promise.all(workers);
+      return { settled, failed };
+    },
+    close: () => pool.end(),
+  };
+}
+export type Stores = Pick<ReturnType<typeof openStores>, 'run'>;
