@@ -55,6 +55,8 @@ export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> {
    * to list kinds that are used in source tables.
    */
   kinds?: readonly OfKind[];
+  /** Set this to false to run on PostgreSQL alone. Attached tables, `from`, the publisher and Kafka need RabbitMQ. */
+  broker?: boolean | undefined;
   /** Source APIs by name. */
   sources?: Readonly<Record<string, Source<OfKind>>>;
   /** Starts your application, and returns what handlers get as `services`. Only consumers call it, once, before their first attempt. */
@@ -91,6 +93,7 @@ export interface Config {
 
 const OPTIONS = [
   'kinds',
+  'broker',
   'sources',
   'services',
   'around',
@@ -108,7 +111,7 @@ type Rule = (kinds: readonly AnyKind[], sources: Config['sources']) => string[];
 /** Validates a config and fills in defaults. Throws a `ConfigurationError` that lists all errors. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
-  const { notify = [], keep, services, around } = definition;
+  const { notify = [], keep, broker, services, around } = definition;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
@@ -132,7 +135,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...warningsOfTables(given),
   ];
   return {
-    kinds: new KindsByName(kindsOf(...kinds), keep),
+    kinds: new KindsByName(kindsOf(...kinds), { keep, broker }),
     sources,
     ...(services && { services }),
     ...(around && { around }),

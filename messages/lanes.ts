@@ -1,5 +1,5 @@
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { type AnyKind, type Kinds, namesOf, needsSendOrder, primaryKindOf } from './message-kind.ts';
+import { type AnyKind, hasBroker, type Kinds, namesOf, needsSendOrder, primaryKindOf } from './message-kind.ts';
 import { faultOfKind, faultOfSharing, type Limits, limitsOf, optionsOfLane } from './lane-options.ts';
 
 export type { Limits, Rate } from './lane-options.ts';
@@ -44,6 +44,8 @@ export const PRIMARY_LANE = 'primary';
 export interface Lanes {
   /** Keyed by lane name, with `primary` first. */
   all: ReadonlyMap<string, Lane>;
+  /** Set if all messages wait in the scheduler, whatever their kind. */
+  schedulesAll?: boolean;
   /** Returns the kind's lane name. */
   of: (kind: string) => string;
   kindsIn: (lane: string) => string[];
@@ -73,6 +75,7 @@ export function lanesOf(kinds: Kinds): Lanes {
   const all = new Map([...names].map((name) => [name, laneOf(name, using(name))]));
   return {
     all,
+    schedulesAll: !hasBroker(kinds),
     of: (kind) => nameOf(kinds.get(kind)),
     kindsIn: (lane) => using(lane).map(({ name }) => name),
     namesIn: (lane) => using(lane).flatMap(namesOf),

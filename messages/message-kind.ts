@@ -272,14 +272,24 @@ export const NAMED = rule(KIND_OR_NAME.expected, (value) =>
 export type Kinds = ReadonlyMap<string, AnyKind> & {
   /** The config's `keep` option. */
   readonly keep?: ProjectKeepOptions | 'forever' | undefined;
+  /** The config's `broker` option. */
+  readonly broker?: boolean | undefined;
 };
+
+/** Only code that assembles a process may ask this. All other code gets an object that works either way. */
+export const hasBroker = (kinds: Kinds): boolean => kinds.broker !== false;
 
 export class KindsByName extends Map<string, AnyKind> {
   readonly keep: Kinds['keep'];
+  readonly broker: Kinds['broker'];
 
-  constructor(entries: Iterable<readonly [string, AnyKind]> = [], keep?: Kinds['keep']) {
+  constructor(
+    entries: Iterable<readonly [string, AnyKind]> = [],
+    { keep, broker }: Pick<Kinds, 'keep' | 'broker'> = {},
+  ) {
     super(entries);
     this.keep = keep;
+    this.broker = broker;
   }
 
   override get(name: string): AnyKind | undefined {
@@ -290,7 +300,7 @@ export class KindsByName extends Map<string, AnyKind> {
 export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kinds =>
   new KindsByName(
     [...kinds].map(([name, kind]) => [name, change(kind)]),
-    kinds.keep,
+    kinds,
   );
 
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];

@@ -108,6 +108,7 @@ export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, a
 
 /** Whether all readable messages of a kind use the scheduler. */
 export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
+  if (lanes.schedulesAll) return true;
   const lane = lanes.all.get(lanes.of(kind.name));
   if (lane && (hasTotal(lane) || lane.hasPriorities)) return true;
   // Long jobs can fill a limited lane for hours, and the broker would not let the deliveries of other kinds wait that long.

@@ -64,7 +64,7 @@ test('an order whose row was deleted is described by its records', () => {
 });
 
 test('a message that retention has deleted is unknown, even if its records still exist', () => {
-  const kinds = new KindsByName(kindsOf(order), { stored: '2m' });
+  const kinds = new KindsByName(kindsOf(order), { keep: { stored: '2m' } });
   expect(details({ kinds, records: [record(1, 121, 'succeeded')] })).toBeUndefined();
   expect(details({ kinds, records: [record(1, 119, 'succeeded')] })).toBeDefined();
 });

@@ -4,7 +4,7 @@ import type pg from 'pg';
 import { idOfName } from '../../../messages/body.ts';
 import { CodedError } from '../../../runtime/errors.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { hasRow, inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
+import { type Database, hasRow, inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
 import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../same-database.ts';
 import { noteLoss } from './losses.ts';
 
@@ -107,6 +107,12 @@ export async function examinePairing(client: pg.ClientBase, markers: Markers): P
   else if (marking === 'other' && (stored || (await hasRow(client, WAS_USED))))
     reason = 'the broker belongs to another destination database, and this one would take its messages';
   return { stored, marker, marking, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
+}
+
+/** Whether a broker may hold messages for this destination. Inside a transaction, the answer holds until it ends. */
+export async function usesBroker(database: Database): Promise<boolean> {
+  await database.query(`select pg_advisory_xact_lock_shared(hashtextextended('ingestion.pairing', 0))`);
+  return hasRow(database, 'select from ingestion.pairing');
 }
 
 const whileLocked = <T>(

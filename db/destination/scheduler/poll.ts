@@ -117,6 +117,11 @@ export const HAS_WORK = `(
   or (select true from ingestion.line where lane = l.name collate "C" and lease is not null and until < now() order by group_key limit 1)
 ) is true`;
 
+/** Makes the consumers of these lanes poll, as `sendIn` does. A failure costs only a second, because they also check for work regularly. */
+export async function notifyLanes(pool: Pool, lanes: Iterable<string>): Promise<void> {
+  await pool.query(`select pg_notify('ingestion_sent', lane) from unnest($1::text[]) lane`, [[...new Set(lanes)]]);
+}
+
 /** Reads the database clock. Only needed before the first poll, because each poll returns the time. */
 export async function readClock(pool: Pool): Promise<Date> {
   const [row] = await rowsOf<{ now: Date }>(pool, 'select clock_timestamp() as now');
