@@ -284,6 +284,7 @@ services:
     environment:
       <<: *process-environment
       ENDPUT_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
+      DESTINATION_CONNECTIONS: ${DESTINATION_CONNECTIONS:-}
       RABBITMQ_PREVIOUS_PREFIX: ${RABBITMQ_PREVIOUS_PREFIX:-}
       MIGRATE: ${MIGRATE:-}
       ATTEMPT_LOG_URL: mongodb://mongo:27017/attempt_log
@@ -329,6 +330,7 @@ services:
     environment:
       <<: *process-environment
       ENDPUT_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
+      DESTINATION_CONNECTIONS: ${DESTINATION_CONNECTIONS:-}
       RABBITMQ_PREVIOUS_PREFIX: ${RABBITMQ_PREVIOUS_PREFIX:-}
       MIGRATE: ${MIGRATE:-}
       ATTEMPT_LOG_URL: mongodb://mongo:27017/attempt_log

@@ -13,6 +13,7 @@ import { ConfigurationError, parseDuration, parseDurations, readConfiguration } 
 import { PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import {
   attemptLogSettings,
+  BUDGETS,
   consumerSettings,
   databaseSettings,
   destinationSettings,
@@ -65,6 +66,7 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
     stopTimeout: parseDuration(settings.STOP_TIMEOUT),
     http: { host: settings.HTTP_HOST, port: settings.CONSUMER_HTTP_PORT, allowedOrigins: listOrigins(settings) },
     destinationUrl: settings.DESTINATION_DATABASE_URL,
+    destinationConnections: settings.DESTINATION_CONNECTIONS ?? BUDGETS.consumer,
     migrates: settings.MIGRATE === 'on',
     attemptLogUrl: settings.ATTEMPT_LOG_URL,
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),

@@ -6,6 +6,7 @@ import { parseDuration, readConfiguration } from '../../runtime/configuration.ts
 import { deskFolder } from '../../runtime/data-folder.ts';
 import {
   attemptLogSettings,
+  BUDGETS,
   databaseSettings,
   destinationSettings,
   processSettings,
@@ -51,6 +52,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     prefixes: { prefix: settings.RABBITMQ_PREFIX, previous: settings.RABBITMQ_PREVIOUS_PREFIX },
     maxAttempts: settings.MAX_ATTEMPTS,
     destinationUrl: settings.DESTINATION_DATABASE_URL,
+    destinationConnections: settings.DESTINATION_CONNECTIONS ?? BUDGETS.web,
     migrates: settings.MIGRATE === 'on',
     attemptLogUrl: settings.ATTEMPT_LOG_URL,
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
