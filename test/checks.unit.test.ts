@@ -23,7 +23,9 @@ test('make check formats and lints the changed files, and everything once the ru
   expect(checksOf(['eslint.config.js'])).toBe(ALL_CHECKS);
 });
 
-test.skipIf(!findOnPath('git'))('changed files are those that a branch has committed, edited or added', () => {
+const skipped = findOnPath('git') ? '' : ' (SKIPPED: git is not installed)';
+
+test.skipIf(skipped)(`changed files are those that a branch has committed, edited or added${skipped}`, () => {
   const cwd = mkdtempSync(join(tmpdir(), 'changed-files-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   // Inside a hook of git, its variables would lead to the real repository.

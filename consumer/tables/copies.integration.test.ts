@@ -310,7 +310,9 @@ test('COPY stores the same values, and leaves tables that already have the rows 
   ]);
 });
 
-test('amounts of money are the same in a destination with another locale', async ({ skip }) => {
+test('amounts of money are the same in a destination with another locale, if de_DE.UTF-8 is installed', async ({
+  skip,
+}) => {
   const locale = `lc_monetary to 'de_DE.UTF-8'`;
   await queryOnce(postgresUrl(), `set ${locale}`).catch(() => skip('needs the locale de_DE.UTF-8'));
   const schema =

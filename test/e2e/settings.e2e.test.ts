@@ -27,8 +27,10 @@ test('more delays than retries are refused', async () => {
   expect(said).toContain('RETRY_DELAYS has more delays than there are retries (MAX_ATTEMPTS is 3)');
 });
 
-test.skipIf(installedBroker().hasDelayedExchange)(
-  'if the broker lacks the delayed-message plugin, the consumer exits and says how to enable it',
+const skipped = installedBroker().hasDelayedExchange ? ' (SKIPPED: the broker has the plugin)' : '';
+
+test.skipIf(skipped)(
+  `if the broker lacks the delayed-message plugin, the consumer exits and says how to enable it${skipped}`,
   async () => {
     const { ending, said } = await startWith({ RETRY_TRANSPORT: 'plugin' });
     expect(said).toContain(

@@ -185,7 +185,8 @@ describe.skipIf(on.broker === undefined)(`a cluster of three, ${on.title}`, () =
 
   /** Declares the test for a fault. The variable FAULT selects tests by name. */
   function withstands(fault: string, inflict: () => Promise<void>, { isShort = false, limits = LIMITS } = {}): void {
-    test.skipIf(!wanted.test(fault) || !(isWhole || isShort))(`the flow recovers and loses no order: ${fault}`, () =>
+    const skipped = wanted.test(fault) && (isWhole || isShort) ? '' : ' (SKIPPED: only make faults runs all faults)';
+    test.skipIf(skipped)(`the flow recovers and loses no order: ${fault}${skipped}`, () =>
       balancesAlthough(fault, inflict, limits),
     );
   }

@@ -1,14 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 import { parse } from 'csv-parse/sync';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { type Answer, send, startSourceProcess, startSourceUnderTest } from '../source/source.fixture.ts';
 import { closeGate } from '../../../test/harness/gate.ts';
-
-const REAL_FILE = fileURLToPath(new URL('../../../../shared/data/online_retail_first4days.csv', import.meta.url));
+import { RETAIL_FILE, RETAIL_SKIPPED } from '../../../test/harness/retail-orders.ts';
 
 const importCsv = (api: { url: string }, file: string | Buffer, query = '', type = 'text/csv'): Promise<Answer> =>
   send(api, 'POST', `/v0/orders/import${query}`, file, type);
@@ -308,18 +306,21 @@ describe('an import', () => {
     expect((await importCsv(source.api, mended, '?key=no')).body).toMatchObject({ rows: 1, already_imported: 1 });
   });
 
-  it.skipIf(!existsSync(REAL_FILE))('of a real file takes every order that the destination accepts', async () => {
-    const source = await startSourceUnderTest();
-    const file = readFileSync(REAL_FILE);
-    const answer = await importCsv(source.api, file, '?product=Description&price=UnitPrice');
-    const lines: { Description: string; UnitPrice: string }[] = parse(file, { columns: true });
-    const good = lines.filter((one) => one.Description.trim() !== '' && Number(one.UnitPrice) > 0);
-    expect(answer.body).toMatchObject({ rows: good.length, rejected_count: lines.length - good.length });
-    const stored = await source.sql<{ product: string; price: string }>(
-      'select product, price::text as price from orders order by id',
-    );
-    expect(stored).toEqual(good.map((one) => ({ product: one.Description.trim(), price: one.UnitPrice })));
-  });
+  it.skipIf(RETAIL_SKIPPED)(
+    `of a real file takes every order that the destination accepts${RETAIL_SKIPPED}`,
+    async () => {
+      const source = await startSourceUnderTest();
+      const file = readFileSync(RETAIL_FILE);
+      const answer = await importCsv(source.api, file, '?product=Description&price=UnitPrice');
+      const lines: { Description: string; UnitPrice: string }[] = parse(file, { columns: true });
+      const good = lines.filter((one) => one.Description.trim() !== '' && Number(one.UnitPrice) > 0);
+      expect(answer.body).toMatchObject({ rows: good.length, rejected_count: lines.length - good.length });
+      const stored = await source.sql<{ product: string; price: string }>(
+        'select product, price::text as price from orders order by id',
+      );
+      expect(stored).toEqual(good.map((one) => ({ product: one.Description.trim(), price: one.UnitPrice })));
+    },
+  );
 });
 
 it('uploads take no more than UPLOAD_SPACE together, and give it back', async () => {
