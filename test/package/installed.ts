@@ -1,4 +1,5 @@
-import { cp, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inject } from 'vitest';
@@ -6,7 +7,9 @@ import { buildCommonJs } from '../../build/commonjs.ts';
 import { buildTypes } from '../../build/types.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { DATA_FOLDER_VARIABLE, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
+import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
+import { replaceFile } from '../../runtime/replace-file.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import type { SystemUrls } from '../harness/system.ts';
 import { withoutSettings } from '../harness/environment.ts';
@@ -15,14 +18,20 @@ const PORTS = { consumer: 'CONSUMER_HTTP_PORT', storefront: 'WEB_HTTP_PORT', sou
 
 const npm = (cwd: string, ...args: string[]) => runToEnd({ name: `npm ${args[0] ?? ''}`, file: 'npm', args, cwd });
 
-/** Packs this package into a new folder. */
+/** Packs this package into a new folder. Later calls in the same test run get a copy. */
 export async function packPackage() {
   const folder = await mkdtemp(join(tmpdir(), 'order-ingestion-installed-'));
-  // The global setup has built the programs.
-  await Promise.all([buildTypes(), buildCommonJs()]);
-  await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', folder);
-  const [tarball = ''] = await readdir(folder);
-  return { folder, tarball: join(folder, tarball), remove: () => rm(folder, { recursive: true }) };
+  const name = `${manifest.name}-${manifest.version}.tgz`;
+  const tarball = join(folder, name);
+  const ofThisRun = join(inject('services').folder, name);
+  if (existsSync(ofThisRun)) await cp(ofThisRun, tarball);
+  else {
+    // The global setup has built the programs.
+    await Promise.all([buildTypes(), buildCommonJs()]);
+    await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', folder);
+    await replaceFile(ofThisRun, await readFile(tarball));
+  }
+  return { folder, tarball, remove: () => rm(folder, { recursive: true }) };
 }
 
 /** Packs this package and installs it into a new folder, as users do. Projects in this folder can import it. */
