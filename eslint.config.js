@@ -27,6 +27,8 @@ const page = {
   },
 };
 
+const SQLSTATE = /^((08|2[23]|4[02]|5[3578]|P0|\d[A-Z])\d{3}|\d[\dA-Z]P\d\d)$/;
+
 export default tseslint.config(
   { ignores: ['node_modules/', '.local/', 'coverage/', 'dist/', 'test/releases/*/'] },
   ...tseslint.configs.strictTypeChecked,
@@ -51,9 +53,11 @@ export default tseslint.config(
   {
     ignores: ['**/*.{test,fixture}.ts', '**/*.js', '{bench,demo,examples,test}/**'],
     rules: {
+      'max-lines': ['error', 400],
       'no-restricted-syntax': [
         'error',
         { selector: '[operator="instanceof"][right.name="Error"]', message: 'it fails under Jest, use isError' },
+        { selector: `Literal[value=${SQLSTATE}]`, message: 'name this SQLSTATE in db/errors.ts' },
       ],
     },
   },

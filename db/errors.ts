@@ -1,7 +1,9 @@
 import pg from 'pg';
+import { fieldsOf } from '../messages/body.ts';
 import { isError, reasonOf } from '../runtime/errors.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 
+/* eslint-disable no-restricted-syntax -- This is the list of SQLSTATEs. */
 /** Maps PostgreSQL condition names to SQLSTATEs (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
 const CODES = {
   active_sql_transaction: '25001',
@@ -13,9 +15,11 @@ const CODES = {
   exclusion_violation: '23P01',
   foreign_key_violation: '23503',
   deadlock_detected: '40P01',
+  in_failed_sql_transaction: '25P02',
   insufficient_privilege: '42501',
   invalid_schema_name: '3F000',
   lock_not_available: '55P03',
+  no_active_sql_transaction: '25P01',
   object_not_in_prerequisite_state: '55000',
   query_canceled: '57014',
   read_only_sql_transaction: '25006',
@@ -27,11 +31,18 @@ const CODES = {
   untranslatable_character: '22P05',
   wrong_object_type: '42809',
 };
+/* eslint-enable no-restricted-syntax */
 
 /** Whether the error comes from PostgreSQL and, if `conditions` are given, matches one of them. */
 export const isDatabaseError = (error: unknown, ...conditions: (keyof typeof CODES)[]): error is pg.DatabaseError =>
   error instanceof pg.DatabaseError &&
   (conditions.length === 0 || conditions.some((condition) => error.code?.startsWith(CODES[condition])));
+
+/** These two match on the SQLSTATE alone, because the tests of users may pass a client from another driver. */
+export const isInFailedTransaction = (error: unknown): boolean =>
+  fieldsOf(error).code === CODES.in_failed_sql_transaction;
+export const isOutsideTransaction = (error: unknown): boolean =>
+  fieldsOf(error).code === CODES.no_active_sql_transaction;
 
 /** Thrown when a rule or trigger suppresses a row, or when a value does not fit its column. */
 export class RowLeftOutError extends Error {

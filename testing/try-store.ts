@@ -1,21 +1,12 @@
 import type pg from 'pg';
-import {
-  ignoredError,
-  isInFailedTransaction,
-  type Run,
-  type RunOptions,
-  runStore,
-} from '../db/destination/sinks/store/run.ts';
-import { fieldsOf } from '../messages/body.ts';
+import { ignoredError, type Run, type RunOptions, runStore } from '../db/destination/sinks/store/run.ts';
+import { isInFailedTransaction, isOutsideTransaction } from '../db/errors.ts';
 import type { Attempt } from '../messages/message.ts';
 
 /** A node-postgres client or pool, or any object with a compatible `query` method. */
 export interface TestClient {
   query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>;
 }
-
-/** The client may come from another driver, so its errors are recognized by their SQLSTATE alone. */
-const NO_TRANSACTION = '25P01';
 
 /** @internal Runs an attempt's `store` or `storeMany` in a transaction, and rolls back on failure. */
 export async function tryStore(given: TestClient, attempt: Attempt, options: RunOptions): Promise<Run> {
@@ -34,7 +25,7 @@ async function storeWith(client: TestClient, attempt: Attempt, options: RunOptio
   const isNested = await client.query('savepoint ingestion_store').then(
     () => true,
     (error: unknown) => {
-      if (fieldsOf(error).code !== NO_TRANSACTION) throw error;
+      if (!isOutsideTransaction(error)) throw error;
       return false;
     },
   );

@@ -1,6 +1,5 @@
 import type pg from 'pg';
 import type { Wrap } from '../../../../messages/around.ts';
-import { fieldsOf } from '../../../../messages/body.ts';
 import { InvalidResultError, refuseError, TransientError } from '../../../../messages/failure.ts';
 import {
   collectFollowUps,
@@ -19,6 +18,7 @@ import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
 import { setDeadline } from '../../../../runtime/debugger.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { withApplicationParsers } from '../../../client.ts';
+import { isInFailedTransaction } from '../../../errors.ts';
 import { lend, type Loan } from './client.ts';
 import type { Batch } from './jobs.ts';
 
@@ -40,9 +40,6 @@ export interface Run extends Pick<Loan, 'errors' | 'hasSetConstraints'> {
   /** The attempts, including any follow-ups sent by this call. */
   completed: Attempt[];
 }
-
-/** Matches on the SQLSTATE alone, because tests may use a client from another driver. */
-export const isInFailedTransaction = (error: unknown): boolean => fieldsOf(error).code === '25P02';
 
 /** Builds the error for a `store` call that returned normally after its transaction had failed. `errors` holds the call's query errors. */
 export const ignoredError = (errors: readonly unknown[]): Error =>

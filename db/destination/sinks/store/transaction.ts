@@ -3,7 +3,7 @@
 import type pg from 'pg';
 import { failureOf, TransientError } from '../../../../messages/failure.ts';
 import type { Attempt } from '../../../../messages/message.ts';
-import { isDatabaseError, isTemporary, lacksCharacter } from '../../../errors.ts';
+import { isDatabaseError, isInFailedTransaction, isTemporary, lacksCharacter } from '../../../errors.ts';
 import { type Pool, rowsOf, withClient } from '../../../pool.ts';
 import { readOwnOverrides } from '../../../server-settings.ts';
 import { escapeAttempt } from '../../messages/encoding.ts';
@@ -12,7 +12,7 @@ import { settleInTransaction } from '../../messages/settle.ts';
 import { readSessionSettings } from '../../access/user-sessions.ts';
 import type { Sinks } from '../sinks.ts';
 import { isBatch, type Job, singlesOf, split } from './jobs.ts';
-import { ignoredError, isInFailedTransaction, type RunOptions, runStore } from './run.ts';
+import { ignoredError, type RunOptions, runStore } from './run.ts';
 
 export interface StoreOptions extends RunOptions {
   /** A separate pool, used to cancel running `store` statements. */
