@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-triggers bench-sizing bench-retention soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -56,35 +56,16 @@ lint: ## checks the format, style and types of all files
 format: ## formats every file
 	@npm run --silent format
 
-bench: ## measures throughput and latency, about 12 minutes; results in docs/orders/benchmarks.md
-	@npm run --silent bench && npm run --silent bench-figures
+BENCHMARKS := scale pages peers send-in ordered intake copy groups triggers sizing retention
+CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error WHAT must be empty or one of: $(BENCHMARKS)))
 
-bench-scale: ## measures 10,000 to 1,000,000 orders, the memory use of a long queue, and slow handlers
-	@npm run --silent bench-scale && npm run --silent bench-figures
+bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see docs/orders/benchmarks.md
+	@$(CHECK_WHAT)npm run --silent bench$(WHAT:%=-%) && npm run --silent bench-figures
 
-bench-pages: ## measures the storefront's pages, feed and API with 10,000,000 orders; results in docs/orders/benchmarks.md
-	@npm run --silent bench-pages && npm run --silent bench-figures
-
-bench-peers: ## compares this system with job queues, Debezium and logical replication, about 18 minutes; results in docs/performance.md
-	@npm run --silent bench-peers && npm run --silent bench-figures
-
-bench-groups: ## measures fairness, a shared rate, a million scheduled messages and a growing backlog
-	@npm run --silent bench-groups && npm run --silent bench-figures
-
-bench-intake: ## runs only the rows of bench-peers for webhooks and an existing queue
-	@npm run --silent bench-intake
-
-bench-copy: ## runs only the rows of bench-peers for copying a table; needs Java 17, Maven and pgbench
-	@npm run --silent bench-copy
-
-bench-triggers: ## measures the CPU time and WAL that our triggers add to bulk writes; results in docs/performance.md
-	@npm run --silent bench-triggers && npm run --silent bench-figures
-
-bench-sizing: ## measures what a message costs in each store, and sends 10,000,000 to one destination; about 30 minutes and 10 GB
-	@npm run --silent bench-sizing && npm run --silent bench-figures
-
-bench-retention: ## checks for 20 minutes that every store levels off under a short retention, and that the books balance
-	@npm run --silent bench-retention
+# Earlier releases had a target for each benchmark.
+.PHONY: $(BENCHMARKS:%=bench-%)
+$(BENCHMARKS:%=bench-%):
+	@$(MAKE) --no-print-directory bench WHAT=$(@:bench-%=%)
 
 faults: ## injects every fault while processing 20,000 orders, takes hours; results in docs/orders/benchmarks.md
 	@npm run --silent faults && npm run --silent reliability-table

@@ -36,7 +36,7 @@ export function between(mark: string, document: string, parts: readonly string[]
   return [document.slice(0, begin + opening.length), ...parts, document.slice(end)].join('\n\n');
 }
 
-/** The result of a benchmark that writes one table, such as `make bench-peers`. */
+/** The result of a benchmark that writes one table, such as `make bench WHAT=peers`. */
 export interface TableResult {
   name: keyof typeof TABLES;
   /** The conditions: how many rows, clients or attempts per second. */
@@ -49,6 +49,7 @@ export interface TableResult {
 /** The titles of these results, in document order. */
 const TABLES = {
   peers: 'Compared with other tools',
+  'send-in': 'Sending in a transaction, with and without a broker',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   costs: 'What a message costs in each store',
@@ -63,7 +64,7 @@ const TABLES = {
 } as const;
 
 /** docs/performance.md has a marker for each of these tables. */
-const IN_PERFORMANCE: readonly TableResult['name'][] = ['peers', 'groups', 'triggers', 'costs', 'growth'];
+const IN_PERFORMANCE: readonly TableResult['name'][] = ['peers', 'send-in', 'groups', 'triggers', 'costs', 'growth'];
 
 const TITLES = {
   full: 'From source rows to stored orders',
@@ -152,11 +153,14 @@ const titleOf = (result: BenchResult | TableResult): string =>
 
 const paragraphs = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n');
 
-export const tableOfResult = ({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string =>
-  tableOf(
-    head,
-    rows.map((row) => row.map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell))),
+/** Leaves out the columns that would be empty. */
+export function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string {
+  const isUsed = (_: unknown, column: number) => rows.some((row) => row[column] !== '');
+  return tableOf(
+    head.filter(isUsed),
+    rows.map((row) => row.filter(isUsed).map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell))),
   );
+}
 
 /** The main table of a result, followed by its notes, missed goals and failures. */
 function figuresOf(result: BenchResult | TableResult): string {
@@ -186,14 +190,13 @@ export function sectionOf(result: BenchResult | TableResult): string {
 
 const IN_README = [ROWS.send, ROWS.single, ROWS.http, ROWS['store-many']];
 
-/** The rows of the comparison that the README repeats, without the columns that would be empty. */
+/** The rows of the comparison that the README repeats. */
 function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
   const peers = results.filter((result) => 'name' in result).find(({ name }) => name === 'peers');
-  if (!peers) throw new RangeError('there is no comparison yet: start one with make bench-peers');
+  if (!peers) throw new RangeError('there is no comparison yet: start one with make bench WHAT=peers');
   const rows = peers.rows.filter(([label]) => IN_README.some(({ title }) => String(label).startsWith(title)));
-  const isUsed = (_: unknown, column: number) => rows.some((row) => row[column] !== '');
   const head = peers.head.with(0, `on ${peers.surroundings.cores} cores, including the servers`);
-  return tableOfResult({ head: head.filter(isUsed), rows: rows.map((row) => row.filter(isUsed)) });
+  return tableOfResult({ head, rows });
 }
 
 const RESULTS = join(import.meta.dirname, 'results');
@@ -238,7 +241,7 @@ export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
 
 const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  name === 'peers' || name === 'triggers'
+  name === 'peers' || name === 'send-in' || name === 'triggers'
     ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
     : [];
 

@@ -105,7 +105,7 @@ describe('the section about a run', () => {
     );
   });
 
-  it('is a table for results of make bench-pages and make bench-peers', () => {
+  it('is a table for results of make bench WHAT=pages and make bench WHAT=peers', () => {
     expect(sectionOf(peers)).toContain('2,000 orders.\n\nMeasured on 2 cores (A & B)');
     expect(sectionOf(peers)).toContain('|  | orders/s | attempts/s |\n| --- | --- | --- |\n| ours | 9,000 | 4,000.1 |');
   });

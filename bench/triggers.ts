@@ -1,4 +1,4 @@
-/** `make bench-triggers`: runs the same bulk statements on a plain table and an attached one, and compares their CPU time and WAL. */
+/** `make bench WHAT=triggers`: runs the same bulk statements on a plain table and an attached one, and compares their CPU time and WAL. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';

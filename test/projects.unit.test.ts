@@ -31,7 +31,7 @@ interface Project {
   test: { name: string; include: string[]; exclude?: string[] };
 }
 
-/** Skips the packages that `make bench-peers` installs. */
+/** Skips the packages that `make bench WHAT=peers` installs. */
 const filesThatEndWith = (...ends: string[]) =>
   FOLDERS.flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)),

@@ -1,5 +1,5 @@
 /**
- * `make bench-groups`: measures fairness, a shared rate, and the cost of scheduled messages and of a backlog. `--only` names the parts, separated
+ * `make bench WHAT=groups`: measures fairness, a shared rate, and the cost of scheduled messages and of a backlog. `--only` names the parts, separated
  * by commas. `--size` is the number of messages in the large group and in the large backlog. Ten times as many are scheduled.
  */
 import { once } from 'node:events';

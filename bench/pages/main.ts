@@ -1,4 +1,4 @@
-/** `make bench-pages`: measures the storefront's pages, feed and API. `--quick` uses small sizes to check that the benchmark works. */
+/** `make bench WHAT=pages`: measures the storefront's pages, feed and API. `--quick` uses small sizes to check that the benchmark works. */
 import { parseArgs } from 'node:util';
 import { inWords, keepResult, say, type TableResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';

@@ -1,4 +1,4 @@
-/** `make bench-peers`: compares this system with other tools. `plan.ts` has the rows and the options, and docs/performance.md the rules. */
+/** `make bench WHAT=peers`: compares this system with other tools. `plan.ts` has the rows and the options, and docs/performance.md the rules. */
 import { findOnPath } from '../../local/services/process.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { aligned, keepResult, say, type TableResult, tableOf, writeResult } from '../figures.ts';
@@ -13,17 +13,18 @@ import { startServers } from './session.ts';
 import { withStage } from './stage.ts';
 import { HEAD, linesOf, type Outcome } from './table.ts';
 
-const NAME = 'latest-peers';
-
 const plan = await prepare().catch((error: unknown) => {
   process.stderr.write(`${reasonOf(error)}\n`);
   process.exit(2);
 });
+const table = plan.publishes ?? 'peers';
+const file = `latest-${table}`;
+const measured = new Set<string>(plan.rows.flatMap(({ contenders }) => contenders));
 const versions: Record<string, string> = { ...manifest.dependencies, debezium: DEBEZIUM };
 const result: TableResult & { details: Record<string, string | undefined> } = {
-  name: 'peers',
+  name: table,
   of: Object.entries(CONTENDERS)
-    .flatMap(([name, title]) => (versions[name] ? `${title} ${versions[name]}` : []))
+    .flatMap(([name, title]) => (measured.has(name) && versions[name] ? `${title} ${versions[name]}` : []))
     .join(', '),
   surroundings: await describeSurroundings(),
   head: HEAD,
@@ -55,7 +56,7 @@ await withFolder(async (folder) => {
     }
   }
 });
-await keepResult(result, { name: NAME, isLatest: plan.isComplete });
+await keepResult(result, { name: file, isLatest: plan.publishes !== undefined });
 const hasFailed = result.rows.flat().includes('failed');
 process.exit(hasFailed ? 1 : 0);
 
@@ -92,5 +93,5 @@ async function report(row: string, outcomes: Outcome[]): Promise<void> {
   for (const { contender, details, error } of outcomes) result.details[`${row}, ${contender}`] = error ?? details;
   for (const { contender, error } of outcomes) if (error !== undefined) say(`FAILED ${row}, ${contender}: ${error}`);
   say(`\n${aligned(tableOf(HEAD.with(0, `${row}, after ${process.uptime().toFixed(0)} s`), lines))}`);
-  await writeResult(result, { name: NAME, isLatest: false });
+  await writeResult(result, { name: file, isLatest: false });
 }

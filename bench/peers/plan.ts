@@ -1,4 +1,4 @@
-/** What `make bench-peers` measures, and the options that select a part of it. */
+/** What `make bench WHAT=peers` measures, and the options that select a part of it. */
 import { parseArgs } from 'node:util';
 
 /** The columns of the table. */
@@ -26,6 +26,8 @@ export interface Workload {
   /** Pauses between messages, and measures their latency instead of their rate. */
   isLowLoad?: boolean;
   isOrdered?: boolean;
+  /** The option of our config. */
+  broker?: false;
   /** The number of kinds or queues, by default 1. Only the first one gets messages. */
   kinds?: number;
 }
@@ -50,9 +52,19 @@ export const ROWS = {
     via: 'transaction',
     senders: 20,
   }),
+  'send-in-no-broker': row('20 senders, one message per transaction, without a broker', IN_POSTGRES, {
+    via: 'transaction',
+    senders: 20,
+    broker: false,
+  }),
   'send-in-latency': row('from transaction to handler at low load', IN_POSTGRES, {
     via: 'transaction',
     isLowLoad: true,
+  }),
+  'send-in-latency-no-broker': row('from transaction to handler at low load, without a broker', IN_POSTGRES, {
+    via: 'transaction',
+    isLowLoad: true,
+    broker: false,
   }),
   http: row('HTTP, 100 senders', ['ours', 'bullmq'], { via: 'http', senders: 100 }),
   webhooks: row('signed webhooks, 100 senders', ['ours', 'bullmq'], { via: 'webhook', senders: 100 }),
@@ -92,6 +104,14 @@ function optionsOf(args: string[]) {
   return values;
 }
 
+/** Returns the table of the manual that a run replaces. That takes exactly its rows, and no other option. */
+function publishedTableOf({ rows, ...others }: { rows?: string | undefined }): 'peers' | 'send-in' | undefined {
+  if (Object.keys(others).length > 0) return undefined;
+  if (rows === undefined) return 'peers';
+  const ofSendIn = Object.keys(ROWS).filter((name) => name.startsWith('send-in'));
+  return rows === ofSendIn.join() ? 'send-in' : undefined;
+}
+
 /** Reads the options, which docs/orders/benchmarks.md describes. Throws if one is invalid. */
 export function planOf(args: string[]) {
   const values = optionsOf(args);
@@ -122,8 +142,7 @@ export function planOf(args: string[]) {
     /** A fixed number of messages per round, which overrides `seconds`. */
     messages: values.size === undefined ? undefined : size,
     tableRows: size,
-    /** Only a run without options replaces the published result. */
-    isComplete: args.length === 0,
+    publishes: publishedTableOf(values),
   };
 }
 export type Plan = ReturnType<typeof planOf>;

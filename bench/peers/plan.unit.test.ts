@@ -1,11 +1,20 @@
 import { expect, it } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
 import { planOf } from './plan.ts';
 import { linesOf } from './table.ts';
 
 it('only a run without options replaces the published result', () => {
-  expect(planOf([]).isComplete).toBe(true);
+  expect(planOf([]).publishes).toBe('peers');
   for (const option of ['--rows=send', '--only=ours', '--rounds=1', '--scale=10'])
-    expect(planOf([option]).isComplete).toBe(false);
+    expect(planOf([option]).publishes).toBeUndefined();
+});
+
+it('make bench WHAT=send-in replaces its own table, which has each row with and without a broker', () => {
+  const args = manifest.scripts['bench-send-in'].split(' ').slice(-2);
+  const { publishes, rows } = planOf(args);
+  expect(publishes).toBe('send-in');
+  expect(rows.map((row) => 'broker' in row)).toEqual([false, true, false, true]);
+  expect(planOf([...args, '--rounds=1']).publishes).toBeUndefined();
 });
 
 it('options select rows and contenders, and scale the load', () => {

@@ -75,7 +75,7 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
       if (contender === 'bullmq') {
         const client = new Redis(redis.url);
         await client.flushall().finally(() => client.disconnect());
-      } else if (contender === 'ours' || contender === 'amqplib') {
+      } else if ((contender === 'ours' && row.broker !== false) || contender === 'amqplib') {
         await callManagement(rabbitmq.managementUrl, `/vhosts/${name}`, 'PUT');
         hasVhost = true;
         await allowVhost(rabbitmq.managementUrl, name);
@@ -85,6 +85,7 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
         ...stage.env,
         DESTINATION_DATABASE_URL: databaseUrl,
         ATTEMPT_LOG_URL: databaseUrl,
+        // In a row without a broker, this virtual host does not exist, so nothing can use it unnoticed.
         RABBITMQ_URL: `${rabbitmq.url}/${name}`,
         RABBITMQ_MANAGEMENT_URL: rabbitmq.managementUrl,
         REDIS_URL: redis.url,

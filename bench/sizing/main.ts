@@ -1,5 +1,5 @@
 /**
- * `make bench-sizing`: measures what a message costs in each store, and how that changes up to `--size` messages. `--only costs` or
+ * `make bench WHAT=sizing`: measures what a message costs in each store, and how that changes up to `--size` messages. `--only costs` or
  * `--only growth` runs one part.
  */
 import { parseArgs } from 'node:util';

@@ -1,5 +1,5 @@
 /**
- * `make bench-retention`: sends `--rate` messages per second for `--minutes`, under the retention `--keep`. They come from the outbox, over HTTP,
+ * `make bench WHAT=retention`: sends `--rate` messages per second for `--minutes`, under the retention `--keep`. They come from the outbox, over HTTP,
  * from a publisher in ordered groups, as follow-ups and from an attached table. Some are retried, and some die and are redriven or discarded.
  * The run fails if a store keeps growing, if the rate drops, if the books are wrong at any sample, or if the stored data is wrong in the end.
  */

@@ -24,6 +24,8 @@ const names = documents.map(({ path }) => path);
 const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
 const makefile = read('Makefile');
 const targets = [...makefile.matchAll(/^([a-z][a-z_-]*):.*## /gm)].map(([, name = '']) => name);
+const benchmarks = /^BENCHMARKS := (.*)$/m.exec(makefile)?.[1]?.split(' ') ?? [];
+targets.push(...benchmarks.map((name) => `bench-${name}`));
 const settings = new Map(
   Object.entries(KNOWN_SETTINGS).map(([name, schema]) => [name, String((schema as { default?: unknown }).default)]),
 );
@@ -62,6 +64,8 @@ describe.each(documents)('$path', (document) => {
     const text = code.join('\n');
     const made = [...text.matchAll(/\bmake ([a-z_-]+)/g)].map(([, name = '']) => name);
     expect(made.filter((name) => !targets.includes(name) && name !== 'help')).toEqual([]);
+    const chosen = [...text.matchAll(/\bWHAT=([a-z-]+)/g)].map(([, name = '']) => name);
+    expect(chosen.filter((name) => !benchmarks.includes(name))).toEqual([]);
     const run = [...text.matchAll(/\bnpm run ([\w:-]+)/g)].map(([, name = '']) => name);
     expect(run.filter((name) => !(name in scripts))).toEqual([]);
   });
@@ -108,6 +112,11 @@ describe.each(documents)('$path', (document) => {
       expect(shown, source).toBe(held);
     }
   });
+});
+
+test.each(benchmarks)('the benchmark %s has a script and is documented', (name) => {
+  expect(scripts).toHaveProperty(`bench-${name}`);
+  expect(read('docs/orders/benchmarks.md')).toContain(`| \`make bench WHAT=${name}\` |`);
 });
 
 test('the manual lists every port with its default', () => {

@@ -33,6 +33,7 @@ const kindsOf = (handle) =>
 const configOf = (handle) =>
   defineConfig({
     kinds: kindsOf(handle),
+    ...(workload.broker === false && { broker: false }),
     keep: { stored: '30d', discarded: '90d' },
     settings: { DESK_READING: 'private' },
   });
@@ -51,11 +52,11 @@ export const serve = () => startWeb(configOf(), { env });
 
 export function connect() {
   const [kind] = kindsOf();
+  if (workload.via === 'transaction') return { sendIn: (client, data) => sendIn(client, kind, data) };
   const publisher = createPublisher(env.RABBITMQ_URL);
   const withKey = (data) => ({ data, key: String(data.id) });
   return {
     send: (data) => publisher.send(kind, data, { key: String(data.id) }),
-    sendIn: (client, data) => sendIn(client, kind, data),
     sendMany: (payments) => publisher.sendMany(kind, payments.map(withKey)),
   };
 }
