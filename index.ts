@@ -2,6 +2,7 @@
 // database drivers.
 import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
+import { requireBroker } from './config/broker.ts';
 import { type Config, environmentOf, environmentOfSource } from './config/define.ts';
 import {
   configFor,
@@ -120,6 +121,7 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
 export async function startSource(config: Config, name: string, options: StartOptions = {}): Promise<RunningServer> {
   checkArguments('startSource', { config: [config, CONFIG], name: [name, NAME], options: [options, START_OPTIONS] });
   refuseInBundle('startSource');
+  requireBroker(config.kinds, 'A source');
   const { sourceService } = await import('./apis/source/process.ts');
   const env = environmentForSource(config, name, options);
   return embed(
@@ -154,6 +156,7 @@ export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds
 export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   checkArguments('runSource', { env: [env, ENV], config: [config, CONFIG] });
   refuseInBundle('runSource');
+  requireBroker(config.kinds, 'A source');
   const { runSource: run } = await import('./apis/source/process.ts');
   const own = environmentOfSource(config, env);
   return run(own, adaptKinds(config.kinds), originOf(config, own.SYSTEM ?? ''), config.warnings);
@@ -174,6 +177,7 @@ export const runStorefront = runWeb;
 export async function runKafkaRelay(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   checkArguments('runKafkaRelay', { env: [env, ENV], config: [config, CONFIG] });
   refuseInBundle('runKafkaRelay');
+  requireBroker(config.kinds, 'The Kafka relay');
   const { runKafkaRelay: run } = await import('./kafka-relay/process.ts');
   return run(environmentOf(config, env), config.warnings);
 }

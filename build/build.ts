@@ -23,7 +23,7 @@ const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 export const FUNCTION_SOURCES = join('db', 'destination', 'functions');
 
 /** The files that `order-ingestion init` copies into a new project. */
-const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(
+const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'post.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(
   (file) => `examples/own-kind/${file}`,
 );
 

@@ -17,6 +17,7 @@ import { ConfigurationError, readConfiguration } from '../runtime/configuration.
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
 import { overriding } from '../runtime/released-names.ts';
 import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
+import { faultsOfBroker } from './broker.ts';
 import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
@@ -119,6 +120,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...faultsOfKinds(kinds),
     ...faultsOfKeep(keep, Array.isArray(kinds) ? kinds : []),
     ...faultsOfSources(sources),
+    ...faultsOfBroker(broker, Array.isArray(kinds) ? kinds : [], sources),
     ...rule(Array.isArray(kinds) ? kinds : [], sources),
     ...faultsOfTables(given),
     ...faultsOfFunction('services', services, '() => ({ mailer })'),

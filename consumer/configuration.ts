@@ -1,3 +1,4 @@
+import { checkBrokerSettings, withAttemptLog } from '../config/broker.ts';
 import { userOf } from '../rabbitmq/connection.ts';
 import { brokerOf } from '../rabbitmq/declare.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
@@ -116,7 +117,8 @@ export const longestInFlight = ({
 
 /** Reads the consumer settings and merges them with the kinds' options. Throws a `ConfigurationError` if either is invalid. */
 export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: readonly Listener[] = []) {
-  const configuration = readConsumerConfiguration(env);
+  checkBrokerSettings(given, env);
+  const configuration = readConsumerConfiguration(withAttemptLog(given, env));
   checkRetention(given, env, 'consumer');
   checkForBroker(given, configuration.rabbitmq);
   const prepared = (kind: AnyKind): AnyKind =>

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { loadProjectSettings } from '../config/project-settings.ts';
-import { installForProject } from '../local/install.ts';
+import { BROKER_PROGRAMS, installForProject } from '../local/install.ts';
 import { dataFolder } from '../runtime/data-folder.ts';
 import { loadSample } from './sample.ts';
 import { UserError } from '../local/user-error.ts';
@@ -13,7 +13,7 @@ const COMMANDS: Record<string, () => Promise<void>> = {
     const folder = dataFolder({});
     // Restrict the folder to its owner, because starting the system later stores data here.
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    await installForProject(['redis-server'], folder, process.env, { say: console.log });
+    await installForProject(['redis-server', ...BROKER_PROGRAMS], folder, process.env, { say: console.log });
   },
 };
 

@@ -2,8 +2,9 @@ import { pino } from 'pino';
 import { exposureOfSource } from '../apis/http/exposure.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
 import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
+import { withAttemptLog } from '../config/broker.ts';
 import type { Config } from '../config/define.ts';
-import type { Kinds } from '../messages/message-kind.ts';
+import { hasBroker, type Kinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { pluginsOf, pluginSourceOf, webFaultsOf } from '../messages/plugin.ts';
 import { delaysOf, policiesOf } from '../messages/retries.ts';
@@ -95,7 +96,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
     // Returns a copy, because a check that has timed out may still add findings.
     return [...found];
   };
-  const examined = await Promise.all((await checksOf(valid, config, env)).map(examine));
+  const examined = await Promise.all((await checksOf(withAttemptLog(config.kinds, valid), config, env)).map(examine));
   return [...findings, ...examined.flat()];
 }
 
@@ -140,7 +141,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
           if (!hasConfig) return;
           await checkTables(report, client, kinds, tables);
           await checkPrefix(report, client, consumer.prefixes);
-          if (env.RABBITMQ_URL) await checkBroker(report, client, consumer.rabbitmq);
+          if (hasBroker(kinds) && env.RABBITMQ_URL) await checkBroker(report, client, consumer.rabbitmq);
           await checkDeliveries(report, client, notify);
         },
       }),
@@ -217,7 +218,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const hasAttached = attached.length > 0 && isGiven(rabbitmq);
   const hasNone = !hasStores && !hasSource && !hasAttached && KAFKA_URL === '';
   return [
-    rabbitmq,
+    ...(hasBroker(kinds) ? [rabbitmq] : []),
     ...(hasStores || hasNone
       ? [
           ...ofPlugins.flat(),

@@ -1,4 +1,5 @@
 import { readWebConfiguration } from '../apis/web/configuration.ts';
+import { checkBrokerSettings } from '../config/broker.ts';
 import { faultsIn } from '../config/define.ts';
 import { settingsFor } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
@@ -25,6 +26,7 @@ const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
       readWebConfiguration,
       () => readConfiguration(settingsFor(kinds), env),
       () => checkRetention(kinds, env, 'consumer'),
+      () => checkBrokerSettings(kinds, env),
     ].flatMap((read) => faultsIn(() => read(env))),
   ),
 ];

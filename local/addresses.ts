@@ -11,7 +11,7 @@ export function addressesOf(running: readonly Running[], password: string, desk:
   return running.flatMap(({ service, url, copy = 1, isOwn }) => {
     const { title, path = '', note = '', asksForLogin, settings = [], links = [] } = service;
     // The URL of a user-provided server may contain a password, so redact it.
-    if (isOwn) return [[title, withoutPassword(url), `your ${settings.join()}`]];
+    if (isOwn) return [[title, withoutPassword(url), `your ${settings[0] ?? ''}`]];
     const login = asksForLogin ? `user ${USER}, password ${password}` : note;
     const address = [numbered(title, copy), url + path, login];
     if (copy > 1) return [address];

@@ -23,20 +23,20 @@ interface Installer {
   signal?: AbortSignal;
 }
 
-/** Lists the required programs that are not installed. The `more` parameter names any extra programs that plugins need. */
-export const missingRequirements = (more: readonly Requirement[], path = process.env.PATH): Requirement[] =>
-  ([...more, 'rabbitmq-server', 'epmd'] as const).filter(
-    (program) => !(program === 'rabbitmq-server' ? findRabbitmq(path) : findOnPath(program, path)),
-  );
+export const BROKER_PROGRAMS: readonly Requirement[] = ['rabbitmq-server', 'epmd'];
+
+/** Lists the required programs that are not installed. */
+export const missingRequirements = (needed: readonly Requirement[], path = process.env.PATH): Requirement[] =>
+  needed.filter((program) => !(program === 'rabbitmq-server' ? findRabbitmq(path) : findOnPath(program, path)));
 
 /** Installs missing servers when running as root on Debian. Otherwise throws a `UserError` with installation instructions. */
-async function installRequirements(more: readonly Requirement[], installer: Installer): Promise<void> {
-  const missing = missingRequirements(more);
+async function installRequirements(needed: readonly Requirement[], installer: Installer): Promise<void> {
+  const missing = missingRequirements(needed);
   if (missing.length === 0) return;
   const plan = planInstallation(missing, thisMachine());
   if (plan.advice !== undefined) throw new UserError(plan.advice);
   installer.say(`Missing: ${missing.join(', ')}.`);
-  const failure = await installByApt(plan.packages, () => missingRequirements(more).length === 0, installer);
+  const failure = await installByApt(plan.packages, () => missingRequirements(needed).length === 0, installer);
   if (failure !== undefined) throw new UserError(failure);
 }
 
@@ -45,20 +45,20 @@ async function installRequirements(more: readonly Requirement[], installer: Inst
  * are unpacked into the data folder instead of being installed system-wide.
  */
 export async function installForProject(
-  more: readonly Requirement[],
+  needed: readonly Requirement[],
   folder: string,
   env: NodeJS.ProcessEnv,
   installer: Installer,
 ): Promise<NodeJS.ProcessEnv> {
   const found = await withUnpacked(env, folder);
-  if (missingRequirements(more, found.PATH).length === 0) return found;
+  if (missingRequirements(needed, found.PATH).length === 0) return found;
   const { isRoot, packageManager } = thisMachine();
   if (isRoot || packageManager !== 'apt-get') {
-    await installRequirements(more, installer);
+    await installRequirements(needed, installer);
     return env;
   }
   // Unpacking replaces the whole folder, so programs unpacked earlier must be downloaded again. Search the original PATH, which excludes them.
-  const missing = missingRequirements(more, env.PATH);
+  const missing = missingRequirements(needed, env.PATH);
   const packages = [...new Set(missing.map((requirement) => PACKAGES['apt-get'][requirement]))];
   installer.say(`Downloading ${packages.join(', ')} to ${folder} with apt-get, which takes about a minute ...`);
   try {
@@ -66,7 +66,7 @@ export async function installForProject(
   } catch (error) {
     installer.signal?.throwIfAborted();
     installer.say(`That has failed: ${reasonOf(error)}`);
-    await installRequirements(more, installer);
+    await installRequirements(needed, installer);
   }
   return withUnpacked(env, folder);
 }

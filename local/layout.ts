@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Config } from '../config/define.ts';
+import { hasBroker } from '../messages/message-kind.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { RELEASED_SERVICES } from '../runtime/released-names.ts';
 import { databaseOf, type LauncherPart, loginOf, type Names, type Service } from './service.ts';
@@ -9,6 +10,8 @@ import { addressOf } from './services/node-program.ts';
 export interface Project extends Pick<Config, 'kinds' | 'programs'> {
   sources: Readonly<Record<string, { port?: number; attached?: object }>>;
   names?: Names;
+  /** Set if the attempt log has no server of its own. */
+  logsInDestination?: boolean;
 }
 
 const service = (
@@ -87,7 +90,7 @@ const apiOf = (system: string, port: number, more: Pick<Service, 'note' | 'links
 
 /** Returns all of a project's network services. If `hasMongod` is false, the attempt log falls back to PostgreSQL. */
 export function servicesOf(project: Project, hasMongod = true) {
-  const { names = chooseNames(project) } = project;
+  const { names = chooseNames(project), logsInDestination } = project;
   const parts = launcherPartsOf(project);
   const web = service(names.web, 'WEB_PORT', `${names.web}:8000`, ours, {
     note: parts.find(({ note }) => note)?.note ?? 'live messages; Swagger UI at /docs',
@@ -96,7 +99,10 @@ export function servicesOf(project: Project, hasMongod = true) {
   const intake = pluginsOf(project.kinds).some(({ servesRoutes }) => servesRoutes)
     ? [service('webhooks', 'INTAKE_PORT', `${names.web}:${INTAKE_IN_DOCKER}`, ours, { note: 'serves nothing else' })]
     : [];
-  const destination = databaseOf(names.destination, names.database, 'DESTINATION_PORT', ['DESTINATION_DATABASE_URL']);
+  const destination = databaseOf(names.destination, names.database, 'DESTINATION_PORT', [
+    'DESTINATION_DATABASE_URL',
+    ...(logsInDestination ? ['ATTEMPT_LOG_URL'] : []),
+  ]);
 
   const sources = Object.entries(project.sources);
   const ofPlugin = parts.find((part) => part.sources)?.sources;
@@ -112,6 +118,7 @@ export function servicesOf(project: Project, hasMongod = true) {
   );
   const shared = systems.length > 0 ? (ofPlugin?.servers ?? []) : [];
   const databases = [...systems.map(({ server }) => server), destination];
+  const broker = hasBroker(project.kinds) ? [MANAGEMENT, RABBITMQ] : [];
   const attemptLog = hasMongod ? MONGODB : LOG_IN_POSTGRES;
   const programs = Object.entries(project.programs).map(([name, { main, files = {}, ...program }]) => {
     const { portVariable, port, path = '', note = '', urlVariable = '' } = program;
@@ -123,7 +130,7 @@ export function servicesOf(project: Project, hasMongod = true) {
     ...{ web, intake, systems, attached, programs, destination, databases, shared, attemptLog },
     /** The processes that listen on a port, except consumers. */
     served: [web, ...[...systems, ...attached].map(({ api }) => api), ...programs.map((program) => program.service)],
-    servers: [MANAGEMENT, RABBITMQ, ...shared, ...databases, attemptLog],
+    servers: [...broker, ...shared, ...databases, ...(logsInDestination ? [] : [attemptLog])],
   };
 }
 

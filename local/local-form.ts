@@ -1,6 +1,7 @@
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hasBroker, KindsByName } from '../messages/message-kind.ts';
 import { parseDuration } from '../runtime/configuration.ts';
 import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
@@ -8,7 +9,7 @@ import { overriding, withBothNames } from '../runtime/released-names.ts';
 import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
 import { commandLine } from './command-line.ts';
 import { explainFailure } from './failure.ts';
-import { installForProject } from './install.ts';
+import { BROKER_PROGRAMS, installForProject } from './install.ts';
 import { chooseNames, CONSUMER, layOut, ownUrlOf, type Project, servicesOf, settingsOf } from './layout.ts';
 import { serverParts } from './local-servers.ts';
 import { apiTokenIn, type Launch, writeRunning } from './running.ts';
@@ -37,6 +38,9 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
   const { folder, SERVERS_PASSWORD: password } = launch.settings;
   const names = chooseNames(config, (name) => existsSync(join(folder, name, 'data')));
   const hasMongod = findOnPath('mongod', launch.env.PATH) !== undefined;
+  // A project that has begun without a broker keeps its attempt log in the destination when it gets one.
+  const logMark = join(folder, 'attempt_log_in_destination');
+  const logsInDestination = !launch.env.ATTEMPT_LOG_URL && (!hasBroker(config.kinds) || existsSync(logMark));
   const servers: Supervised[] = [];
   const processes: Supervised[] = [];
   /** Maps setting names to ports. A service keeps its port until the launcher stops. */
@@ -47,7 +51,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
   let apiToken: string | undefined;
 
   const versionOf = (project: Project, env: NodeJS.ProcessEnv): Version => ({
-    project: { ...withoutReplaced(project, env), names },
+    project: { ...withoutReplaced(project, env), names, logsInDestination },
     env,
     settings: readLauncherSettings(env, project),
   });
@@ -97,6 +101,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const { project, env, settings } = first;
     await findPostgres();
     const needed = servicesOf(project).shared.map(({ program }) => program);
+    if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });
     await assignPorts(first);
     const forServers = { ...sharedOf(first), PATH, LD_LIBRARY_PATH };
@@ -104,6 +109,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     // Check all databases before making any changes, so that data written by a newer release stays intact if we refuse to start.
     await Promise.all(parts.map(async ({ check }) => checkStore((await check?.()) ?? '', env)));
     savePassword();
+    if (logsInDestination) writeFileSync(logMark, '');
     await startAll(parts, servers, stop);
   };
 
@@ -155,10 +161,11 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
 
   /** Restarts our processes whenever the project changes, until the system is stopped. */
   const restartOnChange = async (given: NodeJS.ProcessEnv) => {
-    // Summarizes which databases we run, to detect config changes that need a full restart. Each non-attached source has its own database.
+    // Summarizes which servers we run, to detect config changes that need a full restart. Each non-attached source has its own database.
     const serversOf = ({ project, env }: Version) =>
       JSON.stringify([
         Object.keys(project.sources).filter((name) => !project.sources[name]?.attached),
+        hasBroker(project.kinds),
         !env.ATTEMPT_LOG_URL,
         !env.DESTINATION_DATABASE_URL,
       ]);
@@ -176,7 +183,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     };
     let end = begin(first);
     const restart = async (changed: Description) => {
-      const project = { ...changed, kinds: config.kinds };
+      const project = { ...changed, kinds: new KindsByName(config.kinds, changed) };
       const version = versionOf(project, launcherEnvironment(changed, given, password));
       if (serversOf(version) !== serversOf(first))
         throw new UserError(

@@ -24,7 +24,7 @@ export function serverParts(
   hasMongod: boolean,
 ): ServerPart[] {
   const { folder, SERVERS_PASSWORD: password, RABBITMQ_PLUGINS_DIR: pluginsDir } = settings;
-  const { databases, shared, attemptLog } = servicesOf(project, hasMongod);
+  const { databases, shared, attemptLog, servers } = servicesOf(project, hasMongod);
   const portOf = ({ variable }: Service) => ports[variable] ?? 0;
   const placeOf = (name: string) => ({ name, folder: join(folder, name), env, onLine: screen.server(name) });
   const part = (name: string, service: Service, start: (options: ServerOptions) => Promise<Runner>): Part => ({
@@ -45,11 +45,11 @@ export function serverParts(
     ? part('attempt_log', attemptLog, (options) => startMongodb({ ...options, folder: join(folder, 'mongodb') }))
     : postgres(LOG_IN_POSTGRES);
   const broker = { serverDir: findRabbitmq(env.PATH), managementPort: portOf(MANAGEMENT), pluginsDir };
-  const isOurs = (service: Service) => ownUrlOf(service, env) === undefined;
+  const isOurs = (service: Service) => servers.includes(service) && ownUrlOf(service, env) === undefined;
   return [
     ...databases.filter(isOurs).map(postgres),
     ...shared.map((server) => part(server.name, server, server.start)),
-    part('rabbitmq', RABBITMQ, (options) => startRabbitmq({ ...options, ...broker })),
+    ...(isOurs(RABBITMQ) ? [part('rabbitmq', RABBITMQ, (options) => startRabbitmq({ ...options, ...broker }))] : []),
     ...(isOurs(attemptLog) ? [log] : []),
   ];
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import Type from 'typebox';
+import { checkBrokerSettings } from '../config/broker.ts';
 import { type Config, environmentOf } from '../config/define.ts';
 import { readDotEnv } from '../config/project-settings.ts';
 import { settingsFor } from '../config/settings.ts';
@@ -43,6 +44,7 @@ export const launcherEnvironment = (
 
 /** Parses the settings for the launcher and its child processes. Throws a `ConfigurationError` that lists every invalid setting. */
 export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
+  checkBrokerSettings(project.kinds, env);
   const names = [...assignedSettings(project).flatMap(namesOf), RELEASED_DESTINATION];
   const ignored = Object.fromEntries(names.map((name) => [name, undefined]));
   // Default to a shorter stop timeout than standalone processes use, so that Ctrl-C stops everything within 10 s.

@@ -148,7 +148,8 @@ export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>):
 }
 
 /** Matches the entries that the launcher creates in the data folder. Does not cover files created by the project's programs. */
-const DATA = /^(db\d+|destination|endput|attempt_log|mongodb|redis|rabbitmq|programs(\.unfinished)?|compiled)$/;
+const DATA =
+  /^(db\d+|destination|endput|attempt_log(_in_destination)?|mongodb|redis|rabbitmq|programs(\.unfinished)?|compiled)$/;
 
 /**
  * Stops the system and deletes its data. RUN_WITH=docker keeps the local data, and RUN_WITH=local keeps the Docker volumes. Deletes only

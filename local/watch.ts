@@ -16,6 +16,7 @@ import { UserError } from './user-error.ts';
 export interface Description extends Pick<Project, 'sources' | 'programs'>, Pick<Config, 'settings'> {
   /** Paths to the kinds' schema files and migration folders. */
   sql: string[];
+  broker: boolean | undefined;
 }
 
 function descriptionOf({ kinds, sources, programs, settings }: Config): Description {
@@ -24,7 +25,7 @@ function descriptionOf({ kinds, sources, programs, settings }: Config): Descript
     ([name, source]) => [name, { ...source, ...(source.attached && { attached: {} }) }] as const,
   );
   const sql = urls.flatMap((url) => (url === undefined ? [] : fileURLToPath(url)));
-  return { sources: Object.fromEntries(described), programs, settings, sql };
+  return { sources: Object.fromEntries(described), programs, settings, sql, broker: kinds.broker };
 }
 
 /** Marks the output line that carries the config's JSON summary, to distinguish it from anything that the config file itself prints. */

@@ -91,6 +91,8 @@ const SEND_OPTIONS = ['key', 'delay', 'at', 'traceparent'];
 const WITH_KEY = rule('an object like { key }', OBJECT.accepts);
 const ENTRIES = rule('an array of entries like { data, key }', Array.isArray);
 const BACKOFF = { shortest: 100, longest: 2_000 };
+/** A publisher does not read the config, so it can only suggest this cause. */
+const WITHOUT_BROKER = '. The publisher needs RabbitMQ: if your config has broker: false, use sendIn or HTTP';
 /** The maximum number of unconfirmed batches. Further ones wait, because confirms get more expensive as this number grows. */
 const MAX_UNCONFIRMED = 100;
 /** A large batch is confirmed in parts of this many messages. */
@@ -103,7 +105,8 @@ export function createPublisher(
   { system = DEFAULT_SYSTEM, timeout = 30_000, prefix = process.env.RABBITMQ_PREFIX ?? '' }: PublisherOptions = {},
 ): Publisher {
   const fault = faultOfUrls(url, 'amqps?');
-  if (fault !== undefined) throw new ConfigurationError(`createPublisher: the URL of the broker ${fault}`);
+  if (fault !== undefined)
+    throw new ConfigurationError(`createPublisher: the URL of the broker ${fault}${url === '' ? WITHOUT_BROKER : ''}`);
   if (system === '' || system.length > MAX_SYSTEM_LENGTH || system === 'storefront')
     throw new ConfigurationError(
       `createPublisher: system must have 1 to ${MAX_SYSTEM_LENGTH} characters and must not be "storefront", which stands for HTTP requests`,
@@ -171,9 +174,10 @@ export function createPublisher(
       const hint = reason.includes('no exchange')
         ? '. Start a consumer, which declares it, and make sure that the option prefix equals its RABBITMQ_PREFIX'
         : '';
+      const cause = /no exchange|ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(reason) ? WITHOUT_BROKER : '';
       const what = correlationId === undefined ? 'message' : 'command';
       throw new TransientError(
-        `the broker has not confirmed the ${what} within ${timeout / 1_000} s. Send it again with the same key. Reason: ${reason}${hint}`,
+        `the broker has not confirmed the ${what} within ${timeout / 1_000} s. Send it again with the same key. Reason: ${reason}${hint}${cause}`,
       );
     });
   }

@@ -310,6 +310,19 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     ]);
   });
 
+  test('needs no RabbitMQ with broker: false, and refuses the processes that do', async () => {
+    const values = { broker: false, 'consumer.autoscaling.by': 'queue' };
+    const { settings } = parse(read('examples/values.yaml')) as Record<string, object>;
+    const own = { ...values, settings: { ...settings, RABBITMQ_URL: undefined } };
+    const manifests = await render(own);
+    expect(JSON.stringify(manifests)).not.toContain('RABBITMQ_URL');
+    expect(named(manifests, 'ScaledObject').get('orders-consumer')?.spec.triggers).toMatchObject([
+      { type: 'postgresql' },
+    ]);
+    await expect(render({ ...own, broker: true })).rejects.toThrow('consumer has no RABBITMQ_URL');
+    await expect(render({ ...EVERYTHING, ...values })).rejects.toThrow(/kafka-relay needs RabbitMQ[^]+system-1 needs/);
+  });
+
   test('scales consumers by the length of their queue with KEDA, and by CPU without it', async () => {
     const withKeda = await render({}, '--api-versions', 'keda.sh/v1alpha1/ScaledObject');
     const [scaled] = named(withKeda, 'ScaledObject').values();

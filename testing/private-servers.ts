@@ -1,7 +1,7 @@
 import { mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { missingRequirements, planInstallation, thisMachine } from '../local/install.ts';
+import { BROKER_PROGRAMS, missingRequirements, planInstallation, thisMachine } from '../local/install.ts';
 import { freePort } from '../local/services/ports.ts';
 import { startPostgres } from '../local/services/postgres.ts';
 import { findRabbitmq, startRabbitmq } from '../local/services/servers.ts';
@@ -12,11 +12,11 @@ import { dataFolder } from '../runtime/data-folder.ts';
 
 const DATABASE = 'destination';
 
-/** Starts PostgreSQL and RabbitMQ in a temporary folder. Cleans up if startup fails. */
-export async function startPrivateServers() {
+/** Starts PostgreSQL, and optionally RabbitMQ, in a temporary folder. Cleans up if startup fails. */
+export async function startPrivateServers(withBroker: boolean) {
   // For non-root users, the `start` command may have unpacked RabbitMQ into the project's data folder. Reuse only those binaries.
   const env = await withUnpacked(process.env, dataFolder(process.env));
-  const missing = missingRequirements([], env.PATH);
+  const missing = missingRequirements(withBroker ? BROKER_PROGRAMS : [], env.PATH);
   // A test never installs anything, even as root.
   if (missing.length > 0)
     throw new UserError(planInstallation(missing, { ...thisMachine(), isRoot: false }).advice ?? '');
@@ -29,17 +29,19 @@ export async function startPrivateServers() {
       ...{ ...shared, name: 'destination', folder: join(folder, 'destination'), port: databasePort },
       ...{ databases: [DATABASE], fsync: false },
     }),
-    startRabbitmq({
-      ...shared,
-      folder: join(folder, 'rabbitmq'),
-      port,
-      managementPort,
-      serverDir: findRabbitmq(env.PATH),
-    }),
+    withBroker
+      ? startRabbitmq({
+          ...shared,
+          folder: join(folder, 'rabbitmq'),
+          port,
+          managementPort,
+          serverDir: findRabbitmq(env.PATH),
+        })
+      : Promise.resolve(undefined),
   ] as const;
   const stop = async () => {
     const started = (await Promise.allSettled(starting)).flatMap((one) =>
-      one.status === 'fulfilled' ? one.value : [],
+      one.status === 'fulfilled' ? (one.value ?? []) : [],
     );
     // Kill RabbitMQ, which would spend seconds saving throwaway data. PostgreSQL needs a clean shutdown to release its shared memory.
     await Promise.all(started.map((server) => (server.name === 'rabbitmq' ? server.kill() : server.stop())));
@@ -50,8 +52,9 @@ export async function startPrivateServers() {
     const urls = {
       DESTINATION_DATABASE_URL: postgres.url(DATABASE),
       ATTEMPT_LOG_URL: postgres.url(DATABASE),
-      RABBITMQ_URL: rabbitmq.url,
-      RABBITMQ_MANAGEMENT_URL: rabbitmq.managementUrl,
+      // An empty URL keeps the application under test from falling back to a real broker.
+      RABBITMQ_URL: rabbitmq?.url ?? '',
+      RABBITMQ_MANAGEMENT_URL: rabbitmq?.managementUrl ?? '',
     };
     return { urls, folder, stop };
   } catch (error) {

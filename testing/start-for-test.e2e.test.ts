@@ -28,103 +28,113 @@ const digest = defineKind({
   handle: (_, { scheduledAt }) => void tick(scheduledAt),
 });
 
-test('a private system runs the handlers of the test, reports outcomes, and leaves nothing behind', async () => {
-  const charge = vi.fn<(amount: number) => void>().mockImplementationOnce(() => {
-    throw new Error('the bank is busy');
-  });
-  const deposit = defineKind({
-    name: 'deposit',
-    data: Type.Object({ amount: Type.Integer() }),
-    retries: { delays: ['1h'] },
-    http: { path: '/deposits', answer: 'Thank you' },
-    handle: ({ amount }, { services }) => {
-      if (amount < 0) throw new InvalidMessageError('the amount is negative');
-      if (amount === 0) throw new RetryLater('1h', 'the bank is closed');
-      (services as { charge: typeof charge }).charge(amount);
-      return amount;
-    },
-    store: async (amount, { client }) => {
-      await client.query('update account set balance = balance + $1', [amount]);
-    },
-  });
-  vi.stubEnv('DESTINATION_DATABASE_URL', 'not a URL');
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const config = defineConfig({
-    kinds: [deposit, account, mail, digest],
-    settings: { QUEUE_MEMBERS: 3 },
-    services: () => expect.fail('these would use the real servers'),
-  });
-  await expect(startForTest(config)).rejects.toThrow('options.services is missing');
-  const services = vi.fn(() => ({ charge }));
-  const system = await startForTest(config, {
-    web: true,
-    services,
-    prepare: ({ query }) => query('create table account (balance integer); insert into account values (0)'),
-  });
-  onTestFinished(() => system.stop());
-  expect(services.mock.calls).toMatchObject([[{ env: system.env }]]);
-  const slowly = { timeout: 60_000 };
+test.each([true, false])(
+  'with broker: %s, a private system runs handlers and leaves nothing behind',
+  async (broker) => {
+    tick.mockClear();
+    const charge = vi.fn<(amount: number) => void>().mockImplementationOnce(() => {
+      throw new Error('the bank is busy');
+    });
+    const deposit = defineKind({
+      name: 'deposit',
+      data: Type.Object({ amount: Type.Integer() }),
+      retries: { delays: ['1h'] },
+      http: { path: '/deposits', answer: 'Thank you' },
+      handle: ({ amount }, { services }) => {
+        if (amount < 0) throw new InvalidMessageError('the amount is negative');
+        if (amount === 0) throw new RetryLater('1h', 'the bank is closed');
+        (services as { charge: typeof charge }).charge(amount);
+        return amount;
+      },
+      store: async (amount, { client }) => {
+        await client.query('update account set balance = balance + $1', [amount]);
+      },
+    });
+    vi.stubEnv('DESTINATION_DATABASE_URL', 'not a URL');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const config = defineConfig({
+      broker,
+      kinds: [deposit, account, mail, digest],
+      settings: { QUEUE_MEMBERS: 3 },
+      services: () => expect.fail('these would use the real servers'),
+    });
+    await expect(startForTest(config)).rejects.toThrow('options.services is missing');
+    const services = vi.fn(() => ({ charge }));
+    const system = await startForTest(config, {
+      web: true,
+      services,
+      prepare: ({ query }) => query('create table account (balance integer); insert into account values (0)'),
+    });
+    onTestFinished(() => system.stop());
+    expect(services.mock.calls).toMatchObject([[{ env: system.env }]]);
+    const slowly = { timeout: 60_000 };
 
-  for (const [name, method] of Object.entries(system))
-    if (typeof method === 'function' && name !== 'stop')
-      await expect((method as (wrong: number) => unknown)(7)).rejects.toThrow(
-        new RegExp(`^system.${name}: \\w+ must be`),
-      );
+    for (const [name, method] of Object.entries(system))
+      if (typeof method === 'function' && name !== 'stop')
+        await expect((method as (wrong: number) => unknown)(7)).rejects.toThrow(
+          new RegExp(`^system.${name}: \\w+ must be`),
+        );
 
-  const sent = await system.transaction((client) => sendIn(client, mail, { to: 'a@example.com' }));
-  expect(await system.outcome(sent, slowly)).toEqual({ state: 'stored', attempts: 1 });
+    const sent = await system.transaction((client) => sendIn(client, mail, { to: 'a@example.com' }));
+    expect(await system.outcome(sent, slowly)).toEqual({ state: 'stored', attempts: 1 });
 
-  const stored = await system.outcome(await system.send(deposit, { amount: 10 }), slowly);
-  expect(stored).toEqual({ state: 'stored', attempts: 2 });
-  expect(charge).toHaveBeenCalledTimes(2);
-  expect(await system.query('select balance from account')).toEqual([{ balance: 10 }]);
+    const stored = await system.outcome(await system.send(deposit, { amount: 10 }), slowly);
+    expect(stored).toEqual({ state: 'stored', attempts: 2 });
+    expect(charge).toHaveBeenCalledTimes(2);
+    expect(await system.query('select balance from account')).toEqual([{ balance: 10 }]);
 
-  expect(await system.outcome(await system.send('deposit', { amount: -1 }), slowly)).toMatchObject({
-    ...{ state: 'dead', reason: 'invalid_message' },
-    error: { message: expect.stringContaining('the amount is negative') as string },
-  });
+    expect(await system.outcome(await system.send('deposit', { amount: -1 }), slowly)).toMatchObject({
+      ...{ state: 'dead', reason: 'invalid_message' },
+      error: { message: expect.stringContaining('the amount is negative') as string },
+    });
 
-  const waiting = await system.send(deposit, { amount: 0 });
-  await vi.waitFor(
-    () => expect(system.outcome(waiting, { timeout: 50 })).rejects.toThrow(/waits for attempt 2.*the bank is closed/),
-    slowly,
-  );
+    const invalid = await system.send('account', { email: 7 });
+    // The broker's consumer gives an unreadable message another ID.
+    if (!broker) expect(await system.outcome(invalid, slowly)).toMatchObject({ reason: 'invalid_message' });
+    expect(system.env.RABBITMQ_URL !== '').toBe(broker);
 
-  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"amount":5}' };
-  const answer = await fetch(`${system.url ?? ''}/deposits`, request);
-  const { message_id: id } = (await answer.json()) as { message_id: string };
-  expect(await system.outcome(id, slowly)).toMatchObject({ state: 'stored' });
+    const waiting = await system.send(deposit, { amount: 0 });
+    await vi.waitFor(
+      () => expect(system.outcome(waiting, { timeout: 50 })).rejects.toThrow(/waits for attempt 2.*the bank is closed/),
+      slowly,
+    );
 
-  const scheduledAt = new Date('2099-01-01');
-  await system.outcome(await system.runSchedule(digest, { scheduledAt }), slowly);
-  expect(tick.mock.calls).toEqual([[scheduledAt]]);
-  await expect(system.runSchedule(mail)).rejects.toThrow('no kind "mail" with a schedule');
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"amount":5}' };
+    const answer = await fetch(`${system.url ?? ''}/deposits`, request);
+    const { message_id: id } = (await answer.json()) as { message_id: string };
+    expect(await system.outcome(id, slowly)).toMatchObject({ state: 'stored' });
 
-  const created = await system.send(account, { email: 'ana@example.com' }, { delay: '1d' });
-  await expect(system.outcome(created, slowly)).rejects.toThrow('Call runNow');
-  await system.runNow(created, slowly);
-  expect(await system.outcome(created, slowly)).toMatchObject({ state: 'stored' });
-  const [welcome = '', checkIn = ''] = (await system.followUps(created)).map(({ messageId }) => messageId);
-  expect(await system.outcome(welcome, slowly)).toMatchObject({ state: 'stored' });
-  const details = async (messageId: string) => (await fetch(`${system.url ?? ''}/v0/messages/${messageId}`)).json();
-  expect(await details(welcome)).toMatchObject({ source: 'follow-up', parent: { message_id: created } });
-  expect(await details(created)).toMatchObject({
-    follow_ups: [
-      { message_id: welcome, kind: 'mail', state: 'stored' },
-      { message_id: checkIn, state: 'waiting' },
-    ],
-  });
+    const scheduledAt = new Date('2099-01-01');
+    await system.outcome(await system.runSchedule(digest, { scheduledAt }), slowly);
+    expect(tick.mock.calls).toEqual([[scheduledAt]]);
+    await expect(system.runSchedule(mail)).rejects.toThrow('no kind "mail" with a schedule');
 
-  // A mail to this address is invalid, so the event that sends it becomes a dead letter.
-  const blocker = await system.send(account, { email: 'bob' });
-  const blocked = await system.send(account, { email: 'bob' });
-  await expect(system.outcome(blocked, slowly)).rejects.toThrow(`behind the dead letter ${blocker}`);
+    const created = await system.send(account, { email: 'ana@example.com' }, { delay: '1d' });
+    await expect(system.outcome(created, slowly)).rejects.toThrow('Call runNow');
+    await system.runNow(created, slowly);
+    expect(await system.outcome(created, slowly)).toMatchObject({ state: 'stored' });
+    const [welcome = '', checkIn = ''] = (await system.followUps(created)).map(({ messageId }) => messageId);
+    expect(await system.outcome(welcome, slowly)).toMatchObject({ state: 'stored' });
+    const details = async (messageId: string) => (await fetch(`${system.url ?? ''}/v0/messages/${messageId}`)).json();
+    expect(await details(welcome)).toMatchObject({ source: 'follow-up', parent: { message_id: created } });
+    expect(await details(created)).toMatchObject({
+      follow_ups: [
+        { message_id: welcome, kind: 'mail', state: 'stored' },
+        { message_id: checkIn, state: 'waiting' },
+      ],
+    });
 
-  await system.stop();
-  expect(existsSync(dirname(system.env.DESK_SECRETS_FOLDER ?? '.'))).toBe(false);
-  for (const url of [system.env.DESTINATION_DATABASE_URL, system.env.RABBITMQ_URL])
-    await expect(connects(Number(new URL(url).port))).rejects.toThrow('ECONNREFUSED');
-});
+    // A mail to this address is invalid, so the event that sends it becomes a dead letter.
+    const blocker = await system.send(account, { email: 'bob' });
+    const blocked = await system.send(account, { email: 'bob' });
+    await expect(system.outcome(blocked, slowly)).rejects.toThrow(`behind the dead letter ${blocker}`);
+
+    await system.stop();
+    expect(existsSync(dirname(system.env.DESK_SECRETS_FOLDER ?? '.'))).toBe(false);
+    for (const url of [system.env.DESTINATION_DATABASE_URL, system.env.RABBITMQ_URL].filter(Boolean))
+      await expect(connects(Number(new URL(url).port))).rejects.toThrow('ECONNREFUSED');
+  },
+);
 
 test('storeMany keeps the order of groups, and only the message that fails spends a second attempt', async () => {
   const batches: number[][] = [];

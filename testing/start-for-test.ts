@@ -6,8 +6,9 @@ import type { Config } from '../config/define.ts';
 import type { Settings } from '../config/settings.ts';
 import { Client, withApplicationParsers } from '../db/client.ts';
 import { inTransaction, type Pool } from '../db/pool.ts';
-import { createPublisher, type Publisher, startConsumer, startWeb } from '../index.ts';
-import { type AnyKind, KIND_OR_NAME, type Kinds, mapKinds, NAMED } from '../messages/message-kind.ts';
+import { createPublisher, type Publisher, sendIn, startConsumer, startWeb } from '../index.ts';
+import { InvalidMessageError } from '../messages/failure.ts';
+import { type AnyKind, hasBroker, KIND_OR_NAME, type Kinds, mapKinds, NAMED } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
 import { isRecurring, runOf } from '../messages/runs.ts';
@@ -116,7 +117,7 @@ const DEFAULT_TIMEOUT = 10_000;
 const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRATE|QUEUE_MEMBERS|LOG_LEVEL)$/;
 
 /**
- * Starts an isolated test system. PostgreSQL and RabbitMQ run on free ports in a temporary folder. The consumer runs in this process, so mocks apply
+ * Starts an isolated test system. Its servers run on free ports in a temporary folder. The consumer runs in this process, so mocks apply
  * to your handlers. The system ignores settings from the environment and `.env`, does not start the config's sources, and sends no notifications.
  */
 export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
@@ -133,7 +134,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     import('../db/destination/messages/follow-ups.ts'),
   ]);
   const isolated = isolate(adaptConfig(given), options);
-  const servers = await startPrivateServers();
+  const servers = await startPrivateServers(hasBroker(given.kinds));
   // No logging is needed, because `stop` rejects with the first error.
   const closers = createClosers(pino({ level: 'silent' }));
   closers.push('servers', servers.stop);
@@ -174,12 +175,15 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     closers.push('consumer', () => consumer.stop());
     const web = options.web ? await startWeb(config, start) : undefined;
     if (web) closers.push('web process', () => web.stop());
-    const publisher = createPublisher(env.RABBITMQ_URL, { system: 'test', prefix });
-    closers.push('publisher', () => publisher.close());
+    const publisher = hasBroker(given.kinds)
+      ? createPublisher(env.RABBITMQ_URL, { system: 'test', prefix })
+      : undefined;
+    if (publisher) closers.push('publisher', () => publisher.close());
     return {
       ...{ env, url: web?.url, intakeUrl: web?.intake?.url, query, stop },
       async send(kind, data, options = {}) {
         checkArguments('system.send', { kind: [kind, KIND_OR_NAME], options: [options, OBJECT] });
+        if (!publisher) return sendToDestination(pool, config.kinds, kind, data, options);
         return publisher.send(kind as Parameters<Publisher['send']>[0], data, options);
       },
       async transaction(work) {
@@ -240,6 +244,22 @@ async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<An
   let kind = given;
   for (const { forTest } of given.plugins ?? []) kind = (await forTest?.(kind, rabbitmqUrl)) ?? kind;
   return kind;
+}
+
+/** Like the publisher, this leaves it to the consumer to refuse invalid data if it gets only the name of a kind. */
+async function sendToDestination(pool: Pool, kinds: Kinds, ...[given, data, options]: Parameters<TestSystem['send']>) {
+  const { key, ...when } = options ?? {};
+  const send = async (kind: object) =>
+    (
+      await sendIn<object>(pool, kind as never, [data], { ...when, ...(key !== undefined && { key: () => key }) })
+    ).join();
+  if (typeof given !== 'string') return send(given);
+  const kind = kinds.get(given);
+  if (!kind) throw new TypeError(`the config has no kind "${given}"`);
+  return send(kind).catch((error: unknown) => {
+    if (!(error instanceof InvalidMessageError)) throw error;
+    return send({ name: kind.name, handle: kind.handle, read: (body: unknown) => body });
+  });
 }
 
 async function runSchedule(pool: Pool, kinds: Kinds, name: string, at: Date): Promise<string> {

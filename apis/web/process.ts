@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import type { Name } from '../../rabbitmq/topology.ts';
@@ -95,7 +96,8 @@ interface Mount {
 /** Builds the web process's `Service`. Throws a `ConfigurationError` if the settings are invalid. */
 export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig, mount?: Mount): Service<Addresses> {
   const { warnings = [], notify: channels = [], sources = {} } = config;
-  const configuration = readWebConfiguration(env);
+  checkBrokerSettings(kinds, env);
+  const configuration = readWebConfiguration(withAttemptLog(kinds, env));
   checkForWeb(kinds);
   checkRetention(kinds, env, 'web');
   checkChannels(channels);

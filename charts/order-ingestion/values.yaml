@@ -7,6 +7,9 @@ image:
   tag: '' # required
   pullPolicy: IfNotPresent
 
+# Set this to false if your config has `broker: false`. RABBITMQ_URL is then not required, and KEDA watches only the destination.
+broker: true
+
 # The settings in docs/settings.env, by the same names. Each process gets only those that it reads. A value is either written here or
 # taken from an existing Secret:
 #

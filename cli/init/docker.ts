@@ -5,6 +5,7 @@ import { findConfig, isModule } from '../../config/toolchain.ts';
 import { chooseNames, INTAKE_IN_DOCKER, type Project, servicesOf } from '../../local/layout.ts';
 import type { Database } from '../../local/service.ts';
 import { serversPassword } from '../../local/settings.ts';
+import { hasBroker } from '../../messages/message-kind.ts';
 import { RELEASED_NAMES } from '../../runtime/released-names.ts';
 import { isError } from '../../runtime/errors.ts';
 
@@ -42,6 +43,35 @@ const WITH_INTAKE = `environment:
       - ${WEB_PORT}
       # This port serves only webhooks. Point your proxy or tunnel here.
       - '127.0.0.1:\${INTAKE_PORT:-${INTAKE_IN_DOCKER}}:${INTAKE_IN_DOCKER}'`;
+
+const BROKER = {
+  environment: `
+    RABBITMQ_URL: amqp://ingestion:\${SERVERS_PASSWORD:?}@rabbitmq:5672
+    RABBITMQ_MANAGEMENT_URL: http://rabbitmq:15672`,
+  dependency: '\n    rabbitmq: { condition: service_healthy }',
+  service: `
+  rabbitmq:
+    image: rabbitmq:4.3.6-management
+    restart: unless-stopped
+    # The data folder is named after the host.
+    hostname: rabbitmq
+    user: rabbitmq
+    environment:
+      RABBITMQ_DEFAULT_USER: ingestion
+      RABBITMQ_DEFAULT_PASS: \${SERVERS_PASSWORD:?}
+    ports:
+      - '127.0.0.1:\${RABBITMQ_PORT:-5672}:5672'
+      - '127.0.0.1:\${RABBITMQ_MANAGEMENT_PORT:-15672}:15672'
+    volumes: ['rabbitmq-data:/var/lib/rabbitmq']
+    healthcheck:
+      test: [CMD, rabbitmq-diagnostics, -q, check_running]
+      interval: 30s
+      timeout: 20s
+      start_period: 120s
+      start_interval: 3s
+`,
+  volume: '  rabbitmq-data:\n',
+};
 
 /** Builds the config-dependent parts of the Compose file. Service and variable names must match what the launcher expects. */
 function partsOf(project: Project) {
@@ -87,6 +117,7 @@ function partsOf(project: Project) {
     web: web.title,
     webPorts: intake.length > 0 ? WITH_INTAKE : `ports: [${WEB_PORT}]`,
     destination,
+    broker: hasBroker(project.kinds) ? BROKER : undefined,
   };
 }
 
@@ -125,7 +156,7 @@ function variablesOf(config: string, destinationUrl: string): string {
 }
 
 const composeFile = (
-  { web, webPorts, destination, ...sources }: ReturnType<typeof partsOf>,
+  { web, webPorts, destination, broker, ...sources }: ReturnType<typeof partsOf>,
   variables: string,
 ): string => `# Runs everything in containers: docker compose up --build
 # Compose reads SERVERS_PASSWORD from .env. All ports are published on 127.0.0.1 only.
@@ -135,16 +166,13 @@ x-process: &process
   restart: unless-stopped
   init: true
   stop_grace_period: 30s
-  environment: &environment
-    RABBITMQ_URL: amqp://ingestion:\${SERVERS_PASSWORD:?}@rabbitmq:5672
-    RABBITMQ_MANAGEMENT_URL: http://rabbitmq:15672
+  environment: &environment${broker?.environment ?? ''}
     DESTINATION_DATABASE_URL: ${urlOf(destination)}
     # Every attempt is recorded in the same database, in a schema of its own.
     ATTEMPT_LOG_URL: ${urlOf(destination)}${sources.environment}${variables}
   extra_hosts: ['host.docker.internal:host-gateway']
   depends_on:
-    ${destination.name}: { condition: service_healthy }
-    rabbitmq: { condition: service_healthy }
+    ${destination.name}: { condition: service_healthy }${broker?.dependency ?? ''}
 
 services:
   # Its command says which process a container runs.
@@ -161,32 +189,11 @@ services:
     ${webPorts}
 ${sources.services}
   # The destination database. To use one that you have, change DESTINATION_DATABASE_URL.
-${postgres(destination, 5434)}
-  rabbitmq:
-    image: rabbitmq:4.3.6-management
-    restart: unless-stopped
-    # The data folder is named after the host.
-    hostname: rabbitmq
-    user: rabbitmq
-    environment:
-      RABBITMQ_DEFAULT_USER: ingestion
-      RABBITMQ_DEFAULT_PASS: \${SERVERS_PASSWORD:?}
-    ports:
-      - '127.0.0.1:\${RABBITMQ_PORT:-5672}:5672'
-      - '127.0.0.1:\${RABBITMQ_MANAGEMENT_PORT:-15672}:15672'
-    volumes: ['rabbitmq-data:/var/lib/rabbitmq']
-    healthcheck:
-      test: [CMD, rabbitmq-diagnostics, -q, check_running]
-      interval: 30s
-      timeout: 20s
-      start_period: 120s
-      start_interval: 3s
-
+${postgres(destination, 5434)}${broker?.service ?? ''}
 volumes:
   desk-secrets:
   ${destination.name}-data:
-  rabbitmq-data:
-${sources.volumes}`;
+${broker?.volume ?? ''}${sources.volumes}`;
 
 const NEXT = `
 Run everything in containers:
@@ -195,7 +202,7 @@ Run everything in containers:
   docker compose up --build
 
 npx order-ingestion start does both if ingestion.config.ts contains compose: 'docker-compose.yml'.
-After you add a source to the config, rename docker-compose.yml to docker-compose.old.yml and run this command again.
+After you add a source or the broker to the config, rename docker-compose.yml to docker-compose.old.yml and run this command again.
 `;
 
 /** Writes the project's Docker files to `folder`, without overwriting existing files. Resolves with the message to print. */

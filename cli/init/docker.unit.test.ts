@@ -112,3 +112,12 @@ test('a project with webhooks gets an intake port, and the secrets that its kind
     expect.objectContaining({ variable: 'INTAKE_PORT', container: 'web:8010' }),
   );
 });
+
+test('without a broker, the Compose file has only PostgreSQL and our processes', async () => {
+  await initDocker(folder, { ...EMPTY, kinds: Object.assign(new Map(), { broker: false }) });
+  const text = await read('docker-compose.yml');
+  expect(text).not.toMatch(/rabbit/i);
+  const { services, volumes } = parse(text) as Record<'services' | 'volumes', object>;
+  expect(Object.keys(services)).toEqual(['consumer', 'web', 'destination']);
+  expect(Object.keys(volumes)).toEqual(['desk-secrets', 'destination-data']);
+});

@@ -11,6 +11,10 @@ const EXAMPLE = fileURLToPath(new URL('../../examples/own-kind/', import.meta.ur
 const CONFIG = 'ingestion.config.ts';
 const KIND = ['kinds/reading.ts', 'kinds/reading.sql'];
 
+const NO_BROKER = `  // Runs on PostgreSQL alone. Remove the next line to add RabbitMQ.
+  broker: false,
+`;
+
 /** The tsconfig.json for a new project. */
 const TSCONFIG = {
   compilerOptions: {
@@ -35,13 +39,16 @@ Then send a first message from another terminal:
 `;
 
 /** Creates a project in `folder`, or adds an example to an existing one. Resolves with the message to print. */
-export async function initProject(folder: string): Promise<string> {
+export async function initProject(folder: string, { broker = true } = {}): Promise<string> {
   const config = findConfig(folder);
-  if (config !== undefined) return `${indented([...(await ignoreFiles(folder)), keptText(config)])}\n`;
+  const advice = broker ? '' : '. To run without RabbitMQ, it needs broker: false. See docs/without-broker.md';
+  if (config !== undefined) return `${indented([...(await ignoreFiles(folder)), keptText(config) + advice])}\n`;
   const { isNew, create, said } = await prepare(folder);
+  const read = (file: string) => readFile(join(EXAMPLE, file), 'utf8');
+  for (const file of KIND) await create(file, await read(file));
+  if (isNew) await create('send.ts', await read(broker ? 'send.ts' : 'post.ts'));
   // Write the config last, because a rerun skips everything else once it exists.
-  for (const file of [...KIND, ...(isNew ? ['send.ts'] : []), CONFIG])
-    await create(file, await readFile(join(EXAMPLE, file), 'utf8'));
+  await create(CONFIG, (await read(CONFIG)).replace(/^(?= {2}kinds:)/m, broker ? '' : NO_BROKER));
   return `${indented(said)}\n${NEXT}`;
 }
 

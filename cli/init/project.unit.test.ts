@@ -100,3 +100,9 @@ test('an unreadable package.json is an error, and nothing is written', async () 
   await expect(initProject(folder)).rejects.toThrow('package.json is not valid JSON');
   expect(Object.keys(await contents())).toEqual(['package.json']);
 });
+
+test('an application without a broker gets that line in its own dialect', async () => {
+  await write({ 'server.js': '' });
+  await initProject(folder, { broker: false });
+  expect((await contents())['ingestion.config.js']).toMatch(/module.exports = [^]+\n {2}broker: false,\n/);
+});

@@ -1,7 +1,7 @@
 // Before release 1.1.0 there was no config file. Users cloned this repository and edited `consumer/main.ts` and `messages/kinds.ts`.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Kinds } from '../../messages/message-kind.ts';
+import { type Kinds, KindsByName } from '../../messages/message-kind.ts';
 import { order } from '../orders/kind.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/errors.ts';
@@ -36,7 +36,7 @@ export async function withEditsOfClone(given: Config): Promise<Config> {
       const newer = [...kinds].filter(([name, kind]) => !listed.has(name) || kind.handle !== order.handle);
       warnings.push(...[...listed.values()].filter(({ name }) => !kinds.has(name)).flatMap(warningsOfKind));
       ignored.push(...[...kinds.keys()].filter((name) => !listed.has(name)).map((name) => `kind "${name}"`));
-      kinds = new Map([...listed, ...newer]);
+      kinds = new KindsByName([...listed, ...newer], { broker: kinds.broker });
     }
   } catch (error) {
     warnings.push(

@@ -1,3 +1,4 @@
+import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf } from '../../messages/plugin.ts';
 import { ConfigurationError, readConfiguration } from '../../runtime/configuration.ts';
@@ -49,9 +50,11 @@ export const runMigrations = ({ env, kinds, logger, onStep }: MigrateOptions): P
   });
 
 async function forEachStore(
-  { env, kinds, logger, ...options }: MigrateOptions & Parameters<typeof migrateCopies>[2],
+  { env: given, kinds, logger, ...options }: MigrateOptions & Parameters<typeof migrateCopies>[2],
   use: (url: string, store: Store) => Promise<string[]>,
 ): Promise<StoreSteps[]> {
+  checkBrokerSettings(kinds, given);
+  const env = given[nameIn(given, 'DESTINATION_DATABASE_URL')] ? withAttemptLog(kinds, given) : given;
   const { SOURCE_DATABASE_URL } = sourceSettings;
   const urls = readConfiguration({ ...destinationSettings, ...attemptLogSettings, SOURCE_DATABASE_URL }, env);
   const source = pluginSourceOf(kinds);

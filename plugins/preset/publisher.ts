@@ -47,7 +47,10 @@ type LaterMethods = typeof laterMethods;
 /** The result of `createPublisher`. */
 export interface CompletePublisher extends Pick<Implementation, 'send' | 'close'>, LaterMethods {}
 
-const BROKER_URL = rule('the URL of the broker, such as the value of RABBITMQ_URL', STRING.accepts);
+const BROKER_URL = rule(
+  'the URL of the broker, such as the value of RABBITMQ_URL (with broker: false, use sendIn instead)',
+  STRING.accepts,
+);
 const OPTIONS = objectWith<PublisherOptions>({
   system: rule(STRING.expected, (value) => value === undefined || STRING.accepts(value)),
   timeout: rule('a whole number of milliseconds', (value = 0) => Number.isInteger(value) && Number(value) >= 0),

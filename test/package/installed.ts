@@ -47,6 +47,7 @@ export async function installPackage() {
   const children: ReturnType<typeof startProcess>[] = [];
   return {
     ...packed,
+    command,
     /** Copies an example from this repository. Resolves with the folder of the new project. */
     async copyExample(name: string): Promise<string> {
       const filter = (path: string) => !/\/(node_modules|\.local)$/.test(path);

@@ -1,13 +1,13 @@
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { cp, mkdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { runToEnd } from '../../local/services/process.ts';
-import { ROOT } from '../../runtime/data-folder.ts';
+import { findOnPath, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
+import { readRunningSettings, ROOT } from '../../runtime/data-folder.ts';
 import { fromStripe, SECRET } from '../../plugins/webhooks/senders.fixture.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
@@ -103,6 +103,40 @@ test('init creates a project that conforms to its types, and an application can 
   const env = { ...process.env, RABBITMQ_URL: system.urls.rabbitmq };
   await runToEnd({ name: 'send.ts', file: join(ROOT, 'node_modules/.bin/tsx'), args: ['send.ts'], cwd: project, env });
   await eventually(async () => expect(await system.endput('select sensor from readings')).toHaveLength(1));
+});
+
+test('init --no-broker runs without Erlang, and keeps its data when it gets a broker', async () => {
+  const project = join(installed.folder, 'alone');
+  const PATH = join(installed.folder, 'without-erlang');
+  await Promise.all([mkdir(project), mkdir(PATH)]);
+  for (const name of ['node', 'setpriv', 'ps']) await symlink(findOnPath(name) ?? 'missing', join(PATH, name));
+  await installed.run(project, 'init', '--no-broker');
+  const services = ['DESTINATION', 'RABBITMQ', 'RABBITMQ_MANAGEMENT', 'CONSUMER', 'WEB'];
+  const ports = Object.fromEntries(services.map((name) => [`${name}_PORT`, '0']));
+
+  async function startAndSend(env: Record<string, string>, total: number) {
+    const launcher = startProcess(installed.command(project, ['start'], { ...ports, ...env }));
+    try {
+      const read = () => readRunningSettings({ LOCAL_DIR: join(project, '.local') });
+      await untilReady(launcher, () => Promise.resolve('BALANCE_URL' in read()), 300_000);
+      const running = read();
+      const file = join(ROOT, 'node_modules/.bin/tsx');
+      await runToEnd({ name: 'send.ts', file, args: ['send.ts'], cwd: project, env: { PATH, ...running } });
+      const logged = 'select from readings r join ingestion_log.attempts a on a.message_id::text = r.message_id::text';
+      await eventually(async () =>
+        expect(await queryOnce(running.DESTINATION_DATABASE_URL ?? '', logged)).toHaveLength(total),
+      );
+      for (const name of ['doctor', 'status']) await runToEnd(installed.command(project, [name], { ...ports, ...env }));
+      return running;
+    } finally {
+      await launcher.stop();
+    }
+  }
+
+  expect(await startAndSend({ PATH }, 1)).not.toHaveProperty('RABBITMQ_URL');
+  const config = join(project, 'ingestion.config.ts');
+  await writeFile(config, (await readFile(config, 'utf8')).replace('broker: false,', ''));
+  expect(await startAndSend({}, 2)).toHaveProperty('RABBITMQ_URL');
 });
 
 test('examples/existing-queue: plain JSON from the queue of another program is stored once', async () => {

@@ -105,6 +105,9 @@ that the chart determines. Arguments: root, name, process.
 {{- end -}}
 {{- range $name, $process := $processes -}}
   {{- $settings := include "ingestion.settings" (dict "root" $root "name" $name "process" $process) | fromJson -}}
+  {{- if and (has "RABBITMQ_URL" ($process.needs | default list)) (not (include "ingestion.hasBroker" $root)) -}}
+    {{- $faults = append $faults (printf "%s needs RabbitMQ: remove it, or `broker: false`" $name) -}}
+  {{- end -}}
   {{- $missing := list -}}
   {{- range $process.needs }}{{ if not (or (hasKey $settings .) (hasKey $settings (get $known.releasedNames .))) }}{{ $missing = append $missing . }}{{ end }}{{ end -}}
   {{- with $missing }}{{ $faults = append $faults (printf "%s has no %s in its settings" $name (join ", " .)) }}{{ end -}}
@@ -121,6 +124,6 @@ that the chart determines. Arguments: root, name, process.
   {{- with $repeated }}{{ $faults = append $faults (printf "%s already gets %s as a setting: remove it from `env`" $name (join ", " .)) }}{{ end -}}
 {{- end -}}
 {{- if $faults -}}
-  {{- printf "\n\n* %s\n\nA setting is a value, or the name of a Secret and a key in it, such as\n  settings: { RABBITMQ_URL: { secret: rabbitmq-default-user, key: connection_string } }\nSee the comments in values.yaml.\n" (join "\n* " $faults) | fail -}}
+  {{- printf "\n\n* %s\n\nA setting is a value, or the name of a Secret and a key in it, such as\n  settings: { RABBITMQ_URL: { secret: rabbitmq-default-user, key: connection_string } }\nIf your config has `broker: false`, set that value here, too. See the comments in values.yaml.\n" (join "\n* " $faults) | fail -}}
 {{- end -}}
 {{- end -}}

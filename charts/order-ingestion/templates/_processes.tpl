@@ -7,6 +7,11 @@
 {{ default (include "ingestion.name" .) .Values.serviceAccount.name }}
 {{- end -}}
 
+{{/* Empty without a broker. With --reuse-values, the value may be missing. */}}
+{{- define "ingestion.hasBroker" -}}
+{{- if ne (toString .Values.broker) "false" }}true{{ end -}}
+{{- end -}}
+
 {{/* The values of the web process, as a JSON object. Its Kubernetes objects keep the released name, because selectors cannot change. */}}
 {{- define "ingestion.web" -}}
 {{- mergeOverwrite (deepCopy .Values.storefront) (.Values.web | default dict) | toJson -}}
@@ -18,7 +23,8 @@ and `isServed` says whether other pods and browsers send requests to the process
 */}}
 {{- define "ingestion.processes" -}}
 {{- $processes := dict -}}
-{{- $stores := list "RABBITMQ_URL" "DESTINATION_DATABASE_URL" "ATTEMPT_LOG_URL" -}}
+{{- $stores := list "DESTINATION_DATABASE_URL" "ATTEMPT_LOG_URL" -}}
+{{- if include "ingestion.hasBroker" . }}{{ $stores = prepend $stores "RABBITMQ_URL" }}{{ end -}}
 {{- if .Values.consumer.enabled -}}
   {{- $_ := set $processes "consumer" (dict "component" "consumer" "args" (list "consumer") "values" .Values.consumer
     "port" 8003 "portSetting" "CONSUMER_HTTP_PORT" "needs" $stores) -}}

@@ -5,6 +5,7 @@
 {{- if eq $scaling.by "queue" | or (and (eq $scaling.by "auto") $hasKeda) }}
 {{- /* With --reuse-values, Helm uses the defaults of the installed chart, which may lack these and `lanes`. */}}
 {{- $rabbitmq := $scaling.rabbitmq | default dict }}
+{{- if not (include "ingestion.hasBroker" .) }}{{ $rabbitmq = dict "enabled" false }}{{ end }}
 {{- $postgresql := $scaling.postgresql | default dict }}
 {{- if not (or (dig "enabled" true $rabbitmq) (dig "enabled" true $postgresql)) }}
 {{- fail "consumer.autoscaling has no trigger: enable rabbitmq or postgresql, or set `by` to cpu" }}

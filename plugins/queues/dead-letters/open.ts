@@ -1,4 +1,5 @@
 // Resolves an import's kind and queue.
+import { requireBroker } from '../../../config/broker.ts';
 import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
@@ -26,6 +27,7 @@ export async function withQueue<T>(
   options: ImportOptions,
   use: (opened: OpenedQueue) => Promise<T>,
 ): Promise<T> {
+  requireBroker(kinds, 'import-queue');
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   const kind = kindFor(kinds, options);
   const foreign = queueFor(kind, options);
