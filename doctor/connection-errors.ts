@@ -90,6 +90,7 @@ const RULES: Rule[] = [
   [
     /ConnectionOpenOk/,
     ({ setting, user, name }) =>
+      'the broker refuses the connection. If it has not reached a limit on connections, ' +
       `virtual host "${name || '/'}" does not exist, or user ${user || 'guest'} may not use it: correct ${setting}, or run ` +
       allowVirtualHost(user, name, true),
   ],
@@ -119,7 +120,7 @@ const RULES: Rule[] = [
   [
     /ECONNRESET|EPIPE|terminated unexpectedly|Socket closed|ConnectionStart/,
     ({ setting, address }) =>
-      `${address} closes the connection: it may expect TLS, or be another kind of server. Correct ${setting}, or look at the server's log`,
+      `${address} closes the connection: it may expect TLS, have reached a limit on connections, or be another kind of server. Correct ${setting}, or look at the server's log`,
   ],
 ];
 

@@ -36,12 +36,14 @@ export interface BrokerConnection {
   url: string;
   version: string;
   major: number;
+  /** The most channels that the broker allows on this connection. */
+  channelMax: number;
   /** The name prefix for our exchanges and queues. See `realName`. */
   prefix: string;
   lastError: () => Error | undefined;
   /** True while a memory or disk alarm blocks publishing. */
   isBlocked: () => boolean;
-  /** Stops reading from the socket to apply backpressure to the broker. Call the returned function to resume. */
+  /** Stops reading from the socket to apply backpressure to the broker. Call the returned function once to resume. Pauses may overlap. */
   pause: () => () => void;
   /** Never rejects, even if the connection is already closed. */
   close: () => Promise<void>;
@@ -82,8 +84,19 @@ export async function openConnection(urls: string, options: ConnectionOptions): 
       failures.push(error);
     }
   }
-  const reasons = failures.map((failure, index) => `${withoutPassword(nodes[index] ?? '')}: ${reasonOf(failure)}`);
+  const reasons = failures.map(
+    (failure, index) => `${withoutPassword(nodes[index] ?? '')}: ${explainRefusal(failure)}`,
+  );
   throw new BrokerUnavailableError(`no connection to ${reasons.join('; ')}`, { cause: failures[0] });
+}
+
+/** The driver drops the broker's reason for refusing a virtual host, and a node that is full just closes the socket. */
+function explainRefusal(error: unknown): string {
+  const reason = reasonOf(error);
+  if (reason.includes('ConnectionOpenOk'))
+    return 'the broker refused the connection. It may have reached a limit on connections, or the virtual host is missing or closed to this user';
+  const isDropped = /ECONNRESET|Socket closed abruptly/.test(reason);
+  return isDropped ? `${reason} (the broker may be restarting, or have reached a limit on connections)` : reason;
 }
 
 async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
@@ -120,7 +133,8 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
       void close();
       throw lastError ?? error;
     });
-  let pausedUntil = 0;
+  let [pauses, pausedUntil] = [0, 0];
+  let resume: (() => void) | undefined;
   // Monitor the node only if our RabbitMQ user may run the health check. Otherwise, each check would just add an error to the broker's log.
   if (!isForeign && (await check()) === 'answered')
     void watchNode({ model, prefix }, () => blocked || performance.now() < pausedUntil);
@@ -130,15 +144,17 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
     url,
     version,
     major: Number.parseInt(version, 10),
+    channelMax: (model.connection as unknown as { channelMax: number }).channelMax,
     prefix,
     lastError: () => lastError,
     isBlocked: () => blocked,
     pause: () => {
       pausedUntil = Infinity;
-      const resume = stopReading(model);
+      if ((pauses += 1) === 1) resume = stopReading(model);
       return () => {
+        if ((pauses -= 1) > 0) return;
         pausedUntil = performance.now() + CATCH_UP;
-        resume();
+        resume?.();
       };
     },
     close,

@@ -1,4 +1,5 @@
 import type { Channel } from 'amqplib';
+import pLimit from 'p-limit';
 import { reasonOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/logger.ts';
 import {
@@ -25,14 +26,14 @@ export async function declareTopology(
   replication?: Replication,
 ): Promise<void> {
   try {
-    for (const part of partsOf(topology)) {
+    await mapParts(connection, topology, async (part) => {
       const { isMissing, difference } = await compare(connection, part);
       if (isMissing) {
         if (part.queue !== undefined && replication) await requireNodes(part.queue, replication);
         await onChannel(connection, part.declare);
         logger.info(`declared ${part.name}`);
       } else if (difference !== undefined) logger.warn({ difference }, explainDifference(part.name));
-    }
+    });
     await declareBindings(connection, topology);
     const queues = topology.queues.map(({ name }) => name);
     if (replication) await warnOfMissingMembers(queues, replication, logger);
@@ -89,6 +90,20 @@ const partsOf = ({ exchanges, queues }: Topology): Part[] => [
   }),
 ];
 
+/** Declaring a queue mostly waits for the broker's disk, so several are declared at once. Each needs a channel. */
+const PARTS_AT_ONCE = 8;
+
+/** Begins with the exchanges, which queues may refer to, and stops at the first error. */
+async function mapParts<T>({ channelMax }: BrokerConnection, topology: Topology, work: (part: Part) => Promise<T>) {
+  const inTurn = pLimit(Math.min(PARTS_AT_ONCE, Math.ceil(channelMax / 4)));
+  const map = (some: Topology) => Promise.all(partsOf(some).map((part) => inTurn(work, part)));
+  try {
+    return [...(await map({ ...topology, queues: [] })), ...(await map({ ...topology, exchanges: [] }))];
+  } finally {
+    inTurn.clearQueue();
+  }
+}
+
 interface Comparison {
   name: string;
   isMissing: boolean;
@@ -98,7 +113,7 @@ interface Comparison {
 
 /** Compares existing exchanges and queues with their declarations, without modifying them. Rejects if the broker fails or is unavailable. */
 export const compareTopology = (connection: BrokerConnection, topology: Topology): Promise<Comparison[]> =>
-  Promise.all(partsOf(topology).map((part) => compare(connection, part)));
+  mapParts(connection, topology, (part) => compare(connection, part));
 
 async function compare(
   connection: BrokerConnection,

@@ -4,11 +4,12 @@ import { reasonOf } from '../runtime/errors.ts';
 import { type BrokerConnection, BrokerUnavailableError, closeQuietly, onChannel } from './connection.ts';
 import { explainCancel, explainClose } from './consumer-timeout.ts';
 import { createOverflow } from './overflow.ts';
+import { createParking } from './parking.ts';
 import { type Name, ownName, realName } from './topology.ts';
 
 /** The maximum batch size, in bytes. Only manually published messages come close to this limit. */
 const BATCH_BYTES = 8 * 1024 * 1024;
-/** Reading from the broker pauses while unacknowledged bodies exceed this many bytes. */
+/** Further deliveries have to wait while unacknowledged bodies exceed this many bytes. */
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** How long we may pause reading from the broker, in ms. The broker closes a connection if it cannot finish writing a message within 30 s. */
 const MAX_PAUSE = 10_000;
@@ -31,7 +32,7 @@ interface SubscriptionOptions {
 
 /**
  * Consumes a queue in small batches. Allows roughly `maxInFlight` unacknowledged messages, or fewer if the bodies are large. AMQP can only limit the delivery
- * count, so the prefetch limit adapts to the number of messages per delivery. The connection also pauses while too many bytes are unacknowledged. Closing the
+ * count, so the prefetch limit adapts to the number of messages per delivery. Deliveries also wait while too many bytes are unacknowledged. Closing the
  * channel requeues all unacknowledged deliveries. Once `stop` is aborted, `next` resolves with an empty list, but earlier batches can still be acknowledged.
  */
 export async function createSubscription(
@@ -50,14 +51,19 @@ export async function createSubscription(
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let unpause: (() => void) | undefined;
-  // We stop reading when deliveries use too much memory, but the broker disconnects us if a message takes too long to get through. So for
-  // other programs' queues, we spill bodies to disk and resume reading. Messages in our own queues are small enough to get through in time.
+  // Another program's queue has its own connection, which stops reading when deliveries use too much memory. The broker disconnects us if a
+  // message takes too long to get through, so after a while we spill bodies to disk and resume reading.
   const overflow = typeof name === 'string' ? createOverflow() : undefined;
+  /** Until the first `next`, nothing would end a pause, and other subscriptions may still need the connection to open. */
+  let hasReader = false;
+  const parking = overflow ? undefined : createParking(connection, () => hasReader);
   let pauseTimer: NodeJS.Timeout | undefined;
   let noRoom = '';
   let isClosed = false;
   /** Set once the broker confirms that it will send no more deliveries. */
   let isDrained = false;
+  /** Set if a parked delivery was lost. Acknowledging a later one could then include it. */
+  let isIncomplete = false;
   let ended: Error | undefined;
   let wake: (() => void) | undefined;
 
@@ -68,6 +74,7 @@ export async function createSubscription(
   const endBecause = (reason: string) => end(new BrokerUnavailableError(reason));
   channel.on('error', (error: Error) => endBecause(`the channel of ${queue} closed: ${explainClose(error.message)}`));
   channel.on('close', () => {
+    parking?.close();
     const cause = connection.lastError();
     endBecause(`the channel of ${queue} closed${cause ? `: ${cause.message}` : ''}${noRoom}`);
   });
@@ -90,9 +97,9 @@ export async function createSubscription(
   const countBytes = (change: number) => {
     bytes += change;
     if (bytes <= UNACKNOWLEDGED_BYTES || isClosed) resume();
-    else if (!unpause) {
+    else if (overflow && !unpause) {
       unpause = connection.pause();
-      if (overflow) pauseTimer = setInterval(makeRoom, MAX_PAUSE).unref();
+      pauseTimer = setInterval(makeRoom, MAX_PAUSE).unref();
     }
   };
 
@@ -104,7 +111,20 @@ export async function createSubscription(
       return;
     }
     // Ignored deliveries are requeued when the channel closes.
-    if (isClosed) return;
+    if (isClosed || isIncomplete) return;
+    if (parking && bytes > UNACKNOWLEDGED_BYTES) parking.add(delivery);
+    else admit(delivery);
+  };
+  const admitParked = (): void => {
+    try {
+      for (let next; bytes <= UNACKNOWLEDGED_BYTES && (next = parking?.take());) admit(next);
+    } catch (error) {
+      isIncomplete = true;
+      parking?.close();
+      endBecause(`a delivery from ${queue} could not be read back from disk: ${reasonOf(error)}`);
+    }
+  };
+  const admit = (delivery: ConsumeMessage): void => {
     unacknowledged.push(delivery);
     waiting.push(delivery);
     ready.messages += weightOf(delivery);
@@ -122,25 +142,32 @@ export async function createSubscription(
   let isChanging = false;
   /** Moving average of messages per delivery. It keeps the prefetch limit stable when lists and single messages alternate. */
   let average: number | undefined;
-  const fittingPrefetch = () =>
-    Math.min(maxInFlight, Math.max(MIN_PREFETCH, Math.ceil(maxInFlight / Math.max(1, average ?? 1))));
+  /** Moving average of bytes per delivery. It lowers the limit, so that a backlog of large bodies stays in the broker. */
+  let averageBytes: number | undefined;
+  const fittingPrefetch = () => {
+    const fitting = Math.min(maxInFlight / Math.max(1, average ?? 1), UNACKNOWLEDGED_BYTES / (averageBytes ?? 1));
+    return Math.min(maxInFlight, Math.max(MIN_PREFETCH, Math.ceil(fitting)));
+  };
   /**
    * Whether the consumer has reached its prefetch limit, meaning that nothing is in transit. That is the best time to replace the consumer,
    * because on cancel a quorum queue requeues in-transit deliveries and increments their delivery count.
    */
-  const isAtLimit = () =>
-    unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
+  const isAtLimit = (parked: readonly ConsumeMessage[] = []) =>
+    unacknowledged.concat(parked).filter(({ fields }) => fields.consumerTag === consumer.tag).length >=
+    consumer.prefetch;
   /** Whether we are idle enough to fetch beyond the prefetch limit. A few slow messages can use up that limit by keeping their deliveries open. */
   const hasRoom = (inProgress: number): boolean => {
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);
   };
-  const adaptPrefetch = (weight: number): void => {
+  const adaptPrefetch = (weight: number, size: number): void => {
+    averageBytes ??= size;
+    averageBytes += (size - averageBytes) / 8;
     average ??= weight;
     average += (weight - average) / 8;
     const wanted = fittingPrefetch();
     const isOff = 2 * wanted <= consumer.prefetch || wanted >= 2 * consumer.prefetch;
-    if (FAR_TOO_HIGH * wanted <= consumer.prefetch || (isOff && isAtLimit())) replaceConsumer();
+    if (FAR_TOO_HIGH * wanted <= consumer.prefetch || (isOff && isAtLimit(parking?.all()))) replaceConsumer();
   };
   /** The old consumer's deliveries stay unacknowledged, but do not count toward the new consumer's prefetch limit. */
   const replaceConsumer = (): void => {
@@ -174,6 +201,7 @@ export async function createSubscription(
 
   const stopTaking = () => {
     isClosed = true;
+    parking?.close();
     countBytes(0);
     wake?.();
   };
@@ -193,6 +221,7 @@ export async function createSubscription(
      * whole delivery unacknowledged, so a few slow messages can exhaust the prefetch limit. In that case, more deliveries are fetched.
      */
     async next(limit: number, timeout: number, inProgress = () => maxInFlight): Promise<ConsumeMessage[]> {
+      hasReader = true;
       const calledAt = performance.now();
       const isEmpty = () => waiting.length === 0;
       while (isEmpty() && !isClosed && !isDrained && !ended) {
@@ -219,7 +248,7 @@ export async function createSubscription(
       }
       ready.messages -= messages;
       ready.bytes -= size;
-      if (weigh) adaptPrefetch(messages / count);
+      if (weigh && count > 0) adaptPrefetch(messages / count, size / count);
       const batch = waiting.splice(0, count);
       if (overflow) countBytes(batch.reduce((sum, delivery) => sum + overflow.moveIn(delivery), 0));
       return batch;
@@ -240,6 +269,7 @@ export async function createSubscription(
       const last = done[together - 1];
       if (last) channel.ack(last, true);
       for (const delivery of done.slice(together)) channel.ack(delivery);
+      admitParked();
     },
     held: (): readonly ConsumeMessage[] => unacknowledged,
     /** Returns a function that checks whether all deliveries received before this checkpoint have been acknowledged. */

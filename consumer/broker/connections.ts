@@ -8,6 +8,7 @@ import { type BrokerConnection, BrokerUnavailableError, openConnection } from '.
 import { adviseOnTimeout } from '../../rabbitmq/consumer-timeout.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import { markersOf } from '../../rabbitmq/markers.ts';
+import { shareConnections } from '../../rabbitmq/shared-connections.ts';
 import { createSubscription, type Subscription } from '../../rabbitmq/subscription.ts';
 import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { laneQueue, PRIMARY_QUEUE, realName } from '../../rabbitmq/topology.ts';
@@ -86,13 +87,20 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
           throw error;
         }),
     });
+    const connectionFor = shareConnections(async () => {
+      const connection = await openConnection(broker.url, { ...configuration.rabbitmq, name: 'consumer: lanes' });
+      closers.push('connection of the lanes', () => connection.close());
+      watch(connection);
+      return connection;
+    });
     const subscribing = served.map(
-      async (lane) => [lane.name, await subscribe(lane, broker.url, context, closers, watch)] as const,
+      async (lane) => [lane.name, await subscribe(lane, await connectionFor(1), context)] as const,
     );
     // Wait for all subscriptions even if one fails, so that every connection is registered before the cleanup runs.
     await Promise.allSettled(subscribing);
+    closers.push('subscriptions', () => Promise.allSettled(subscribing.map(async (one) => (await one)[1].close())));
     const subscriptions = new Map(await Promise.all(subscribing));
-    const intakes = await openIntakes(served, { ...context, broker, cutOff }, closers);
+    const intakes = await openIntakes(served, { ...context, broker, cutOff, connectionFor }, closers);
     if (served.some(({ name }) => name === PRIMARY_LANE)) await announceFormats(broker, context, closers);
     lost.signal.throwIfAborted();
     const onError = (error: unknown) => {
@@ -134,29 +142,14 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
   return tasks;
 }
 
-/**
- * Each lane gets its own connection. Reads from a connection pause while too many bytes are unacknowledged, so sharing a connection would
- * let one lane stall the rest.
- */
-async function subscribe(
-  lane: Lane,
-  url: string,
-  context: ConnectionsContext,
-  closers: Closers,
-  watch: (connection: BrokerConnection) => void,
-): Promise<Subscription> {
+function subscribe(lane: Lane, connection: BrokerConnection, context: ConnectionsContext): Promise<Subscription> {
   const { configuration, stop } = context;
-  const connection = await openConnection(url, { ...configuration.rabbitmq, name: `consumer: ${lane.name}` });
-  closers.push(`connection of lane ${lane.name}`, () => connection.close());
-  watch(connection);
   const prefetch = prefetchOf(limitsOfQueue(lane, context), configuration.batchSize);
-  const subscription = await createSubscription(connection, laneQueue(lane.name), prefetch, {
+  return createSubscription(connection, laneQueue(lane.name), prefetch, {
     weigh: messagesOf,
     isLast: endsChanges,
     stop,
   });
-  closers.push(`subscription of lane ${lane.name}`, () => subscription.close());
-  return subscription;
 }
 
 /** Drops the concurrency and rate of a lane that only forwards its deliveries to the scheduler, because forwarding runs no handlers. */

@@ -6,6 +6,7 @@ import { type Lane, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { declareTopology } from '../../rabbitmq/declare.ts';
 import { readQueueDepth } from '../../rabbitmq/management.ts';
+import type { ConnectionFor } from '../../rabbitmq/shared-connections.ts';
 import { type OrderedSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
 import { intakeQueue, intakeTopology, orderedKey, orderedLanesOf, realName } from '../../rabbitmq/topology.ts';
 import { follow, pause } from '../../runtime/abort.ts';
@@ -23,7 +24,12 @@ const STALL_CHECK_INTERVAL = 10_000;
 /** How long to wait before resubscribing after yielding a queue to other consumers, in milliseconds. */
 const RESUBSCRIBE_DELAY = 1_000;
 
-type Context = SharedContext & { hold: OutageHold; stop: AbortSignal; onSettled: () => void };
+type Context = SharedContext & {
+  hold: OutageHold;
+  stop: AbortSignal;
+  onSettled: () => void;
+  connectionFor: ConnectionFor;
+};
 
 /**
  * Subscribes to these lanes' intake queues and returns one consume loop per queue. Each loop runs until `stop` or `cutOff` is aborted, even
@@ -34,15 +40,19 @@ export async function openIntakes(
   context: Context,
   closers: Closers,
 ): Promise<(() => Promise<void>)[]> {
-  const { pool, logger } = context;
+  const { configuration, broker, pool, logger } = context;
+  const { reply, close } = createReplier(() =>
+    openConnection(broker.url, { ...configuration.rabbitmq, name: 'consumer: replies' }),
+  );
+  closers.push('replies to commands', close);
   const earlier = new Set((await readLanes(pool)).flatMap(({ name, hasIntake }) => (hasIntake ? name : [])));
   const required = orderedLanesOf(context.lanes);
   const wanted = served.filter(({ name }) => required.includes(name) || name === PRIMARY_LANE || earlier.has(name));
   const opened = wanted.map(async (lane) => {
-    const run = await openIntake(lane, context, closers).catch((error: unknown) => {
+    const run = await openIntake(lane, { ...context, reply }, closers).catch((error: unknown) => {
       // Tolerate a 403 on unordered lanes: the RabbitMQ user's permissions may cover only the queues that earlier releases used.
       if (required.includes(lane.name) || replyCodeOf(error) !== 403) throw error;
-      const queue = realName(context.configuration.rabbitmq, intakeQueue(lane.name));
+      const queue = realName(configuration.rabbitmq, intakeQueue(lane.name));
       logger.warn(
         { err: error },
         `the RabbitMQ user may not use queue ${queue}, so messages cannot be scheduled or canceled through the broker. To allow that, grant all three permissions on it and restart the consumer`,
@@ -56,11 +66,15 @@ export async function openIntakes(
   return (await Promise.all(opened)).flat();
 }
 
-async function openIntake({ name, ordered }: Lane, context: Context, closers: Closers): Promise<() => Promise<void>> {
-  const { configuration, broker, lanes, logger, cutOff } = context;
+async function openIntake(
+  { name, ordered }: Lane,
+  context: Context & Pick<CommandsContext, 'reply'>,
+  closers: Closers,
+): Promise<() => Promise<void>> {
+  const { configuration, lanes, logger, cutOff } = context;
   const { rabbitmq } = configuration;
-  const connection = await openConnection(broker.url, { ...rabbitmq, name: `consumer: intake of ${name}` });
-  closers.push(`connection of the intake of ${name}`, () => connection.close());
+  // The second channel reads the queue's depth.
+  const connection = await context.connectionFor(2);
   // The intake queues of ordered lanes are already declared with the rest of the topology.
   if (!ordered)
     await declareTopology(connection, intakeTopology(connection, lanes, [name]), logger, rabbitmq.replication);
@@ -73,15 +87,10 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
   const withLag = ordered ? await trackIntakeLag(name, (await depth()) !== 0, publishing) : undefined;
   let subscription = await subscribeInOrder(connection, queue, stop);
 
-  const { reply, close } = createReplier(() =>
-    openConnection(broker.url, { ...rabbitmq, name: `consumer: replies of ${name}` }),
-  );
-  closers.push(`replies of the intake of ${name}`, close);
   const accepting = {
     ...publishing,
     lane: name,
     otherKinds: createOtherKinds(publishing),
-    reply,
     onUnordered: createWarning(context),
   };
   const accept = (batch: readonly ConsumeMessage[]) => {
