@@ -23,8 +23,8 @@ x-server: &server
 x-postgres: &postgres
   <<: *server
   image: postgres:18.6
-  # Enough for 50 consumers and 2 storefronts, or for 20 consumers and 8 storefronts.
-  command: [postgres, -c, max_connections=370]
+  # Enough for 50 consumers and 2 storefronts.
+  command: [postgres, -c, max_connections=1100]
   # Parallel queries and vacuums use shared memory. Docker's default is 64 MB.
   shm_size: 256mb
   configs: [{ source: postgres-user, target: /postgres-user.sql }]

@@ -1,3 +1,5 @@
+import type { ConsumerShares } from '../db/destination/budgets.ts';
+import { poolFor } from '../db/shared-pool.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Around } from '../messages/around.ts';
 import { sendingOf } from '../messages/follow-ups.ts';
@@ -26,6 +28,7 @@ import { createTraces } from './pipeline/traces.ts';
 /** Dependencies shared by all lanes in a process. */
 export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   pool: Pool;
+  shares: ConsumerShares;
   broker: Broker;
   tables: Tables;
   strays: Strays;
@@ -50,7 +53,7 @@ export function publishContextOf(shared: SharedContext, cutOff: AbortSignal): Pu
   return { kinds, lanes, trust, maxAttemptsOf, transport: broker.transport, publish, record, tally };
 }
 
-/** Opens the handler and store connection pools for a lane or its quarantine, and returns the context for running attempts. `name` appears in `pg_stat_activity`. */
+/** Opens the handler and store connection pools for a lane or its quarantine, and returns the context for running attempts. */
 export function openLane(
   shared: SharedContext,
   { name, queue, concurrency, hold }: { name: string; queue: OwnName; concurrency: number; hold: OutageHold },
@@ -62,15 +65,22 @@ export function openLane(
   const wrap = createWrap(shared.around, traces?.inSpan);
   const sending = sendingOf(shared.kinds, shared.lanes.of, traces?.parentOfFollowUp);
   const common = { pool, hold, decide, sending, logger, cutOff, wrap, services: shared.services };
-  const { close, ...queries } = openQueries(destinationUrl, name, common);
+  const shares = shared.shares.lane();
+  const { close, ...queries } = openQueries(destinationUrl, 'consumer: query', { ...common, share: shares.query });
   closers.push(`query pool of ${name}`, close);
-  const stores = openStores(destinationUrl, name, { ...common, timeout: storeTimeout, concurrency });
+  const stores = openStores(destinationUrl, 'consumer: store', {
+    ...common,
+    share: shares.store,
+    timeout: storeTimeout,
+    concurrency,
+  });
   closers.push(`store pool of ${name}`, stores.close);
   return {
     ...common,
     ...queries,
     ...publishContextOf(shared, cutOff),
     stores,
+    lanePool: poolFor(pool, shares.settling),
     tables,
     strays,
     claims: shared.claims,

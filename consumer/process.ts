@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { consumerShares, isLogInDestination } from '../db/destination/budgets.ts';
 import { checkStores } from '../db/check-stores.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
@@ -114,11 +115,13 @@ export function consumerService(
       address = { url, port };
     }
 
-    const pool = createDestinationPool(destinationUrl, { name: withFormat('consumer'), logger });
+    const shares = consumerShares(configuration.destinationConnections);
+    const pool = createDestinationPool(destinationUrl, { name: withFormat('consumer'), logger, share: shares.own });
     closers.push('destination pool', () => pool.end());
-    const attemptLog = await openAttemptLog(attemptLogUrl, ttl, logger, configuration.migrates);
+    const ofLog = isLogInDestination(configuration) ? shares.attemptLog : undefined;
+    const attemptLog = await openAttemptLog(attemptLogUrl, ttl, logger, configuration.migrates, ofLog);
     closers.push('attempt log', () => attemptLog.close());
-    await checkStores(destinationUrl, attemptLog, logger);
+    await checkStores(destinationUrl, attemptLog, logger, shares.own);
 
     const parts = await Promise.all(pluginsOf(kinds).flatMap(({ consumer }) => consumer?.() ?? []));
     let laneState: Record<'outage' | 'blocked', string | undefined> = { outage: state, blocked: undefined };
@@ -148,6 +151,7 @@ export function consumerService(
     const consume = async (services: Services) =>
       consumeWhilePossible({
         ...{ ...setup, services, around, attached, sources, pool, metrics, activity, logger, isEmbedded, onPaired },
+        shares,
         // Tracing starts after the services, because they may register the application's SDK.
         tracing: await openTracing('consumer', env, { ...host, closers: ofTracing }),
         // An application may run several consumers in one process.

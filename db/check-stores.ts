@@ -1,3 +1,4 @@
+import type { Share } from './budget.ts';
 import { CodedError } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
@@ -10,9 +11,14 @@ import { findUnsuitable } from './server-settings.ts';
  * Rejects with a `CodedError` if the destination database or the attempt log is incompatible with this release. Programming errors also
  * propagate. Call before modifying either store. An unreachable store is skipped, since it is checked again before it is migrated.
  */
-export async function checkStores(destinationUrl: string, attemptLog: AttemptLog, logger: Logger): Promise<void> {
+export async function checkStores(
+  destinationUrl: string,
+  attemptLog: AttemptLog,
+  logger: Logger,
+  share?: Share,
+): Promise<void> {
   const checks = await Promise.allSettled([
-    withMigrationClient(destinationUrl, { logger }, async (client) => {
+    withMigrationClient(destinationUrl, { logger, share }, async (client) => {
       await destinationStore(new Map()).findSteps(client);
       for (const warning of await findUnsuitable(client, 'server')) logger.warn(`destination: ${warning}`);
     }),

@@ -2,6 +2,7 @@ import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
+import { type Share, soleShare, withRoom } from './budget.ts';
 import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, reasonOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/logger.ts';
@@ -11,7 +12,7 @@ import { Client } from './client.ts';
 import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
 import { hasRow, relationExists, rowsOf, TIMEOUTS, transactionOn } from './pool.ts';
-import { closeClient, requireSession } from './pooler.ts';
+import { closeClient } from './pooler.ts';
 import { applySettings } from './server-settings.ts';
 
 /** @internal */
@@ -53,6 +54,8 @@ interface MigrationOptions {
   migrates?: boolean;
   /** The response timeout in milliseconds. It does not apply while a step runs. */
   timeout?: number;
+  /** The share of a budget that the connection counts toward. */
+  share?: Share | undefined;
 }
 
 /** The default response timeout, in milliseconds. Must exceed the 30 s lock timeout. */
@@ -65,9 +68,9 @@ const MIGRATE_IS_OFF =
 export const runSteps = (
   url: string,
   { findSteps, schemaFile }: Store,
-  { logger, onStep = (name) => logger.info(name), migrates = true, timeout = TIMEOUT }: MigrationOptions,
+  { logger, onStep = (name) => logger.info(name), migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
 ): Promise<string[]> =>
-  withMigrationClient(url, { logger, timeout }, async (client) => {
+  withMigrationClient(url, { logger, timeout, share }, async (client) => {
     let steps = await findSteps(client);
     if (steps.length > 0) {
       if (!migrates) throw new CodedError('MIGRATIONS_PENDING', MIGRATE_IS_OFF + namesOf(steps).join(', '));
@@ -105,7 +108,7 @@ function splitAtConcurrent(steps: readonly Step[]): Steps {
 /** Opens a connection for schema changes, passes it to `use`, and then closes it. Rejects if the database stops responding. */
 export async function withMigrationClient<T>(
   url: string,
-  { logger, timeout = TIMEOUT }: Pick<MigrationOptions, 'logger' | 'timeout'>,
+  { logger, timeout = TIMEOUT, share = soleShare(1) }: Pick<MigrationOptions, 'logger' | 'timeout' | 'share'>,
   use: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
   const client = new Client({
@@ -117,17 +120,19 @@ export async function withMigrationClient<T>(
     keepAliveInitialDelayMillis: 10_000,
   });
   client.on('error', (error) => logger.warn({ err: error }, 'the connection that runs migrations was lost'));
-  await client.connect();
-  const socket = socketOf(client);
-  socket.setTimeout(timeout, () => socket.destroy(new Error(`the database did not respond for ${timeout / 1000} s`)));
-  try {
-    await requireSession(client, url);
-    // If a hung process holds a lock, fail with SQLSTATE 55P03 instead of waiting forever.
-    await applySettings(client, { lock_timeout: '30s', statement_timeout: '0' });
-    return await use(client);
-  } finally {
-    await closeClient(client);
-  }
+  return withRoom(share, async () => {
+    await client.connect();
+    const socket = socketOf(client);
+    socket.setTimeout(timeout, () => socket.destroy(new Error(`the database did not respond for ${timeout / 1000} s`)));
+    try {
+      await share.budget.connections.checkPooler(client, url);
+      // If a hung process holds a lock, fail with SQLSTATE 55P03 instead of waiting forever.
+      await applySettings(client, { lock_timeout: '30s', statement_timeout: '0' });
+      return await use(client);
+    } finally {
+      await closeClient(client);
+    }
+  });
 }
 
 function socketOf({ connection: { stream } }: pg.Client): Socket {

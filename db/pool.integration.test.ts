@@ -25,12 +25,12 @@ async function openDyingPool() {
   return pool;
 }
 
-test('a connection that breaks while it is passed to a waiting caller fails only that call', async () => {
+test('a connection that breaks right after its last response is not passed to a waiting caller', async () => {
   const pool = await openDyingPool();
   const first = rowsOf(pool, "select 'last' as word");
   const waiting = withClient(pool, (client) => client.query('select 1'));
 
-  await expect(waiting).rejects.toThrow('connection error');
+  expect((await waiting).rowCount).toBe(1);
   expect(await first).toEqual([{ word: 'last' }]);
   expect(await rowsOf(pool, 'select 1 as n')).toEqual([{ n: 1 }]);
 });

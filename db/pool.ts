@@ -1,10 +1,11 @@
-import pg from 'pg';
+import type pg from 'pg';
 import { isInspectorOpen } from '../runtime/debugger.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { type Share, soleShare } from './budget.ts';
 import { Client } from './client.ts';
-import { requireSession } from './pooler.ts';
 import { applySettings, type Settings } from './server-settings.ts';
+import { SharedPool } from './shared-pool.ts';
 
 export type { Pool, PoolClient } from 'pg';
 
@@ -14,6 +15,8 @@ export interface PoolOptions {
   /** Shown in `pg_stat_activity`. */
   name: string;
   logger: Logger;
+  /** The pool's share of a budget. Without one, it opens up to `max` connections of its own. */
+  share?: Share | undefined;
   max?: number;
   /** Client-side timeout, in milliseconds. */
   queryTimeout?: number;
@@ -32,7 +35,7 @@ export const TIMEOUTS = { connection: 5_000, query: 30_000 };
 
 /** Turns off the timeouts that would keep running at a breakpoint. A statement may also be waiting for a lock of the paused transaction. */
 const FOR_BREAKPOINTS = {
-  driver: { connectionTimeoutMillis: 0, idleTimeoutMillis: 0, query_timeout: 0 },
+  driver: { connectionTimeoutMillis: 0, query_timeout: 0 },
   server: { idle_in_transaction_session_timeout: '0', tcp_user_timeout: '0', lock_timeout: '0' },
 };
 
@@ -41,59 +44,28 @@ const FOR_BREAKPOINTS = {
  * shares sessions, because its settings would leak to other applications.
  */
 export function createPool(url: string, options: PoolOptions): pg.Pool {
-  const { statementTimeout } = options;
-  let checking: Promise<unknown> | undefined;
-  const checkOnce = (client: pg.ClientBase) =>
-    (checking ??= requireSession(client, url).catch((error: unknown) => {
-      checking = undefined;
-      throw error;
-    }));
-  const prepare: (client: pg.ClientBase) => unknown = async (client) => {
-    await checkOnce(client);
+  const { name, settings, statementTimeout, queryTimeout = TIMEOUTS.query, isForUsers, logger } = options;
+  const share = options.share ?? soleShare(options.max ?? CONNECTIONS);
+  const create = () =>
+    new Client({
+      connectionString: url,
+      application_name: name,
+      connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
+      query_timeout: queryTimeout,
+      keepAlive: true,
+      ...(isInspectorOpen() && FOR_BREAKPOINTS.driver),
+    });
+  const prepare = async (client: Client) => {
+    await client.connect();
+    await share.budget.connections.checkPooler(client, url);
     // Settings cannot be startup parameters, because PgBouncer rejects most of them.
     const timeout = statementTimeout !== undefined && { statement_timeout: `${statementTimeout}` };
     const forBreakpoints = isInspectorOpen() && FOR_BREAKPOINTS.server;
-    await applySettings(client, { ...options.settings, ...timeout, ...forBreakpoints }, options.isForUsers);
+    await applySettings(client, { ...settings, ...timeout, ...forBreakpoints }, isForUsers);
   };
-  const pool = new pg.Pool({
-    Client,
-    connectionString: url,
-    onConnect: prepare,
-    application_name: options.name,
-    max: options.max ?? CONNECTIONS,
-    connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
-    query_timeout: options.queryTimeout ?? TIMEOUTS.query,
-    keepAlive: true,
-    ...(isInspectorOpen() && FOR_BREAKPOINTS.driver),
-  });
-  // Emitted when an idle connection breaks, and would crash the process if unhandled. Log only the message, because the error object
-  // references the whole client, including its secret cancel key.
-  pool.on('error', (error) => {
-    if (error !== EXPIRED) options.logger.warn({ reason: error.message }, 'an idle database connection broke');
-  });
-  dropExpired(pool);
-  return pool;
-}
-
-const EXPIRED = new Error('the connection has expired');
-
-/** Closes each expired connection as soon as it is not in use. */
-function dropExpired(pool: pg.Pool): void {
-  const [idle, expired] = [new WeakSet(), new WeakSet()];
-  pool.on('acquire', (client) => idle.delete(client));
-  pool.on('remove', (client) => idle.delete(client));
-  pool.on('release', (_error, client) => {
-    // The pool does not take back a connection that is closing.
-    if (expired.has(client)) void (client as unknown as Client).end();
-    else idle.add(client);
-  });
-  pool.on('connect', (client) => {
-    void (client as unknown as Client).expiry.then(() => {
-      expired.add(client);
-      // An error is the only way to make the pool drop an idle connection.
-      if (idle.has(client)) client.emit('error', EXPIRED);
-    });
-  });
+  const onIdleError = (error: Error) => logger.warn({ reason: error.message }, 'an idle database connection broke');
+  const key = JSON.stringify([url, name, settings, statementTimeout, queryTimeout, isForUsers]);
+  return new SharedPool({ key, create, prepare, onIdleError }, share);
 }
 
 /** The maximum UUID, used as the initial cursor for lists sorted newest first. */

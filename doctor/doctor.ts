@@ -1,7 +1,9 @@
 import { pino } from 'pino';
+import { SOURCE_CONNECTIONS } from '../tables/capture/pool.ts';
+import { isLogInDestination, mostConnections } from '../db/destination/budgets.ts';
+import { CONNECTIONS } from '../db/pool.ts';
 import { exposureOfSource } from '../apis/http/exposure.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
-import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
 import { withAttemptLog } from '../config/broker.ts';
 import type { Config } from '../config/define.ts';
 import { hasBroker, type Kinds } from '../messages/message-kind.ts';
@@ -47,9 +49,6 @@ declare module '../messages/plugin.ts' {
 
 /** The overall timeout for one server's checks, in milliseconds. Each request also has its own timeout, so that the command can exit. */
 const TIMEOUT = 30_000;
-
-/** The maximum number of database connections per process. See docs/operations.md. */
-const MAX_CONNECTIONS = { consumer: 6, web: 26, attemptLog: 5, source: 10 };
 
 /** The oldest supported PostgreSQL major versions. Every database needs at least 13, which introduced `gen_random_uuid`. */
 const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };
@@ -110,6 +109,8 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const launcher = readConfiguration(launcherSettings, env);
   const consumers = launcher.CONSUMERS;
   const processes = `${consumers === 1 ? 'a consumer' : `${consumers} consumers`} and a web process`;
+  const budgets = { consumer: consumer.destinationConnections, web: web.destinationConnections };
+  const opened = { ...mostConnections(consumers, 1, budgets), by: processes };
   const ttl = consumer.attemptLogTtl;
   // `kinds` is empty if the config is invalid, in which case our table and queue names are unknown.
   const hasConfig = kinds.size > 0;
@@ -129,11 +130,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
     run: (report) =>
       checkPostgres(report, env, {
         ...{ setting: 'DESTINATION_DATABASE_URL', url: consumer.destinationUrl },
-        opened: {
-          connections:
-            consumers * MAX_CONNECTIONS.consumer + MAX_CONNECTIONS.web + (notify.length > 0 ? NOTIFIER_CONNECTIONS : 0),
-          by: processes,
-        },
+        opened,
         store: destinationStore(kinds),
         oldest: OLDEST.destination,
         whenConnected: (client) => checkCopies(report, client, sources),
@@ -154,11 +151,13 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
           (await import('./mongodb.ts')).checkMongodb(report, env, { url: consumer.attemptLogUrl, ttl, logger })
         : checkPostgres(report, env, {
             ...{ setting: 'ATTEMPT_LOG_URL', url: consumer.attemptLogUrl, store: LOG_STORE, oldest: OLDEST.others },
-            opened: { connections: (consumers + 1) * MAX_CONNECTIONS.attemptLog, by: processes },
+            opened: isLogInDestination(consumer)
+              ? opened
+              : { connections: (consumers + 1) * CONNECTIONS, by: processes },
             whenReady: (client) => checkExpiry(report, client, ttl),
           }),
   };
-  const sourceDatabase = { opened: { connections: MAX_CONNECTIONS.source, by: 'a source API' }, oldest: OLDEST.others };
+  const sourceDatabase = { opened: { connections: SOURCE_CONNECTIONS, by: 'a source API' }, oldest: OLDEST.others };
   const ofPlugin = (await pluginSourceOf(kinds)?.checks())?.(env, sourceDatabase, logger) ?? [];
   const ofPlugins = await Promise.all(
     pluginsOf(kinds).map(async ({ checks }) => (await checks?.())?.(env, kinds) ?? []),

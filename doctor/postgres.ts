@@ -23,7 +23,7 @@ export interface Database {
   /** The oldest supported major version of PostgreSQL. */
   oldest: number;
   /** The maximum number of connections that our processes can open, and a label for those processes, such as "a source API". */
-  opened: { connections: number; by: string };
+  opened: { connections: number; inQuarantine?: number; by: string };
   /** Extra checks that run once the server is known to be usable, even if migrations are pending. */
   whenConnected?: (client: pg.Client) => Promise<void>;
   /** Called if no migration is pending. */
@@ -124,19 +124,22 @@ async function checkServer(
   return facts;
 }
 
-function checkConnections(report: Report, { limit, used }: Facts, { connections, by }: Database['opened']): void {
-  if (limit < connections)
+function checkConnections(report: Report, { limit, used }: Facts, opened: Database['opened']): void {
+  const { connections, inQuarantine = 0, by } = opened;
+  const hasBudget = opened.inQuarantine !== undefined;
+  const need = `${by} can open ${connections}${hasBudget ? `, and ${inQuarantine} more while crashes are isolated` : ''}`;
+  if (limit < connections + inQuarantine)
     report.warning(
       'connections',
-      `only ${limit} connections are allowed, but ${by} can open ${connections}: raise max_connections, or the limit of the user or ` +
-        'database',
+      `only ${limit} connections are allowed, but ${need}: raise max_connections, or the limit of the user or ` +
+        `database${hasBudget ? ', or lower DESTINATION_CONNECTIONS' : ''}`,
     );
   else if (used > limit * ALMOST_ALL)
     report.warning(
       'connections',
       `${used} of ${limit} connections are in use: raise max_connections, or stop programs that hold many (select * from pg_stat_activity)`,
     );
-  else report.ok('connections', `${used} of ${limit} connections are in use; ${by} can open ${connections}`);
+  else report.ok('connections', `${used} of ${limit} connections are in use; ${need}`);
 }
 
 async function checkSettings(report: Report, client: pg.Client): Promise<void> {

@@ -1,4 +1,6 @@
 import { join } from 'node:path';
+import { mostConnections } from '../db/destination/budgets.ts';
+import { BUDGETS } from '../runtime/settings.ts';
 import { LOG_IN_POSTGRES, MANAGEMENT, ownUrlOf, type Project, RABBITMQ, servicesOf } from './layout.ts';
 import type { Launch } from './running.ts';
 import type { Database, ServerOptions, Service } from './service.ts';
@@ -8,10 +10,13 @@ import { STORE_QUERY } from './store-check.ts';
 import type { Part, Runner } from './supervise.ts';
 
 /**
- * Returns PostgreSQL's `max_connections`. Each consumer opens 6 connections, and everything else needs fewer than 100 in total. Keep the
- * limit low, because macOS reserves a file descriptor for each allowed connection.
+ * Returns PostgreSQL's `max_connections`: the budgets of our processes, and 62 for everything else, which makes 100 by default. Keep the limit
+ * low, because macOS reserves a file descriptor for each allowed connection.
  */
-export const connectionsFor = (consumers: number): number => 100 + 6 * Math.max(consumers - 1, 0);
+export function connectionsFor(consumers: number, budget?: number): number {
+  const most = mostConnections(Math.max(1, consumers), 1, budget ? { consumer: budget, web: budget } : BUDGETS);
+  return 62 + most.connections + most.inQuarantine;
+}
 
 /** A server to supervise. PostgreSQL servers also have a `check` function, which reads their storage format before they start. */
 type ServerPart = Part & { check?: () => Promise<string> };
@@ -31,7 +36,7 @@ export function serverParts(
     name,
     start: async (started) => started(await start({ ...placeOf(name), port: portOf(service), password })),
   });
-  const max_connections = String(connectionsFor(settings.CONSUMERS));
+  const max_connections = String(connectionsFor(settings.CONSUMERS, Number(env.DESTINATION_CONNECTIONS)));
   const postgres = (server: Database): ServerPart => {
     const { name, database } = server;
     return {

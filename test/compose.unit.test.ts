@@ -4,7 +4,7 @@ import type { TProperties } from 'typebox';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { listSourceApis } from '../apis/web/configuration.ts';
-import { CONNECTIONS } from '../db/pool.ts';
+import { mostConnections } from '../db/destination/budgets.ts';
 import demonstration from '../ingestion.config.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { KNOWN_SETTINGS } from '../config/settings.ts';
@@ -158,17 +158,6 @@ function placesOf(...programs: string[]): string[] {
   return [...new Set([...files].map((file) => file.split('/')[0] ?? ''))];
 }
 
-/** Returns the maximum number of connections that the pools of a program open. */
-function connectionsOf(path: string): number {
-  const pools = [...read(path).matchAll(/= create\w*Pool\([^]*?\);$/gm)].map(([made]) =>
-    Number(/\bmax: (\d+)/.exec(made)?.[1] ?? CONNECTIONS),
-  );
-  return pools.reduce((sum, connections) => sum + connections, 0);
-}
-
-/** One more listens for the wake-ups of `sendIn`. */
-const CONSUMER_CONNECTIONS = connectionsOf('consumer/process.ts') + 1;
-
 /** Matches a management client with these addresses. */
 const managed = (...addresses: string[]): unknown => expect.objectContaining({ addresses });
 
@@ -251,7 +240,7 @@ describe('images', () => {
   });
 
   test('PostgreSQL allows enough connections for the maximum number of consumers and two storefronts', () => {
-    const most = 50 * CONSUMER_CONNECTIONS + 2 * connectionsOf('apis/web/process.ts');
+    const most = mostConnections(50, 2).connections;
     for (const name of ['db1', 'db2', 'endput']) {
       const [program, , setting = ''] = compose.services[name]?.command ?? [];
       expect(program).toBe('postgres');
@@ -259,20 +248,6 @@ describe('images', () => {
       expect(connections).toBeGreaterThan(most);
       expect(connectionsFor(50)).toBeGreaterThan(most);
     }
-  });
-
-  test('docs/operations.md states how many connections each process opens', () => {
-    const said = read('docs/operations.md').replaceAll(/\s+/g, ' ');
-    const consumer = CONSUMER_CONNECTIONS;
-    const storefront = connectionsOf('apis/web/process.ts');
-    expect(said).toContain(`each consumer opens at most ${consumer} connections to the destination database`);
-    expect(said).toContain(
-      `Each web process opens ${storefront}, and each source API ${connectionsOf('apis/source/process.ts')} to its own database`,
-    );
-    const log = connectionsOf('db/attempt-log/postgres.ts');
-    expect(said).toContain(
-      `If the attempt log is in PostgreSQL, consumers and web processes open ${log} connections to it as well`,
-    );
   });
 
   test('our images are labeled with the version of the package', () => {

@@ -4,6 +4,7 @@ import { defineKind, sendIn, Type } from 'order-ingestion';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
+import { soleShare } from '../db/budget.ts';
 import { openConsumers } from '../consumer/consumers.fixture.ts';
 import { listenTask } from '../consumer/scheduler/listen.ts';
 import { createWakeUps } from '../consumer/scheduler/wake-ups.ts';
@@ -184,7 +185,7 @@ test('a commit wakes the lane, also after the listening connection broke', async
   await registerKinds(pool, [{ name: 'note', lane: 'notes', ordered: false, isServed: true }]);
   const [tasks, wakeUps] = [createTasks(logger), createWakeUps()];
   onTestFinished(tasks.stop);
-  tasks.start({ ...listenTask(url, wakeUps), interval: 1 });
+  tasks.start({ ...listenTask(url, wakeUps, soleShare(1)), interval: 1 });
   const listeners = `from pg_stat_activity where datname = current_database() and query like 'listen%' and state = 'idle'`;
   for (const onWakeUp of [vi.fn(), vi.fn()]) {
     wakeUps.listen('notes', onWakeUp);

@@ -1,5 +1,5 @@
 import { createTasks } from '../../runtime/tasks.ts';
-import { createSourcePool } from '../../tables/capture/pool.ts';
+import { createSourcePool, SOURCE_CONNECTIONS } from '../../tables/capture/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, type PluginSource, settingsOfPlugins } from '../../messages/plugin.ts';
@@ -67,7 +67,7 @@ export function sourceService(
   const open = async (host: Host): Promise<Address> => {
     const { logger, closers } = host;
     const tracing = await openTracing(system, env, host);
-    const pool = createSourcePool(SOURCE_DATABASE_URL, { name: system, logger, max: 10 });
+    const pool = createSourcePool(SOURCE_DATABASE_URL, { name: system, logger, max: SOURCE_CONNECTIONS });
     closers.push('the pool of the source database', () => pool.end());
 
     const registry = createMetricsRegistry({ system }, host);

@@ -1,5 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { isLogInDestination, webShares } from '../../db/destination/budgets.ts';
+import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
@@ -124,22 +126,27 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
 
     const statementTimeout = responseTimeout(STATEMENT_TIMEOUT);
     const timeouts = { statementTimeout, queryTimeout: statementTimeout + 3_000 };
-    // Requests and background counting have separate pools, so that neither waits for the other.
-    const pool = createWebPool(destinationUrl, { name: 'web', logger, ...timeouts });
+    const shares = webShares(configuration.destinationConnections);
+    const pool = createWebPool(destinationUrl, { name: 'web', logger, share: shares.requests, ...timeouts });
     closers.push('the database pool of requests', () => pool.end());
-    const countingPool = createWebPool(destinationUrl, { name: 'web: totals', logger, max: 2 });
-    closers.push('the database pool of totals', () => countingPool.end());
-    const operatorPool = createWebPool(destinationUrl, { name: 'web: desk', logger, max: 12 });
-    closers.push('the database pool of operations', () => operatorPool.end());
-    const deskPool = createCountingPool(destinationUrl, { name: 'web: desk commands', logger, max: 4 });
+    const operatorPool = createWebPool(destinationUrl, { name: 'web: tasks', logger, share: shares.tasks });
+    closers.push('the database pool of tasks', () => operatorPool.end());
+    const countingPool = poolFor(operatorPool, shares.totals);
+    const deskPool = createCountingPool(destinationUrl, { name: 'web: desk', logger, share: shares.commands });
     closers.push('the database pool of desk commands', () => deskPool.end());
-    const verifyPool = createVerifyPool(destinationUrl, { name: 'web: verify', logger, max: 3 });
+    const verifyPool = createVerifyPool(destinationUrl, { name: 'web: verify', logger, share: shares.verify });
     closers.push('the database pool of comparisons', () => verifyPool.end());
-    const userSessions = createUserSessions(destinationUrl, { name: 'web: kinds', logger, ...timeouts });
+    const userSessions = createUserSessions(destinationUrl, {
+      name: 'web: kinds',
+      logger,
+      share: shares.kinds,
+      ...timeouts,
+    });
     closers.push('the database pool of kinds', userSessions.close);
-    const attemptLog = await openAttemptLog(attemptLogUrl, attemptLogTtl, logger);
+    const ofLog = isLogInDestination(configuration) ? shares.attemptLog : undefined;
+    const attemptLog = await openAttemptLog(attemptLogUrl, attemptLogTtl, logger, configuration.migrates, ofLog);
     closers.push('the attempt log', () => attemptLog.close());
-    await checkStores(destinationUrl, attemptLog, logger);
+    await checkStores(destinationUrl, attemptLog, logger, shares.tasks);
 
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
@@ -197,6 +204,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       url: destinationUrl,
       migrates: configuration.migrates,
       pool: countingPool,
+      share: shares.totals,
       prepare: async () => {
         await registerPrefix(pool, configuration.prefixes).catch((error: unknown) => {
           if (error instanceof WrongPrefixError) host.fail(error);
@@ -248,6 +256,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
       const notifier = startNotifier({
         ...services,
+        pool: poolFor(deskPool, shares.notifier),
         channels,
         readFacts: health.readFacts,
         deskUrl: () => configuration.deskUrl ?? (app.server.listening ? addressOf(app.server).url : undefined),

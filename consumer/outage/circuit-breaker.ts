@@ -66,7 +66,7 @@ export function consumeWhilePossible(
       // Repeat the setup after an outage, because the database may have been replaced. Skip kinds whose table is unusable, so that a
       // dropped table neither stops the other kinds nor is silently recreated empty.
       const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
-      await prepareDestination(configuration.destinationUrl, working, logger, migrates);
+      await prepareDestination(configuration.destinationUrl, working, logger, migrates, context.shares.own);
       await probeDestination(pool);
       await registerPrefix(pool, configuration.prefixes);
       await tables.check(served, context.attached);

@@ -1,12 +1,11 @@
-import { CONNECTIONS } from '../../db/pool.ts';
 import type { Attempt } from '../../messages/message.ts';
 import type { Activities } from './activities.ts';
 import type { InTurn } from './attempt.ts';
 
 /** Maximum number of concurrent batches. Each batch waits on disk I/O three times: in the destination, the attempt log and the broker. */
 const BATCHES_AT_ONCE = 5;
-/** Maximum concurrent transactions per lane. The pool is shared, so a lane that is stuck on a locked table must leave two connections free. */
-const COMMITS_AT_ONCE = CONNECTIONS - 2;
+/** Maximum concurrent transactions per lane. Its share of the connections may allow fewer. */
+const COMMITS_AT_ONCE = 3;
 
 /** Batches a lane's finished attempts, and decides when to commit each batch. */
 export function createCommits(options: {

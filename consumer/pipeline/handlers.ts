@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { UserSession } from '../../db/destination/access/user-sessions.ts';
 import type { Wrap } from '../../messages/around.ts';
 import { contentOf, maskOfMessage } from '../../messages/content.ts';
-import { failureOf, refuseError, requestedDelay, TransientError, unavailableService } from '../../messages/failure.ts';
+import { failureOf, refuseError, requestedDelay, unavailableService } from '../../messages/failure.ts';
 import {
   type Collector,
   collectFollowUps,
@@ -20,10 +20,10 @@ import type { Attempt, Content, Deletion, Message, Outcome } from '../../message
 import { NO_SERVICES, type Services } from '../../messages/services.ts';
 import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../../messages/steps.ts';
 import { follow } from '../../runtime/abort.ts';
-import { setDeadline } from '../../runtime/debugger.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
+import { createDeadlines, type Deadline, grantOvertime } from './deadlines.ts';
 import { createNumberWarnings } from './number-warnings.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import type { Decide } from './outcome.ts';
@@ -100,23 +100,39 @@ export function createHandlers(options: HandlerOptions) {
     const attempt = attemptOf(message, outcome, performance.now() - startedAt);
     return hold ? { ...attempt, hold } : attempt;
   };
+  /** Rejects when the handler times out or is interrupted, and then aborts its signal. */
+  const expiryOf = (run: Run) =>
+    new Promise<never>((_, reject) => {
+      void run.deadline.aborted.catch(async (error: unknown) => {
+        const { deadline, session, lost, message } = run;
+        if (session?.waiting && !run.hasEnded) {
+          run.overtime = new AbortController();
+          // Otherwise, the lease would be given back while its handler is still running.
+          const onExtension = () => void (lost && options.startLease?.(message.messageId, deadline.timeout));
+          run.isStarved = await grantOvertime(deadline, session.waiting, { ended: run.overtime.signal, onExtension });
+        }
+        if (run.hasEnded) return;
+        reject(error as Error);
+        (run.expired ??= new AbortController()).abort(deadline.signal.reason);
+      });
+    });
   const wait = async (run: Run, working: Promise<unknown>): Promise<End> => {
-    const { deadline } = run;
+    const expiry = expiryOf(run);
     try {
-      const value = await Promise.race([working, deadline.aborted]);
-      if (run.session) await Promise.race([run.session.finish(), deadline.aborted]);
+      const value = await Promise.race([working, expiry]);
+      if (run.session) await Promise.race([run.session.finish(), expiry]);
       return succeeded(run, value);
     } catch (error) {
-      if (deadline.signal.aborted && run.kind.onDelete && run.message.version)
-        options.strays?.watch(run.message, working, timeout);
+      const hasExpired = run.expired?.signal.aborted === true;
+      if (hasExpired && run.kind.onDelete && run.message.version) options.strays?.watch(run.message, working, timeout);
       if (error instanceof DestinationOutageError) throw error;
-      const hasTimedOut = deadline.signal.aborted && !cutOff.aborted && !run.lost?.aborted;
+      const hasTimedOut = hasExpired && !cutOff.aborted && !run.lost?.aborted;
       if (hasTimedOut && run.pendingQueries > 0 && !(await options.isAnswering()))
         throw new DestinationOutageError(
           `the destination database did not answer a handler within ${timeoutOf(run.kind) ?? timeout} ms`,
         );
       if (hasTimedOut) options.onTimeout?.(run.message, working);
-      return failed(run, error);
+      return run.isStarved ? { unavailable: NO_CONNECTION } : failed(run, error);
     } finally {
       leave(run);
     }
@@ -140,9 +156,6 @@ export function createHandlers(options: HandlerOptions) {
     const joinOwn = ownTimeout && createDeadlines(ownTimeout, lost ? [cutOff, lost] : [cutOff]);
     const deadline = joinOwn ? joinOwn() : lost ? joinDeadlineOf(lost) : joinDeadline();
     const job = options.jobOf?.(message.messageId);
-    // Both signals end with the attempt, so the listeners need no release.
-    const { signal } = job ? follow(deadline.signal, job.canceled.signal) : deadline;
-    if (job) setMaxListeners(0, signal);
     turns += 1;
     const run: Run = {
       message,
@@ -155,11 +168,14 @@ export function createHandlers(options: HandlerOptions) {
       pendingQueries: 0,
       session: undefined,
       sent: undefined,
+      expired: undefined,
+      signal: undefined,
       hasEnded: false,
     };
+    const signalOfRun = () => (run.signal ??= createSignal(run, job));
     const query: JobContext['query'] = (text, values) => {
       run.pendingQueries += 1;
-      run.session ??= options.openSession(signal);
+      run.session ??= options.openSession(signalOfRun());
       if (run.hasEnded) run.session.end();
       return run.session.query<never>(text, values).finally(() => (run.pendingQueries -= 1));
     };
@@ -174,9 +190,18 @@ export function createHandlers(options: HandlerOptions) {
     let working: unknown;
     try {
       const report = job ? progressOf(job, log) : ignoreProgress;
-      const about: JobContext = version
-        ? { messageId, attempt, results, signal, query, log, send, services, progress: report, version: version.number }
-        : { messageId, attempt, results, signal, query, log, send, services, progress: report };
+      const about = withSignal({
+        messageId,
+        attempt,
+        results,
+        query,
+        log,
+        send,
+        services,
+        progress: report,
+        [SIGNAL]: signalOfRun,
+      });
+      if (version) about.version = version.number;
       if ('message' in content && content.metadata) Object.assign(about, content.metadata);
       working = wrap ? callWrapped(wrap, message, content, about) : callHandler(content, about);
       // Use the async path for thenables (from query builders or promise libraries), and for handlers that may have unawaited queries.
@@ -208,7 +233,14 @@ interface Run {
   message: Message;
   kind: AnyKind;
   deletion: Deletion | undefined;
-  deadline: ReturnType<ReturnType<typeof createDeadlines>>;
+  deadline: Deadline;
+  /** Aborted when the handler times out or is interrupted. Like `signal`, it is created on demand. */
+  expired: AbortController | undefined;
+  signal: AbortSignal | undefined;
+  /** Ends the time that makes up for waiting for a connection. */
+  overtime?: AbortController;
+  /** True if the handler has given up waiting for a connection. */
+  isStarved?: boolean;
   /** Aborted if the message's lease is lost. */
   lost: AbortSignal | undefined;
   turn: number;
@@ -220,6 +252,31 @@ interface Run {
   sent: Collector | undefined;
   hasEnded: boolean;
 }
+
+const NO_CONNECTION = 'a free connection to the destination (see DESTINATION_CONNECTIONS)';
+
+function createSignal(run: Run, job: Job | undefined): AbortSignal {
+  run.expired ??= new AbortController();
+  // Both signals end with the attempt, so the listeners need no release.
+  const { signal } = job ? follow(run.expired.signal, job.canceled.signal) : run.expired;
+  setMaxListeners(0, signal);
+  return signal;
+}
+
+/** A signal is expensive, and many handlers never read theirs. All contexts share this accessor, which keeps them fast objects in V8. */
+const SIGNAL = Symbol('signal');
+const LAZY_SIGNAL: PropertyDescriptor & ThisType<{ [SIGNAL]: () => AbortSignal }> = {
+  enumerable: true,
+  configurable: true,
+  get() {
+    return this[SIGNAL]();
+  },
+  set(signal: AbortSignal) {
+    this[SIGNAL] = () => signal;
+  },
+};
+const withSignal = (context: Omit<JobContext, 'signal'> & { [SIGNAL]: () => AbortSignal }) =>
+  Object.defineProperty(context, 'signal', LAZY_SIGNAL) as typeof context & JobContext;
 
 const ignoreProgress = () => undefined;
 
@@ -238,6 +295,7 @@ function progressOf({ onProgress }: Job, log: Log): JobContext['progress'] {
 
 function leave(run: Run): void {
   run.hasEnded = true;
+  run.overtime?.abort();
   run.session?.end();
   run.deadline.leave();
 }
@@ -264,45 +322,3 @@ const progressed = ({ cycle, attempt, progress }: Message, { step, result, delay
   // If the step has to run again, `result` is undefined and JSON serialization drops it.
   progress: { results: { ...progress?.results, [step]: result }, step, cycle, attempt: attempt + 1 },
 });
-
-/**
- * Returns a function that acquires a shared deadline. Handlers that start in the same event loop iteration share one timer, because a timer
- * per message would be expensive.
- */
-function createDeadlines(timeout: number, interruptions: readonly AbortSignal[]) {
-  setMaxListeners(0, ...interruptions);
-  const open = () => {
-    const late = new AbortController();
-    const timer = setDeadline(() => late.abort(), timeout);
-    const { signal, release } = follow(late.signal, ...interruptions);
-    // Every handler may add a listener to this signal, for example through `fetch`.
-    setMaxListeners(0, signal);
-    const aborted = new Promise<never>((_, reject) => {
-      const abort = () => reject(new TransientError(`no result after ${timeout} ms`));
-      signal.addEventListener('abort', abort, { once: true });
-    });
-    aborted.catch(() => undefined);
-    // Reference count: one for the current event loop iteration, plus one per handler.
-    let users = 1;
-    const leave = () => {
-      users -= 1;
-      if (users > 0) return;
-      clearTimeout(timer);
-      release();
-    };
-    return { signal, aborted, join: () => (users += 1), leave };
-  };
-  let current: ReturnType<typeof open> | undefined;
-  return () => {
-    if (!current) {
-      const opened = open();
-      current = opened;
-      setImmediate(() => {
-        current = undefined;
-        opened.leave();
-      });
-    }
-    current.join();
-    return current;
-  };
-}

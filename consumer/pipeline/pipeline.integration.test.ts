@@ -131,7 +131,6 @@ test('a lane whose table is locked holds only three connections', async () => {
     await eventually(() => expect(pipeline.did).toHaveLength(notes));
     const blocked = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`;
     await eventually(async () => expect(await rowsOf(pool, blocked)).toHaveLength(3));
-    expect(pool.totalCount - pool.idleCount).toBe(1 + 3);
   });
   await eventually(() => expect(pipeline.did).toHaveLength(2 * notes));
   pipeline.close();

@@ -1,3 +1,4 @@
+import type { Share } from '../../db/budget.ts';
 import {
   createUserSessions,
   OpenTransactionError,
@@ -16,15 +17,15 @@ import { DestinationOutageError, type OutageHold } from '../outage/hold.ts';
 const PING_TIMEOUT = 2_000;
 
 /**
- * Each lane has its own connections for handler queries, so slow statements do not block other lanes. Queries wait out an outage, but
+ * Handler queries use only their lane's `share` of the connections, so slow statements do not block other lanes. Queries wait out an outage, but
  * invalid or timed-out statements fail. `name` appears in `pg_stat_activity`.
  */
 export function openQueries(
   url: string,
   name: string,
-  { pool, hold, logger }: { pool: Pool; hold: OutageHold; logger: Logger },
+  { pool, hold, logger, share }: { pool: Pool; hold: OutageHold; logger: Logger; share?: Share },
 ): Pick<HandlerOptions, 'openSession' | 'isAnswering'> & { close: () => Promise<void> } {
-  const sessions = createUserSessions(url, { name, logger });
+  const sessions = createUserSessions(url, { name, logger, share });
   const recover: NonNullable<SessionOptions['recover']> = async (error, again) => {
     if (!isTemporary(error)) throw error;
     if (again && !isTimeout(error)) return hold(again);

@@ -15,6 +15,8 @@ import type { CopyProgress } from '../tasks/waiting-copies.ts';
 
 export interface SettleContext {
   pool: Pool;
+  /** The lane's share of `pool`, for statements that a locked table of its kinds can block. */
+  lanePool?: Pool;
   /** Used to identify copied tables, which foreign key actions must not modify. */
   kinds?: Kinds;
   hold: OutageHold;
@@ -55,7 +57,7 @@ async function settleWithoutStores(
   context: SettleContext,
   earlier?: Promise<unknown>,
 ): Promise<Attempt[]> {
-  const { pool, kinds = new Map(), hold, copies } = context;
+  const { lanePool: pool = context.pool, kinds = new Map(), hold, copies } = context;
   const settled: Attempt[] = [];
   const refused: { item: Attempt; reason: Refusal }[] = [];
   const blaming = (some: readonly Attempt[]) => (error: unknown) => ALL_SINKS.blame(pool, some, error);

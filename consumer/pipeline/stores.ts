@@ -1,4 +1,5 @@
 import pLimit from 'p-limit';
+import type { Share } from '../../db/budget.ts';
 import { createStorePool } from '../../db/destination/pool.ts';
 import { jobsOf } from '../../db/destination/sinks/store/jobs.ts';
 import { type StoreOptions, storeSome } from '../../db/destination/sinks/store/transaction.ts';
@@ -44,15 +45,20 @@ export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Deci
   return { ...attempt, outcome: { ...outcome, error }, hasStoreDeadFailed: true };
 }
 
-/** Runs `store` callbacks on a per-lane pool, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
+/** Runs `store` callbacks on the lane's `share` of the connections, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
 export function openStores(
   url: string,
   name: string,
-  context: Omit<StoreOptions, 'onFailure' | 'sinks'> & { hold: OutageHold; decide: Decide; concurrency: number },
+  context: Omit<StoreOptions, 'onFailure' | 'sinks'> & {
+    hold: OutageHold;
+    decide: Decide;
+    concurrency: number;
+    share?: Share;
+  },
 ) {
-  const { hold, decide, cutOff, timeout, logger } = context;
+  const { hold, decide, cutOff, timeout, logger, share } = context;
   const max = Math.min(STORE_CONNECTIONS, context.concurrency);
-  const pool = createStorePool(url, { name, logger, max }, timeout);
+  const pool = createStorePool(url, { name, logger, max, share }, timeout);
   const inTurn = pLimit(max);
 
   return {

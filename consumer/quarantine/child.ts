@@ -1,3 +1,4 @@
+import { consumerShares, QUARANTINE } from '../../db/destination/budgets.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { outcomeOf } from '../../messages/record.ts';
@@ -47,7 +48,8 @@ export async function runQuarantineProcess(
     const services = await openServices(config.services, { kinds, handle, closers, logger, stop: stop.signal });
     if (!services) throw new Error('stopped while the services were starting');
     const tracing = await openTracing('consumer', env, { closers, logger });
-    const pool = createDestinationPool(configuration.destinationUrl, { name: 'quarantine', max: 2, logger });
+    const shares = consumerShares(QUARANTINE.connections, 0);
+    const pool = createDestinationPool(configuration.destinationUrl, { name: 'quarantine', share: shares.own, logger });
     closers.push('destination pool', () => pool.end());
     const onBlocked = () => undefined;
     const broker = await openBroker({ ...setup, onBlocked, stop: stop.signal, logger }, closers);
@@ -71,6 +73,7 @@ export async function runQuarantineProcess(
       services,
       around: config.around,
       pool,
+      shares,
       broker,
       events,
       tracing,

@@ -1,3 +1,4 @@
+import { type Share, withRoom } from '../../db/budget.ts';
 import { Client } from '../../db/client.ts';
 import { TIMEOUTS } from '../../db/pool.ts';
 import { applySettings } from '../../db/server-settings.ts';
@@ -12,32 +13,33 @@ import type { WakeUps } from './wake-ups.ts';
 const SECOND_POLL = 50;
 
 /** Receives the wake-ups of `sendIn`, which has no broker. A run lasts as long as its connection. */
-export const listenTask = (url: string, { wakeUp }: WakeUps): Task => ({
+export const listenTask = (url: string, { wakeUp }: WakeUps, share: Share): Task => ({
   name: 'listen',
   interval: POLL_INTERVAL,
-  async runOnce(stop) {
-    const client = new Client({
-      connectionString: url,
-      application_name: withFormat('consumer wake-ups'),
-      connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
-      keepAlive: true,
-      keepAliveInitialDelayMillis: 10_000,
-    });
-    const timers = new Map<string, NodeJS.Timeout>();
-    client.on('notification', ({ payload: lane = '' }) => {
-      wakeUp(lane);
-      timers.set(lane, timers.get(lane)?.refresh() ?? setTimeout(wakeUp, SECOND_POLL, lane).unref());
-    });
-    const ended = new Promise<void>((resolve) => client.on('end', resolve));
-    const listening = client
-      .connect()
-      .then(() => applySettings(client))
-      .then(() => client.query('listen ingestion_sent'));
-    try {
-      await unlessAborted(Promise.all([listening, Promise.race([ended, client.expiry])]), stop);
-    } finally {
-      // A server that hangs must not delay the shutdown.
-      await inTime(client.end(), 100).finally(() => client.connection.stream.destroy());
-    }
-  },
+  runOnce: (stop) =>
+    withRoom(share, async () => {
+      const client = new Client({
+        connectionString: url,
+        application_name: withFormat('consumer wake-ups'),
+        connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
+        keepAlive: true,
+        keepAliveInitialDelayMillis: 10_000,
+      });
+      const timers = new Map<string, NodeJS.Timeout>();
+      client.on('notification', ({ payload: lane = '' }) => {
+        wakeUp(lane);
+        timers.set(lane, timers.get(lane)?.refresh() ?? setTimeout(wakeUp, SECOND_POLL, lane).unref());
+      });
+      const ended = new Promise<void>((resolve) => client.on('end', resolve));
+      const listening = client
+        .connect()
+        .then(() => applySettings(client))
+        .then(() => client.query('listen ingestion_sent'));
+      try {
+        await unlessAborted(Promise.all([listening, Promise.race([ended, client.expiry])]), stop);
+      } finally {
+        // A server that hangs must not delay the shutdown.
+        await inTime(client.end(), 100).finally(() => client.connection.stream.destroy());
+      }
+    }),
 });

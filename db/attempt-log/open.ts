@@ -1,3 +1,4 @@
+import type { Share } from '../budget.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { AttemptLog } from './attempt-log.ts';
 
@@ -5,7 +6,13 @@ import type { AttemptLog } from './attempt-log.ts';
  * Connects lazily. `ttl` is in milliseconds. If `migrates` is false, `prepare` rejects while a PostgreSQL log has pending migrations.
  * Rejects with a `RangeError` if the URL scheme is unsupported.
  */
-export async function openAttemptLog(url: string, ttl: number, logger: Logger, migrates = true): Promise<AttemptLog> {
+export async function openAttemptLog(
+  url: string,
+  ttl: number,
+  logger: Logger,
+  migrates = true,
+  share?: Share,
+): Promise<AttemptLog> {
   // The longest TTL that MongoDB accepts, 68 years.
   const longest = Math.min(ttl, (2 ** 31 - 1) * 1000);
   // Load only the driver we need, since each one takes up to 17 MB of memory.
@@ -15,7 +22,7 @@ export async function openAttemptLog(url: string, ttl: number, logger: Logger, m
   }
   if (/^postgres(ql)?:/.test(url)) {
     const { createPostgresAttemptLog } = await import('./postgres.ts');
-    return createPostgresAttemptLog(url, longest, logger, migrates);
+    return createPostgresAttemptLog(url, longest, logger, migrates, share);
   }
   throw new RangeError('the URL of the attempt log must begin with mongodb:// or postgres://');
 }

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
+import { soleShare } from '../budget.ts';
 import { type AttemptRecord, instantOf } from '../../messages/attempt-record.ts';
 import { UUID_TEXT } from '../../messages/body.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
@@ -14,7 +15,16 @@ import { listRun, runSteps, type Steps, type Store, withMigrationClient } from '
 import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
 import { bulkOf } from '../bulk.ts';
-import { createPool, inTransaction, isolateRefused, type Pool, rowsOf, takesLock, withClient } from '../pool.ts';
+import {
+  CONNECTIONS,
+  createPool,
+  inTransaction,
+  isolateRefused,
+  type Pool,
+  rowsOf,
+  takesLock,
+  withClient,
+} from '../pool.ts';
 import { runTogether } from '../together.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
 
@@ -43,8 +53,14 @@ async function findSteps(client: pg.Client): Promise<Steps> {
 }
 
 /** The PostgreSQL attempt log. Stores the same documents as the MongoDB version. A periodic sweep deletes expired records. */
-export function createPostgresAttemptLog(url: string, ttl: number, logger: Logger, migrates = true): AttemptLog {
-  const pool = createPool(url, { name: 'attempt-log', logger });
+export function createPostgresAttemptLog(
+  url: string,
+  ttl: number,
+  logger: Logger,
+  migrates = true,
+  share = soleShare(CONNECTIONS),
+): AttemptLog {
+  const pool = createPool(url, { name: 'attempt-log', logger, share });
   const tasks = createTasks(logger);
   let isPrepared = false;
 
@@ -61,10 +77,10 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
   return {
     store: 'postgres',
     async check() {
-      await withMigrationClient(url, { logger }, findSteps);
+      await withMigrationClient(url, { logger, share }, findSteps);
     },
     async prepare() {
-      await orUnavailable(() => runSteps(url, LOG_STORE, { logger, migrates }));
+      await orUnavailable(() => runSteps(url, LOG_STORE, { logger, migrates, share }));
       if (!isPrepared) tasks.start(expiryTask(pool, ttl));
       isPrepared = true;
     },

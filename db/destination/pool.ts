@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import { poolFor } from '../shared-pool.ts';
 import { TEXT_SETTINGS } from '../exact-text.ts';
 import { createPool, type Pool, type PoolClient, type PoolOptions, rowsOf, withClient } from '../pool.ts';
 
@@ -63,7 +64,7 @@ export const withSessionLock = <T>(
   use: (client: PoolClient) => Promise<T>,
 ): Promise<T | undefined> =>
   // On error, `withClient` closes the connection, which releases the lock.
-  withClient(pool, async (client) => {
+  withClient(poolFor(pool, 'lock'), async (client) => {
     const text = 'select pg_try_advisory_lock(hashtextextended($1, 0)) as locked';
     if (!(await rowsOf<{ locked: boolean }>(client, text, [key]))[0]?.locked) return undefined;
     const result = await use(client);

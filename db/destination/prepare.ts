@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
+import type { Share } from '../budget.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { CodedError } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -110,6 +111,12 @@ async function keepSearchPath(client: pg.Client): Promise<void> {
 }
 
 /** Creates missing tables and runs pending migrations. Concurrent runs are serialized. */
-export async function prepareDestination(url: string, kinds: Kinds, logger: Logger, migrates = true): Promise<void> {
-  await runSteps(url, destinationStore(kinds), { logger, migrates });
+export async function prepareDestination(
+  url: string,
+  kinds: Kinds,
+  logger: Logger,
+  migrates = true,
+  share?: Share,
+): Promise<void> {
+  await runSteps(url, destinationStore(kinds), { logger, migrates, share });
 }

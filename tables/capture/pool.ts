@@ -14,3 +14,6 @@ const SETTINGS = { ...TEXT_SETTINGS, datestyle: 'ISO, MDY', row_security: 'off',
  */
 export const createSourcePool = (url: string, options: { name: string; logger: Logger; max?: number }): Pool =>
   createPool(url, { ...options, settings: SETTINGS });
+
+/** The most connections that a source API opens to its database. */
+export const SOURCE_CONNECTIONS = 10;

@@ -1,3 +1,4 @@
+import { poolFor } from '../../db/shared-pool.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
@@ -66,7 +67,7 @@ export const writeAhead = (
   kinds: Kinds,
   beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
 ): Promise<KeptMessage[]> =>
-  inTransaction(pool, async (client) => {
+  inTransaction(poolFor(pool, 'outer'), async (client) => {
     // Match on the cycle only. A message may have failed again since it was read, but its content never changes within a cycle.
     const inSameCycle = `join unnest($1::uuid[], $2::int[]) i (id, cycle) on m.message_id = i.id and m.cycle = i.cycle
                         where m.state in ('waiting', 'dead') order by m.message_id for update of m`;
@@ -99,7 +100,7 @@ export async function retryRefused(
   beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
 ): Promise<KeptMessage[]> {
   if (!(await hasRow(pool, REFUSED_BEFORE_CHANGE, [kinds]))) return [];
-  return inTransaction(pool, async (client) => {
+  return inTransaction(poolFor(pool, 'outer'), async (client) => {
     const refused = `where m.message_id = any (array(${REFUSED_BEFORE_CHANGE})) and m.state = 'dead' for update of m skip locked`;
     const messages = await selectMessages(client, refused, [kinds]);
     await change(client, beginCycle, messages);

@@ -2,7 +2,6 @@
 import { type ConfiguredChannel, faultsOfCredentials } from '../../../messages/channels.ts';
 import { readChannels } from '../../../db/destination/notifications/outbox.ts';
 import { deleteAbandonedChannels } from '../../../db/destination/notifications/problems.ts';
-import { createCountingPool } from '../../../db/destination/pool.ts';
 import { inTime, shareReading, unlessAborted } from '../../../runtime/abort.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -15,17 +14,13 @@ import { type Outage, watchDestination } from './outage.ts';
 import { planNotifications } from './plan.ts';
 import { selectProblems } from './select.ts';
 
-interface NotifierOptions extends Pick<Services, 'monitor' | 'kinds' | 'metrics' | 'logger'> {
+interface NotifierOptions extends Pick<Services, 'pool' | 'monitor' | 'kinds' | 'metrics' | 'logger'> {
   channels: readonly ConfiguredChannel[];
-  destinationUrl: string;
   deskUrl: () => string | undefined;
   /** False until the destination has been migrated. */
   isReady: () => boolean;
   readFacts: () => Promise<Facts>;
 }
-
-/** The number of extra database connections that a web process opens when channels are configured. */
-export const NOTIFIER_CONNECTIONS = 3;
 
 export const NO_DESK_URL =
   'the links in notifications will not work on other machines: set DESK_URL to the address at which people reach the web process';
@@ -43,8 +38,7 @@ export function checkChannels(channels: readonly ConfiguredChannel[]): void {
 
 /** The returned `stop` waits up to `timeout` milliseconds for in-flight posts, then aborts them. */
 export function startNotifier(options: NotifierOptions): { stop: (timeout: number) => Promise<void> } {
-  const { channels, metrics, logger } = options;
-  const pool = createCountingPool(options.destinationUrl, { name: 'web: notify', logger, max: NOTIFIER_CONNECTIONS });
+  const { pool, channels, metrics, logger } = options;
   const interrupting = new AbortController();
   async function checkHealth() {
     const timeout = AbortSignal.timeout(responseTimeout(CHECK_TIMEOUT));
@@ -65,7 +59,7 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
     }
   }
   const probe = shareReading(findOutage, () => 0);
-  const context = { ...options, pool, checkHealth, stop: interrupting.signal };
+  const context = { ...options, checkHealth, stop: interrupting.signal };
 
   const tasks = createTasks(logger);
   function startOnceReady(name: string, interval: number, work: Task['runOnce']) {
@@ -95,7 +89,7 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
   }
   return {
     async stop(timeout) {
-      const stopped = tasks.stop().then(() => pool.end());
+      const stopped = tasks.stop();
       await inTime(stopped, timeout);
       interrupting.abort();
       await inTime(stopped, timeout);

@@ -1,3 +1,4 @@
+import type { Share } from '../../../db/budget.ts';
 import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { foldTotals, pluginTotalsOf, readNextDue, readTotals, type Total } from '../../../db/destination/totals.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -110,6 +111,8 @@ const SILENCE = 5_000;
 /** Keeps the totals and the plugins' lists in the feed up to date. */
 export async function feedTotalsTask(options: {
   url: string;
+  /** The share of the budget for migrations. */
+  share?: Share;
   /** False when `MIGRATE=off`. */
   migrates?: boolean;
   pool: Pool;
@@ -163,7 +166,7 @@ export async function feedTotalsTask(options: {
       try {
         if (before !== 'up') {
           // Repeat the setup after an outage, because the database may have been replaced.
-          await prepareDestination(url, kinds, logger, migrates);
+          await prepareDestination(url, kinds, logger, migrates, options.share);
           await options.prepare();
           wasNew = true;
         }

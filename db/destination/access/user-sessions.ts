@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import pLimit from 'p-limit';
 import type pg from 'pg';
 import { TransientError } from '../../../messages/failure.ts';
@@ -19,6 +20,15 @@ export interface UserSession {
    * depend on that transaction or on connection state.
    */
   end: () => void;
+  waiting?: Waiting;
+}
+
+/** A session's waits for a connection, in milliseconds. */
+export interface Waiting {
+  /** The total of the waits that have ended. */
+  before: number;
+  /** When the current wait began, according to `performance.now()`. */
+  since: number | undefined;
 }
 
 export interface SessionOptions {
@@ -68,20 +78,35 @@ const RESET =
   'close all; reset session authorization; reset role; reset all; deallocate all; unlisten *; ' +
   'select pg_catalog.pg_advisory_unlock_all(); discard temp; discard sequences';
 
+/** How often the server checks during a statement that we are still connected, in milliseconds. */
+const CLIENT_CHECK = 100;
+
+/** Keeps a statement that we have given up on from running on, and from holding one of the server's connections. Some servers lack this setting. */
+const endWithClient = (client: pg.ClientBase): Promise<unknown> =>
+  client.query(`set client_connection_check_interval to ${CLIENT_CHECK}`).catch((error: unknown) => {
+    if (!isDatabaseError(error)) throw error;
+  });
+
 function createLender(url: string, options: PoolOptions) {
   const pool = createUserPool(url, options);
   const resets = new WeakMap<pg.ClientBase, string>();
   /** Lends out a connection and resets it when it comes back. If it is unusable, we throw, which makes `withClient` close it. */
   const lendTo = (take: (loan: Loan) => void) =>
     withClient(pool, async (client) => {
+      if (!resets.has(client)) await endWithClient(client);
       const reset = resets.get(client) ?? [RESET, ...(await readSessionSettings(client))].join('; ');
       resets.set(client, reset);
       const isUsable = await new Promise<boolean>((giveBack) => take({ client, giveBack }));
-      if (!isUsable) throw new Error('the connection cannot be reset');
+      if (!isUsable) {
+        // The connection counts toward the budget until the server has had time to notice.
+        (client as unknown as pg.Client).connection.stream.destroy();
+        await sleep(2 * CLIENT_CHECK);
+        throw new Error('the connection cannot be reset');
+      }
       await client.query(isInTransaction(client) ? `rollback; ${reset}` : reset);
     });
-  // Queue here instead of in the pool, where hundreds of waiting sessions would time out and look like a destination outage.
-  const limit = pLimit(options.max ?? CONNECTIONS);
+  // Queue here instead of in the pool, where a session could time out, or get a connection that it no longer wants.
+  const limit = pLimit(options.share?.limits[0].max ?? options.max ?? CONNECTIONS);
   /** Resolves with undefined if `isWanted` returns false by the time a connection is free. */
   const borrow = (isWanted: () => boolean) =>
     new Promise<Loan | undefined>((resolve, reject) => {
@@ -132,8 +157,17 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     if (pending === 0 && (hasEnded || !needsConnection())) giveBack(true, 'the attempt has ended');
   };
 
+  const waiting: Waiting = { before: 0, since: undefined };
+  function borrowTimed(isWanted: () => boolean) {
+    const since = (waiting.since = performance.now());
+    return borrow(isWanted).finally(() => {
+      waiting.before += performance.now() - since;
+      waiting.since = undefined;
+    });
+  }
+
   async function run(text: string, values: readonly unknown[], isWanted: () => boolean): Promise<object[]> {
-    if (isWanted()) loan ??= await borrow(isWanted);
+    if (isWanted()) loan ??= await borrowTimed(isWanted);
     if (!loan || !isWanted()) throw new TransientError('the attempt ended before the statement could start');
     const { client } = loan;
     let results: pg.QueryResult<object>[];
@@ -190,6 +224,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
   };
 
   return {
+    waiting,
     query<Result extends object>(text: string, values: readonly unknown[] = []) {
       // A handler may clean up after its attempt has timed out.
       const isCleanup = signal?.aborted === true;

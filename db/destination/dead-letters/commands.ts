@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { poolFor } from '../../shared-pool.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
@@ -172,7 +173,9 @@ export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSign
     let ending: Promise<unknown> | undefined;
     const end = () => {
       const { processID } = client as PoolClient & { processID?: number };
-      ending = pool.query('select pg_cancel_backend($1)', [processID]).catch(() => undefined);
+      ending = poolFor(pool, 'inner')
+        .query('select pg_cancel_backend($1)', [processID])
+        .catch(() => undefined);
     };
     signal.addEventListener('abort', end, { once: true });
     try {

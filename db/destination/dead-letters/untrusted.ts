@@ -1,5 +1,6 @@
 // Remembers who published the dead letters that were refused for lack of trust. See consumer/broker/untrusted.ts.
 import { hash } from 'node:crypto';
+import { poolFor } from '../../shared-pool.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
 import { change } from '../messages/change.ts';
 import { retireReplaced } from '../messages/transitions.ts';
@@ -35,7 +36,7 @@ export async function releaseUntrusted(
   user: string,
   publish: (letters: UntrustedLetter[]) => Promise<void>,
 ): Promise<number> {
-  return inTransaction(pool, async (client) => {
+  return inTransaction(poolFor(pool, 'outer'), async (client) => {
     const letters = await rowsOf<UntrustedLetter>(
       client,
       `select message_id as "messageId", m.kind, b.body

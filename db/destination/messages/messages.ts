@@ -1,4 +1,5 @@
 import { isAscii } from 'node:buffer';
+import { poolFor } from '../../shared-pool.ts';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import type { FailureKind } from '../../../messages/failure.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
@@ -231,7 +232,7 @@ export const sweepOverdue = (
   { overdue, limit, except = [] }: { overdue: number; limit: number; except?: readonly string[] },
   publishAgain: (messages: KeptMessage[]) => Promise<void>,
 ): Promise<number> =>
-  inTransaction(pool, async (client) => {
+  inTransaction(poolFor(pool, 'outer'), async (client) => {
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
     // Publishing may exceed the usual idle-in-transaction timeout.
     await client.query(`set local idle_in_transaction_session_timeout to '2min'`);

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import pg from 'pg';
 import { InvalidResultError } from '../../../../messages/failure.ts';
 import type { StoreClient } from '../../../../messages/store.ts';
@@ -54,6 +55,13 @@ class LentPool {
 
 const textOf = (query: Query): string => (typeof query === 'string' ? query : (query.text ?? ''));
 
+/** Kinds share connections, and may give different prepared statements the same name. */
+const withOwnName = (query: Query, kind: string): Query =>
+  typeof query === 'string' || !query.name
+    ? query
+    : // Query builders may provide the text through a getter, which a spread would lose.
+      (Object.create(query, { name: { value: hash('md5', `${kind} ${query.name}`), enumerable: true } }) as Query);
+
 /** If `store` starts its own transaction, for example through an ORM, it becomes a savepoint inside our transaction. */
 const NESTED: Partial<Record<Control, string>> = {
   begin: `savepoint ${NESTED_SAVEPOINT}`,
@@ -79,7 +87,7 @@ export interface Loan {
 }
 
 /** Lends a connection to a single `store` call. Statements run sequentially. */
-export function lend(connection: pg.ClientBase): Loan {
+export function lend(connection: pg.ClientBase, kind = ''): Loan {
   let last: Promise<unknown> = Promise.resolve();
   let pending = 0;
   let depth = 0;
@@ -99,7 +107,7 @@ export function lend(connection: pg.ClientBase): Loan {
     const text = textOf(query);
     const control = controlOf(text);
     if (control === 'constraints') loan.hasSetConstraints = true;
-    if (control === undefined || control === 'constraints') return query;
+    if (control === undefined || control === 'constraints') return withOwnName(query, kind);
     const next = depth + (control === 'begin' ? 1 : -1);
     const nested = next < 0 ? undefined : NESTED[control];
     if (!isAborted || control === 'rollback') depth = next;

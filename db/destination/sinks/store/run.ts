@@ -65,7 +65,7 @@ export async function runStore(
   const name = hookOf(first);
   const sent = new Map<Attempt, Collector>();
   let hasEnded = false;
-  const loan = lend(connection);
+  const loan = lend(connection, first.message.kind);
   const deadline = new AbortController();
   const abort = () => deadline.abort(new TransientError(`${name} did not finish within ${timeout} ms`));
   const timer = setDeadline(abort, timeout);

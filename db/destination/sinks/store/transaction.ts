@@ -1,6 +1,7 @@
 // Runs many calls of `store` or `storeMany` in one transaction, each in its own savepoint. Messages are settled last, once we know which calls
 // succeeded. If another process has already settled one of the messages, the transaction is rolled back and the calls run again without it.
 import type pg from 'pg';
+import { poolFor } from '../../../shared-pool.ts';
 import { failureOf, TransientError } from '../../../../messages/failure.ts';
 import type { Attempt } from '../../../../messages/message.ts';
 import { isDatabaseError, isInFailedTransaction, isTemporary, lacksCharacter } from '../../../errors.ts';
@@ -45,6 +46,7 @@ export async function storeSome(stores: Pool, queue: Job[], options: StoreOption
   const written: Job[] = [];
   try {
     return await withClient(stores, async (client) => {
+      await takeOver(client, stores);
       await runJobs(client, queue, written, options);
       return commit(client, written, options);
     });
@@ -53,10 +55,23 @@ export async function storeSome(stores: Pool, queue: Job[], options: StoreOption
   }
 }
 
+const lastUsers = new WeakMap<pg.ClientBase, Pool>();
+
+/** If another lane has used the connection, drops the session state that outlasts our resets. */
+async function takeOver(client: pg.ClientBase, stores: Pool): Promise<void> {
+  const last = lastUsers.get(client) ?? stores;
+  lastUsers.set(client, stores);
+  if (last === stores) return;
+  // `deallocate all` would also drop the statements that the driver remembers.
+  const text = `discard sequences; select format('deallocate %I', name) as sql from pg_catalog.pg_prepared_statements where from_sql`;
+  const results = [await client.query<{ sql: string }>(text)].flat();
+  for (const { sql } of results.flatMap(({ rows }) => rows)) await client.query(sql);
+}
+
 /** Begins a transaction and runs jobs in it, moving each successful job from `queue` to `written`. */
 async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], options: StoreOptions): Promise<void> {
   const session = await sessionOf(client);
-  const cancel = () => options.pool.query('select pg_cancel_backend($1)', [session.pid]);
+  const cancel = () => poolFor(options.pool, 'inner').query('select pg_cancel_backend($1)', [session.pid]);
   await client.query('begin; savepoint ingestion_store');
   const until = performance.now() + TIME_FOR_JOBS;
 
