@@ -44,6 +44,15 @@ export default {
       // `local/bootstrap.js` builds a fresh clone.
       pathNot: '^build/build',
     }),
+    rule('pipeline-knows-no-feed', 'Add a member to Feed, or an Extension.', sourcesIn(['consumer/pipeline/']), {
+      path: within(['consumer/broker/', 'consumer/scheduler/', 'rabbitmq/']),
+    }),
+    rule(
+      'broker-can-be-absent',
+      'Use the Outlet or the Carrier.',
+      sourcesIn(['consumer/(?!broker/|process|configuration|quarantine/child)']),
+      { path: '^consumer/broker/' },
+    ),
     rule('plugins-are-independent', 'Only the preset combines plugins.', sourcesIn(['plugins/(?!preset/)([^/]+)/']), {
       path: '^plugins/',
       pathNot: '^plugins/$1/',

@@ -136,6 +136,8 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: r
   return {
     ...{ configuration, kinds, lanes, listeners },
     trust: { user, sources: new Set<unknown>([user, ...configuration.sourceUsers]) } satisfies Trust,
+    /** How long the attempt log keeps a record, in milliseconds. */
+    ttl: configuration.attemptLogTtl,
     decide: createDecide(kinds, policyOf),
     maxAttemptsOf: (kind: string) => policyOf(kind).maxAttempts,
     /** Every retry delay in use, in milliseconds. */

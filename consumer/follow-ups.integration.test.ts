@@ -14,10 +14,9 @@ import { lanesOf } from '../messages/lanes.ts';
 import { type Attempt, messageAfter, newMessage } from '../messages/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { notYet } from '../messages/steps.ts';
-import { chooseRetryTransport } from '../rabbitmq/tickets.ts';
 import { laneKey } from '../rabbitmq/topology.ts';
 import { openEndput } from '../test/harness/databases.ts';
-import { TRUST } from '../test/harness/fake-broker.ts';
+import { outletOn } from '../test/harness/fake-broker.ts';
 import { recordAttempts } from './pipeline/after-settling.ts';
 import { createHandlers } from './pipeline/handlers.ts';
 import { createOutageHold } from './outage/hold.ts';
@@ -102,11 +101,9 @@ test('the order of the calls holds across attempts, a key counts once, and the b
   const [books] = await readReceivedBalance(pool, []);
   expect(books).toMatchObject({ source: FOLLOW_UP_SOURCE, received: books?.waiting, duplicates: 3 });
 
-  const publications = await recordAttempts(settled, {
-    ...{ kinds, lanes: lanesOf(kinds), trust: TRUST, maxAttemptsOf: () => 5 },
-    ...{ record: () => Promise.resolve(), publish: () => Promise.resolve() },
-    transport: chooseRetryTransport('ttl', [], { offersDelayedExchange: false, version: '4.3.0' }),
-  });
+  const publications: unknown[] = [];
+  const outlet = outletOn((some) => Promise.resolve(void publications.push(...some)), kinds);
+  await recordAttempts(settled, { ...outlet, kinds, lanes: lanesOf(kinds), maxAttemptsOf: () => 5 });
   expect(publications).toMatchObject([{ type: 'ticket', routingKey: laneKey('note') }]);
 });
 

@@ -9,27 +9,40 @@ import type { Closers } from '../runtime/lifecycle.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Tracing } from '../runtime/tracing.ts';
 import { createWrap } from './pipeline/around.ts';
-import type { AttemptsContext } from './pipeline/attempt.ts';
-import type { Broker } from './broker/broker.ts';
+import { type Attempts, type AttemptsContext, createAttempts } from './pipeline/attempt.ts';
 import type { Claims } from './claims.ts';
 import type { ConsumerSetup } from './configuration.ts';
-import type { PublishContext } from './pipeline/after-settling.ts';
-import type { Strays } from './tables/late-attempts.ts';
+import type { Outlet } from './pipeline/after-settling.ts';
+import { repeatAfterLateAttempts, type Strays } from './tables/late-attempts.ts';
 import type { WakeUps } from './scheduler/wake-ups.ts';
 import type { LeaseKeeper } from './scheduler/keeper.ts';
 import type { Events } from './observers/events.ts';
-import { createTally } from './broker/tally.ts';
 import type { OutageHold } from './outage/hold.ts';
 import { openQueries } from './pipeline/queries.ts';
 import { openStores } from './pipeline/stores.ts';
 import type { Tables } from './tables/tables.ts';
 import { createTraces } from './pipeline/traces.ts';
+import { messagingAttributes } from '../rabbitmq/spans.ts';
+import type { ConsumerMetrics } from './observers/metrics.ts';
+import { createOtherKinds, type OtherKinds, passOnOtherKinds } from './other-kinds.ts';
+import type { Extension } from './pipeline/extension.ts';
+import type { Feed } from './pipeline/feed.ts';
+import { readLargeBodies } from './pipeline/large-bodies.ts';
+import { type Pipeline, runPipeline } from './pipeline/pipeline.ts';
+import { createAccept, isForScheduler } from './scheduler/accept.ts';
+import { replaceCanceledMessages } from './scheduler/canceled.ts';
+import { createJobs, type JobsContext } from './scheduler/jobs.ts';
+import { holdGroups, type Leases } from './scheduler/leases.ts';
+import { countCrashesOfLongJobs } from './scheduler/long-jobs.ts';
+import { createOverruns } from './scheduler/overruns.ts';
+import { createPump, type Pump, type PumpContext } from './scheduler/pump.ts';
+import { recordReplacedVersions } from './tables/supersede.ts';
 
 /** Dependencies shared by all lanes in a process. */
-export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
+export interface SharedContext extends Omit<ConsumerSetup, 'listeners'>, Outlet {
   pool: Pool;
   shares: ConsumerShares;
-  broker: Broker;
+  metrics: ConsumerMetrics;
   tables: Tables;
   strays: Strays;
   claims: Claims;
@@ -44,13 +57,62 @@ export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   cutOff: AbortSignal;
 }
 
-/** Builds the context for publishing records, tickets and dead letters. `cutOff` aborts pending publishes. */
-export function publishContextOf(shared: SharedContext, cutOff: AbortSignal): PublishContext {
-  const { kinds, lanes, trust, maxAttemptsOf, broker, events } = shared;
-  const publish = broker.publisherFor(cutOff);
-  const record: PublishContext['record'] = (records) => events.record(records, publish);
-  const tally = createTally(publish, shared);
-  return { kinds, lanes, trust, maxAttemptsOf, transport: broker.transport, publish, record, tally };
+/** What the attempts of a lane or of its quarantine need. */
+export type LaneContext = AttemptsContext & Pick<SharedContext, 'keeper' | 'wakeUps' | 'trust'>;
+export type PipelineContext = LaneContext &
+  PumpContext & {
+    ending?: AbortSignal;
+    /** Receives the lane's limiter, so that the caller can pause the lane. */
+    onLimiter: (limiter: Pipeline['limiter']) => void;
+  };
+export type OpenFeed = (
+  pipeline: Pipeline,
+  context: PipelineContext & { otherKinds: OtherKinds },
+  scheduler: Pump,
+) => Feed;
+
+/** Runs a lane's pipeline with the scheduler as a feed, and with a second feed if there is one. */
+export const runLane = (given: PipelineContext, openFeed?: OpenFeed): Promise<void> =>
+  runPipeline({ ...given, otherKinds: createOtherKinds(given, given.lane.name) }, (pipeline, context) => {
+    const pump = createPump(pipeline, context);
+    context.onLimiter(pipeline.limiter);
+    return {
+      attempts: assembleAttempts({ ...context, onSteady: pipeline.limiter.steady }, pump.leases, pump.extension),
+      feeds: openFeed ? [pump.feed, openFeed(pipeline, context, pump)] : [pump.feed],
+    };
+  });
+
+/** Combines the steps of an attempt with the features that only some messages need. */
+export function assembleAttempts(
+  context: LaneContext & JobsContext & { otherKinds: OtherKinds },
+  leases: Leases,
+  ofFeed: Extension = {},
+): Attempts {
+  const { kinds, lanes, hold, tables, otherKinds } = context;
+  const jobs = createJobs(context, leases);
+  const overruns = createOverruns(context, leases);
+  return createAttempts(context, {
+    extensions: [
+      context.traces?.extension ?? {},
+      jobs.extension,
+      readLargeBodies(context),
+      countCrashesOfLongJobs(context, leases),
+      replaceCanceledMessages(context, otherKinds),
+      holdGroups(leases),
+      repeatAfterLateAttempts(context),
+      passOnOtherKinds(context, otherKinds),
+      recordReplacedVersions(context),
+      { beforeRunning: ({ run }) => hold(() => tables.prepare(run)) },
+      ofFeed,
+    ],
+    isForScheduler: (message) => isForScheduler(message, kinds, lanes),
+    accept: createAccept(context),
+    onStart: leases.start,
+    jobOf: jobs.get,
+    countSteadyJobs: jobs.countSteady,
+    onTimeout: overruns.add,
+    overrunOf: overruns.of,
+  });
 }
 
 /** Opens the handler and store connection pools for a lane or its quarantine, and returns the context for running attempts. */
@@ -58,10 +120,11 @@ export function openLane(
   shared: SharedContext,
   { name, queue, concurrency, hold }: { name: string; queue: OwnName; concurrency: number; hold: OutageHold },
   closers: Closers,
-): Omit<AttemptsContext, 'lane'> & Pick<SharedContext, 'keeper'> {
-  const { configuration, pool, tables, strays, wakeUps, keeper, events, decide, logger, cutOff } = shared;
-  const { destinationUrl, storeTimeout, handlerTimeout, attemptLogTtl, rabbitmq } = configuration;
-  const traces = shared.tracing && createTraces(shared.tracing, realName(rabbitmq, queue), rabbitmq.url);
+): Omit<LaneContext, 'lane'> {
+  const { configuration, pool, decide, logger, cutOff } = shared;
+  const { destinationUrl, storeTimeout, handlerTimeout, rabbitmq } = configuration;
+  const describe = (kind: string) => messagingAttributes('process', kind, realName(rabbitmq, queue), rabbitmq.url);
+  const traces = shared.tracing && createTraces(shared.tracing, describe);
   const wrap = createWrap(shared.around, traces?.inSpan);
   const sending = sendingOf(shared.kinds, shared.lanes.of, traces?.parentOfFollowUp);
   const common = { pool, hold, decide, sending, logger, cutOff, wrap, services: shared.services };
@@ -75,20 +138,6 @@ export function openLane(
     concurrency,
   });
   closers.push(`store pool of ${name}`, stores.close);
-  return {
-    ...common,
-    ...queries,
-    ...publishContextOf(shared, cutOff),
-    stores,
-    lanePool: poolFor(pool, shares.settling),
-    tables,
-    strays,
-    claims: shared.claims,
-    wakeUps,
-    keeper,
-    events,
-    traces,
-    timeout: handlerTimeout,
-    ttl: attemptLogTtl,
-  };
+  const lanePool = poolFor(pool, shares.settling);
+  return { ...shared, ...common, ...queries, stores, lanePool, traces, timeout: handlerTimeout };
 }

@@ -11,8 +11,7 @@ import { timeIn } from '../messages/later.ts';
 import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import type { Message, Placement } from '../messages/message.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
-import { HEADERS } from '../rabbitmq/headers.ts';
-import { TICKET_TYPE, ticketsFor } from '../rabbitmq/tickets.ts';
+import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
 import type { PublishContext } from './pipeline/after-settling.ts';
@@ -24,7 +23,7 @@ import type { Schedules } from './tasks/schedules.ts';
 /** How long to delay a message whose kind we don't know, in ms. The shorter delay applies if another running consumer knows the kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
-interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
+interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'announce'> {
   pool: Pool;
   hold: OutageHold;
   logger: Logger;
@@ -32,7 +31,7 @@ interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'tr
 
 /** Forwards messages whose kind only other consumers support. `ownLane` is the lane that the messages came from, if any. */
 export function createOtherKinds(context: Context, ownLane?: string) {
-  const { kinds, pool, hold, transport, trust, logger } = context;
+  const { kinds, pool, hold, logger } = context;
   let registered = new Map<unknown, RegisteredKind>();
   const mayWarn = createWarningLimit();
   const isUnknown = (name: unknown) =>
@@ -44,8 +43,11 @@ export function createOtherKinds(context: Context, ownLane?: string) {
     registered = new Map((await hold(() => readKinds(pool))).map((kind) => [kind.name, kind]));
   }
 
-  /** Sends tickets for messages that already have rows. If `redelivered` is set, the tickets are marked as redeliveries. */
-  async function sendTickets(messages: readonly Message[], redelivered = false): Promise<void> {
+  /** Sends tickets for messages that already have rows. */
+  async function sendTickets(
+    messages: readonly Message[],
+    isRedelivered?: (message: Message) => boolean,
+  ): Promise<void> {
     const due = messages.map((message) => {
       const { messageId: id, cycle, attempt, kind } = message;
       const { lane = context.lanes.of(kind), isServed } = get(kind) ?? {};
@@ -54,16 +56,11 @@ export function createOtherKinds(context: Context, ownLane?: string) {
           { kind, lane },
           'messages wait for a consumer that has their kind. Start one, or add the kind to this config',
         );
-      return { id, cycle, attempt, lane, dueIn: lane === ownLane ? delayOf(message) : 0 };
+      const dueIn = lane === ownLane ? delayOf(message) : 0;
+      return { id, cycle, attempt, lane, dueIn, redelivered: isRedelivered?.(message) === true };
     });
     // The target lane's queue may not exist yet, so allow the ticket to be dropped. That lane's sweeper will recover the messages.
-    await context.publish(
-      ticketsFor(due, transport, trust.user).map((ticket) => ({
-        ...ticket,
-        mandatory: false,
-        headers: { ...ticket.headers, [HEADERS.redelivered]: Number(redelivered) },
-      })),
-    );
+    await context.announce(due, { mayBeLost: true });
   }
 
   return {
@@ -89,10 +86,8 @@ export function createOtherKinds(context: Context, ownLane?: string) {
         const some = kept.filter((message) => dueIn(message) === delay);
         await hold(() => postponeMessages(pool, some, delay));
       }
-      for (const redelivered of [false, true]) {
-        const some = messages.filter((message) => !isMissed(message) && isRedelivered(message) === redelivered);
-        await sendTickets(some, redelivered);
-      }
+      const sent = messages.filter((message) => !isMissed(message));
+      await sendTickets(sent, isRedelivered);
       return messages.filter(isMissed);
     },
   };

@@ -40,8 +40,9 @@ import { consumeWhilePossible } from './outage/circuit-breaker.ts';
 import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
 import { runQuarantineProcess } from './quarantine/child.ts';
 import { createRecorder } from './observers/recorder.ts';
-import { withFormat } from './broker/formats.ts';
+import { withFormat } from '../rabbitmq/formats.ts';
 import { type Application, findOwner, openServices } from './services.ts';
+import { joinBroker } from './broker/carrier.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
@@ -146,12 +147,13 @@ export function consumerService(
     // Processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
     const problem = () => state ?? recorder.outage();
     startReporting({ role: 'consumer', rabbitmq, notReady: problem, write: (one) => writeReport(pool, one) }, host);
+    const recordListeners = [createAnnouncer({ ttl, logger, metrics }), recorder.listener];
     const recording = recorder.run(stop.signal);
     const activity = createActivity(kinds);
     const consume = async (services: Services) =>
       consumeWhilePossible({
-        ...{ ...setup, services, around, attached, sources, pool, metrics, activity, logger, isEmbedded, onPaired },
-        shares,
+        ...{ ...setup, services, around, attached, sources, pool, shares, metrics, activity, logger, isEmbedded },
+        openCarrier: (session, ofSession) => joinBroker({ ...session, recordListeners, onPaired }, ofSession),
         // Tracing starts after the services, because they may register the application's SDK.
         tracing: await openTracing('consumer', env, { ...host, closers: ofTracing }),
         // An application may run several consumers in one process.
@@ -166,7 +168,6 @@ export function consumerService(
             ...setup.listeners,
           ],
           logger,
-          [createAnnouncer({ ttl, logger, metrics }), recorder.listener],
         ),
         stop: stop.signal,
         cutOff: cutOff.signal,

@@ -16,3 +16,6 @@ export async function isFormatReadable(publish: Publish, lanes: Iterable<string>
   // Without this key, no consumer has started yet, or bindings cannot be made or probed here. Waiting might never end.
   return !(await isBound(INTAKE_KEY));
 }
+
+/** Adds the format that this consumer reads to the name of a database session. */
+export const withFormat = (name: string): string => `${name} (format ${MESSAGE_FORMAT})`;

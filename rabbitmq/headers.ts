@@ -19,8 +19,6 @@ export const HEADERS = {
   suspect: 'suspect',
   /** The original properties of a quarantined delivery, as JSON. */
   original: 'original',
-  /** On a quarantined ticket, the number of the scheduler lease under which its messages run. Stored with the ticket's original headers. */
-  lease: 'lease',
   /** The message's W3C Trace Context. */
   traceparent: 'traceparent',
   /** The next four headers hold a dead letter's last attempt, cycle, reason and last error. */

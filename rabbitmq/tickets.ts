@@ -109,64 +109,45 @@ function ttlTransport(delays: readonly number[]): RetryTransport {
   };
 }
 
-export type Due = Named & { lane: string };
+/**
+ * Set `redelivered` if a ticket replaces a redelivery, because the previous consumer may commit its attempt but publish nothing. The flag
+ * tells the next consumer to publish that attempt's record and its ticket or dead letter.
+ */
+export type Due = Named & { lane: string; redelivered?: boolean };
 
 /**
  * Creates tickets that are delivered after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. A consumer passes
  * its `userId` to certify that each message's last attempt has been recorded.
  */
 export function ticketsFor(
-  waiting: readonly (Due & { dueIn: number })[],
-  transport: RetryTransport,
+  due: readonly (Due & { dueIn?: number })[],
+  transport?: RetryTransport,
   userId?: string,
 ): Publication[] {
-  const delayFor = rememberingLast((dueIn: number) => (dueIn <= 0 ? 0 : transport.delayFor(dueIn)));
-  return shareTickets(
-    waiting,
-    ({ dueIn }) => delayFor(dueIn),
-    (delay, lane) => (delay === 0 ? routeNow(lane) : transport.route(delay, lane)),
-    userId,
-  );
-}
-
-/**
- * Creates tickets for messages that are due now. Set `redelivered` if a ticket replaces a redelivery, because the previous consumer may
- * commit its attempt but publish nothing. The flag tells the next consumer to publish that attempt's record and its ticket or dead letter.
- */
-export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], userId?: string): Publication[] =>
-  shareTickets(
-    due,
-    ({ redelivered = false }) => redelivered,
-    (redelivered, lane) => routeNow(lane, redelivered),
-    userId,
-  );
-
-/** Groups messages into tickets by their lane and by the result of `traitOf`. */
-function shareTickets<One extends Due, Trait extends number | boolean>(
-  due: readonly One[],
-  traitOf: (one: One) => Trait,
-  routeOf: (trait: Trait, lane: string) => Route,
-  userId: string | undefined,
-): Publication[] {
+  const delayFor = rememberingLast((dueIn: number) => (transport && dueIn > 0 ? transport.delayFor(dueIn) : 0));
+  const routeOf = (delay: number, lane: string, redelivered: boolean): Route => {
+    const route = transport && delay > 0 ? transport.route(delay, lane) : routeNow(lane);
+    const headers = redelivered ? { ...route.headers, [HEADERS.redelivered]: 1 } : route.headers;
+    return { ...route, headers, ...(userId !== undefined && { userId }) };
+  };
   const groups = new Map<string, { route: Route; named: Named[] }>();
-  for (const one of due) {
-    const { id, cycle, attempt, lane } = one;
-    const trait = traitOf(one);
-    const key = `${trait} ${lane}`;
-    const group = groups.get(key) ?? { route: routeOf(trait, lane), named: [] };
+  for (const { id, cycle, attempt, lane, dueIn = 0, redelivered = false } of due) {
+    const delay = delayFor(dueIn);
+    const key = `${delay} ${redelivered} ${lane}`;
+    const group = groups.get(key) ?? { route: routeOf(delay, lane, redelivered), named: [] };
     if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
   }
-  return [...groups.values()].flatMap(({ route, named }) =>
-    ticketsNaming(named, userId === undefined ? route : { ...route, userId }),
-  );
+  return [...groups.values()].flatMap(({ route, named }) => ticketsNaming(named, route));
 }
+
+export const ticketsNow = (due: readonly Due[], userId?: string): Publication[] => ticketsFor(due, undefined, userId);
 
 type Route = Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers' | 'userId'>;
 
-const routeNow = (lane: string, redelivered = false): Route => ({
+const routeNow = (lane: string): Route => ({
   exchange: ORDERS_EXCHANGE,
   routingKey: laneKey(lane),
-  headers: redelivered ? { [HEADERS.redelivered]: 1 } : {},
+  headers: {},
   mandatory: true,
 });
 

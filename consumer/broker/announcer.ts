@@ -3,7 +3,7 @@ import { announcements, logPublications, readRecords, textsByOutcome } from '../
 import { type Publication, RefusedError, UnroutableError } from '../../rabbitmq/publisher.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { RecordListener } from '../observers/events.ts';
+import type { RecordListener } from './outlet.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
 /** How long to stop publishing an outcome's attempt events, in ms: `SILENCE` if nobody subscribes, `LONG_SILENCE` if a subscriber's queue hangs. */

@@ -2,7 +2,7 @@ import { forgetChunks, joinChunks, keepChunk } from '../../tables/copy/chunks.ts
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import type { Message } from '../../messages/message.ts';
-import type { AttemptsContext } from '../pipeline/attempt.ts';
+import type { LaneContext } from '../lane.ts';
 import { type Delivery, readJoined } from './deliveries.ts';
 import { isSameVersion } from '../pipeline/judge.ts';
 import { supersede } from '../tables/supersede.ts';
@@ -11,7 +11,7 @@ import { supersede } from '../tables/supersede.ts';
  * Stores the chunk of a large row that a delivery carries, if any. After the last chunk, the reassembled row is stored as a waiting
  * message, and this delivery acts as its ticket. That way, the row is only in memory during this call and while an attempt runs.
  */
-export async function receiveChunk(delivery: Delivery, context: AttemptsContext): Promise<void> {
+export async function receiveChunk(delivery: Delivery, context: LaneContext): Promise<void> {
   const { pool, hold, kinds, trust } = context;
   const { raw, chunk, redelivered } = delivery;
   if (!chunk) return;
@@ -29,7 +29,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
 }
 
 /** Stores this version unless the destination has the same or a newer version. Resolves with the new cycle number, or 0 if no cycle was started. */
-async function keepVersion(arrived: Message, context: AttemptsContext): Promise<number> {
+async function keepVersion(arrived: Message, context: LaneContext): Promise<number> {
   const { pool, hold } = context;
   const { messageId, version } = arrived;
   for (let cycle = 0; ;) {

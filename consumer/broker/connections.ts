@@ -19,27 +19,21 @@ import { createTasks, type Tasks } from '../../runtime/tasks.ts';
 import { type Broker, openBroker } from './broker.ts';
 import { longestInFlight, prefetchOf } from '../configuration.ts';
 import { openIntakes } from './intake.ts';
-import { publishContextOf, type SharedContext } from '../lane.ts';
 import type { Connections } from './link.ts';
-import { DestinationOutageError, type OutageHold } from '../outage/hold.ts';
-import type { PipelineContext } from '../pipeline/pipeline.ts';
+import { DestinationOutageError } from '../outage/hold.ts';
 import { sweeperTask } from './sweeper.ts';
-import { type CopyProgress, waitingCopiesTask } from '../tasks/waiting-copies.ts';
+import { waitingCopiesTask } from '../tasks/waiting-copies.ts';
 import { releaseTask } from './untrusted.ts';
 import { formatsTask } from './formats.ts';
+import { brokerOutlet, type OutletContext } from './outlet.ts';
+import type { CarrierContext } from '../session.ts';
 
 /** Time allowed for settling an attempt after its handler times out, in milliseconds. */
 const TIME_TO_SETTLE = 5_000;
 /** How often to check that the broker still belongs to this destination, in milliseconds. */
 const PAIRING_INTERVAL = 10_000;
 
-interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<PipelineContext, 'metrics' | 'onSettled'> {
-  stop: AbortSignal;
-  all: Map<string, Lane>;
-  served: readonly Lane[];
-  hold: OutageHold;
-  copies: CopyProgress;
-  onBlocked: (reason: string | undefined) => void;
+interface ConnectionsContext extends CarrierContext, OutletContext {
   onPaired: () => void;
 }
 
@@ -121,15 +115,14 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
 
 /** Starts the background tasks that publish. They are safe to abort on disconnect, because the next run picks up the same messages. */
 function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, closers: Closers): Tasks {
-  const { configuration, pool, logger, metrics } = context;
+  const { configuration, broker, logger } = context;
   const tasks = createTasks(logger);
   closers.push('tasks', tasks.stop);
-  const shared = { ...publishContextOf(context, tasks.signal), pool, logger, ttl: configuration.attemptLogTtl };
+  const shared = { ...context, ...brokerOutlet(broker.publisherFor(tasks.signal), broker.transport, context) };
   tasks.start(
     sweeperTask({
       ...shared,
-      publishing: context.broker.publishing,
-      metrics,
+      publishing: broker.publishing,
       interval: configuration.sweepInterval,
       // Wait out the handler timeout, because consumers on release 1.3.0 or earlier don't claim their running attempts.
       overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),

@@ -20,13 +20,13 @@ import {
 import { storableText, textOf } from '../../messages/failure.ts';
 import { writeJson } from '../../messages/json.ts';
 import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
-import { type Position } from '../../messages/steps.ts';
 import { CHUNK_TYPE, readChunk } from '../../rabbitmq/chunks.ts';
 import { COMMAND_TYPE } from '../../rabbitmq/commands.ts';
 import { descriptionIn, type SentDescription } from '../../rabbitmq/descriptions.ts';
 import { HEADERS, readCount, readTraceparent } from '../../rabbitmq/headers.ts';
 import { takeOwnHeaders } from '../../rabbitmq/lists.ts';
 import { readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import type { Member, Work } from '../pipeline/feed.ts';
 
 /** The RabbitMQ users whose tickets and versions the consumer trusts. The broker validates the user ID of each message. */
 export interface Trust {
@@ -44,26 +44,8 @@ export interface Properties {
   userId?: unknown;
 }
 
-/** A single message within a delivery. `cycle` and `attempt` (the last finished attempt) give the message's expected position. */
-export interface Member extends Position {
-  messageId: string;
-  /** Only set if the delivery contains the message itself. */
-  message?: Message;
-  /** When the application sent the message, in Unix microseconds, or 0 if the header is missing. */
-  issued?: number;
-  /** True if the ticket came from an untrusted user, in which case the last attempt may not have been recorded yet. */
-  isForeign?: boolean;
-  /** True if a previous consumer may have run an attempt for this message. Cleared by `late-attempts.ts`. */
-  mayHaveRun?: boolean;
-  /** The message's lease number. If set, the position is ignored. */
-  lease?: number | undefined;
-}
-
-/** A parsed delivery. `raw` is what gets acknowledged. */
-export interface Delivery<Raw = ConsumeMessage> {
-  raw: Raw;
-  redelivered: boolean;
-  members: Member[];
+/** A parsed delivery. */
+export interface Delivery extends Work<ConsumeMessage> {
   /** Set if the delivery is a table description from a trusted source. In that case, `members` is empty. */
   description?: SentDescription;
   /** Set if the delivery is a chunk of a large row from a trusted source. `members` is empty until `receiveChunk` runs. */

@@ -2,16 +2,13 @@
 import { hasRow, type Pool } from '../../db/pool.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
-import { FORMAT_KEY, MESSAGE_FORMAT } from '../../rabbitmq/formats.ts';
+import { FORMAT_KEY } from '../../rabbitmq/formats.ts';
 import { intakeQueue, listsKey, ORDERS_EXCHANGE, realName } from '../../rabbitmq/topology.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
 
 /** In milliseconds. */
 const INTERVAL = 5_000;
-
-/** Adds the format that this consumer reads to the name of a database session. */
-export const withFormat = (name: string): string => `${name} (format ${MESSAGE_FORMAT})`;
 
 /**
  * Older consumers announce nothing, but each has a session in the destination for as long as it runs, even while it has lost the broker.

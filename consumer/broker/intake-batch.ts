@@ -13,11 +13,11 @@ import type { Message } from '../../messages/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { heartbeatIn } from '../../rabbitmq/heartbeats.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
-import { TICKET_TYPE, ticketsNow } from '../../rabbitmq/tickets.ts';
+import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from './deliveries.ts';
 import type { SharedContext } from '../lane.ts';
 import { sendTimesOf, timestampOf } from './intake-lag.ts';
-import { wakeUpsFor } from '../scheduler/wake-ups.ts';
+import { wakeUpsFor } from '../pipeline/after-settling.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { copyInLane } from './suspects.ts';
@@ -25,7 +25,7 @@ import { isFromSource, lacksTrust, setAsideUntrusted } from './untrusted.ts';
 
 export interface IntakeContext extends Pick<
   SharedContext,
-  'kinds' | 'lanes' | 'trust' | 'pool' | 'wakeUps' | 'logger'
+  'kinds' | 'lanes' | 'trust' | 'pool' | 'wakeUps' | 'logger' | 'announce'
 > {
   hold: OutageHold;
   publish: Publish;
@@ -56,8 +56,13 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     const members = await setAsideUntrusted(readDelivery(raw, kinds), context);
     const unreadable = members.flatMap(({ message }) => message ?? []);
     if (unreadable.length > 0) await insertInOrder(unreadable, context);
-    const due = members.map(({ messageId: id, cycle, attempt }) => ({ id, cycle, attempt, lane: PRIMARY_LANE }));
-    await publish(ticketsNow(due, trust.user));
+    const due = members.map(({ messageId: id, cycle = 0, attempt = 0 }) => ({
+      id,
+      cycle,
+      attempt,
+      lane: PRIMARY_LANE,
+    }));
+    await context.announce(due);
   }
   // Skip tickets. Apart from heartbeats, they are just probes that senders use to check whether a kind is ordered.
   const deliveries = raws
@@ -86,7 +91,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     if (placement && !isScheduled(placement)) context.wakeUps.wakeUp(placement.lane);
   // Wake the other consumers too, in case this one is full. Don't wait: a broker memory alarm blocks publishing, and we must keep draining
   // the intake queue. A lost wake-up only costs a second.
-  publish(wakeUpsFor(inScheduler, trust.user)).catch(() => undefined);
+  context.announce(wakeUpsFor(inScheduler)).catch(() => undefined);
 }
 
 /** Splits a list of mixed kinds into one delivery per message. */

@@ -11,12 +11,13 @@ import { type OrderedSubscription, subscribeInOrder } from '../../rabbitmq/subsc
 import { intakeQueue, intakeTopology, orderedKey, orderedLanesOf, realName } from '../../rabbitmq/topology.ts';
 import { follow, pause } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
-import { publishContextOf, type SharedContext } from '../lane.ts';
 import { createOtherKinds } from '../other-kinds.ts';
-import type { OutageHold } from '../outage/hold.ts';
 import { type IntakeContext, partsOf } from './intake-batch.ts';
 import { trackIntakeLag } from './intake-lag.ts';
 import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
+import type { CarrierContext } from '../session.ts';
+import type { Broker } from './broker.ts';
+import { brokerOutlet, type OutletContext } from './outlet.ts';
 
 /** How often to check whether a subscription has stalled, in milliseconds. */
 const STALL_CHECK_INTERVAL = 10_000;
@@ -24,12 +25,7 @@ const STALL_CHECK_INTERVAL = 10_000;
 /** How long to wait before resubscribing after yielding a queue to other consumers, in milliseconds. */
 const RESUBSCRIBE_DELAY = 1_000;
 
-type Context = SharedContext & {
-  hold: OutageHold;
-  stop: AbortSignal;
-  onSettled: () => void;
-  connectionFor: ConnectionFor;
-};
+type Context = CarrierContext & OutletContext & { broker: Broker; connectionFor: ConnectionFor };
 
 /**
  * Subscribes to these lanes' intake queues and returns one consume loop per queue. Each loop runs until `stop` or `cutOff` is aborted, even
@@ -82,7 +78,7 @@ async function openIntake(
   closers.push(`signal of the intake of ${name}`, release);
   const queue = intakeQueue(name);
   const depth = () => readQueueDepth(connection, queue);
-  const publishing = { ...publishContextOf(context, cutOff), ...context };
+  const publishing = { ...context, ...brokerOutlet(broker.publisherFor(cutOff), broker.transport, context) };
   // Queue depth excludes delivered messages, so read it before subscribing.
   const withLag = ordered ? await trackIntakeLag(name, (await depth()) !== 0, publishing) : undefined;
   let subscription = await subscribeInOrder(connection, queue, stop);

@@ -73,7 +73,10 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
     },
   };
 
-  function subscriptionOf(lane: string): Pick<Subscription, 'next' | 'acknowledge' | 'fail' | 'cancel' | 'held'> {
+  function subscriptionOf(
+    lane: string,
+    onProgress: () => void,
+  ): Pick<Subscription, 'next' | 'acknowledge' | 'fail' | 'cancel' | 'held'> {
     const failed = new AbortController();
     const open = () => (isLost() ? undefined : current.subscriptions.get(lane));
     const held = () => open()?.held() ?? [];
@@ -108,6 +111,7 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
         }
       },
       acknowledge(deliveries) {
+        if (deliveries.length > 0) onProgress();
         try {
           // The subscription ignores deliveries that came from an earlier connection.
           open()?.acknowledge(deliveries);

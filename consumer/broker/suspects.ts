@@ -1,12 +1,21 @@
 import type { ConsumeMessage } from 'amqplib';
 import { claimedMessageId, parsedOf } from '../../messages/body.ts';
 import type { Lane } from '../../messages/lanes.ts';
+import { openConnection } from '../../rabbitmq/connection.ts';
+import type { BrokerSettings } from '../../rabbitmq/declare.ts';
 import { HEADERS, readCount, readTraceparent } from '../../rabbitmq/headers.ts';
 import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
-import type { Subscription } from '../../rabbitmq/subscription.ts';
+import { createSubscription, type Subscription } from '../../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
-import type { Member, Properties, Trust } from './deliveries.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { dueOf } from '../pipeline/after-settling.ts';
+import type { Member } from '../pipeline/feed.ts';
+import type { OpenSuspects } from '../quarantine/quarantine.ts';
+import { isSuspect, type Suspects } from '../quarantine/suspicion.ts';
+import type { Broker } from './broker.ts';
+import type { Properties, Trust } from './deliveries.ts';
+import { openDeliveries } from './feed.ts';
 import { lacksTrust } from './untrusted.ts';
 
 /** `lane` selects the quarantine queue for suspects. `trust` lists the trusted RabbitMQ users. */
@@ -15,19 +24,51 @@ interface Quarantine {
   trust: Trust;
 }
 
-/** A delivery is suspected of crashing its consumer once it has been redelivered this many times. */
-const SUSPICIOUS_DELIVERIES = 2;
+/** A worker exits after this many milliseconds without a message. */
+const IDLE_TIMEOUT = 3_000;
 
-/**
- * True if a delivery may have crashed a consumer. The broker's delivery count is only a hint, because any crash or restart increments the
- * count for all of that consumer's unacknowledged deliveries.
- */
-const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
-  readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
+const lossesOf = ({ properties: { headers } }: ConsumeMessage): number =>
+  readCount(headers, HEADERS.suspect) > 0 ? Infinity : readCount(headers, HEADERS.deliveries);
+const isSuspected = (delivery: ConsumeMessage): boolean => isSuspect(lossesOf(delivery));
 
-/** Caps the delivery count at one below the quarantine threshold. Not at 0, or `spareFromSuspicion` would miss that the broker's count is high. */
+/** Caps the delivery count. Not at 0, or `spareFromSuspicion` would miss that the broker's count is high. */
 function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
-  headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
+  headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), 1);
+}
+
+/** Reads a lane's quarantine queue, until it has been empty for a while. */
+export const queuedSuspects = (broker: Broker, rabbitmq: BrokerSettings): OpenSuspects =>
+  async function* (context) {
+    const { lane, stop, cutOff } = context;
+    const connection = await openConnection(broker.url, { ...rabbitmq, name: 'quarantine' });
+    let subscription: Subscription | undefined;
+    try {
+      subscription = await createSubscription(connection, quarantineQueue(lane.name), 1, { stop });
+      yield* suspectsIn(subscription, broker.publisherFor(cutOff), context);
+    } finally {
+      await subscription?.close();
+      await connection.close();
+    }
+  };
+
+export async function* suspectsIn(
+  subscription: Pick<Subscription, 'next' | 'acknowledge'>,
+  publish: Publish,
+  context: Parameters<OpenSuspects>[0],
+): AsyncGenerator<Suspects> {
+  for (;;) {
+    const [raw] = (await inTime(subscription.next(1, 0), IDLE_TIMEOUT)) ?? [];
+    if (!raw) return;
+    yield {
+      mayHaveCrashed: raw.fields.redelivered,
+      read: async () => (await openDeliveries([originalOf(raw, context.trust)], context)).flatMap((one) => one.members),
+      retryLater: (message) => context.announce([{ ...dueOf(message, context.lanes), redelivered: true }]),
+      async done(rest) {
+        if (rest.length > 0) await publish(rest.map((member) => aloneInQuarantine(member, context)));
+        subscription.acknowledge([raw]);
+      },
+    };
+  }
 }
 
 /**
@@ -44,8 +85,8 @@ export function withoutSuspects(
     async next(...wanted) {
       for (;;) {
         const deliveries = await subscription.next(...wanted);
-        if (deliveries.some(isSuspect) && (await quarantine.isExplained?.())) deliveries.forEach(lowerCount);
-        const suspects = deliveries.filter(isSuspect);
+        if (deliveries.some(isSuspected) && (await quarantine.isExplained?.())) deliveries.forEach(lowerCount);
+        const suspects = deliveries.filter(isSuspected);
         if (suspects.length === 0) return deliveries;
         await publish(suspects.map((delivery) => inQuarantine(delivery, quarantine)));
         subscription.acknowledge(suspects);
@@ -68,8 +109,7 @@ export async function spareFromSuspicion(
   publish: Publish,
   quarantine: Quarantine,
 ): Promise<void> {
-  const isNext = (delivery: ConsumeMessage) =>
-    !isSuspect(delivery) && readCount(delivery.properties.headers, HEADERS.deliveries) === SUSPICIOUS_DELIVERIES - 1;
+  const isNext = (delivery: ConsumeMessage) => !isSuspected(delivery) && isSuspect(lossesOf(delivery) + 1);
   // A copy cannot keep the name of an untrusted user, but the quarantine can.
   const needsUser = (one: ConsumeMessage) => one.properties.userId !== undefined && lacksTrust(one, quarantine.trust);
   const endangered = subscription.cancel().filter((one) => isNext(one) && !needsUser(one));
@@ -115,25 +155,13 @@ function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quara
   return quarantined(original, content, quarantine);
 }
 
-/** Builds a quarantine ticket for some of a delivery's messages. If they may have crashed a consumer, it is marked as a redelivery. */
-export function ticketInQuarantine(
-  members: readonly Member[],
-  quarantine: Quarantine,
-  mayHaveCrashed = false,
-): Publication {
-  const { isForeign, lease } = members[0] ?? {};
-  const ticket = quarantined(
-    { type: TICKET_TYPE, headers: { lease }, ...(!isForeign && { userId: quarantine.trust.user }) },
-    Buffer.from(JSON.stringify(members.map(({ messageId: id, cycle, attempt }) => ({ id, cycle, attempt })))),
-    quarantine,
-  );
-  return mayHaveCrashed ? { ...ticket, headers: { ...ticket.headers, [HEADERS.redelivered]: 1 } } : ticket;
-}
-
 /** Quarantines one message separately, to find out which member of a delivery crashes consumers. */
-export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publication {
-  const { messageId, message, issued } = member;
-  if (!message) return ticketInQuarantine([member], quarantine);
+function aloneInQuarantine(member: Member, quarantine: Quarantine): Publication {
+  const { messageId, cycle, attempt, message, issued, isForeign } = member;
+  if (!message) {
+    const ticket = Buffer.from(JSON.stringify([{ id: messageId, cycle, attempt }]));
+    return quarantined({ type: TICKET_TYPE, ...(!isForeign && { userId: quarantine.trust.user }) }, ticket, quarantine);
+  }
   const { kind, traceparent, version } = message;
   const headers = {
     traceparent,
@@ -147,7 +175,7 @@ export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publi
 }
 
 /** Reconstructs the original delivery from its quarantined form, and marks it as redelivered. */
-export function originalOf(delivery: ConsumeMessage, { sources }: Trust): ConsumeMessage {
+function originalOf(delivery: ConsumeMessage, { sources }: Trust): ConsumeMessage {
   const { headers, userId } = delivery.properties as Properties;
   const text = headers?.[HEADERS.original];
   const original = typeof text === 'string' ? (JSON.parse(text) as Properties) : {};

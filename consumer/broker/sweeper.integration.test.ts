@@ -8,11 +8,10 @@ import config from '../../ingestion.config.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { openConnection } from '../../rabbitmq/connection.ts';
 import { declareTopology } from '../../rabbitmq/declare.ts';
-import { chooseRetryTransport } from '../../rabbitmq/tickets.ts';
 import { consumerTopology, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { orderMessage } from '../../test/harness/deliveries.ts';
-import { TRUST } from '../../test/harness/fake-broker.ts';
+import { outletOn } from '../../test/harness/fake-broker.ts';
 import { waiting } from '../../test/harness/settlements.ts';
 import { runTask } from '../../test/harness/tasks.ts';
 import { createVhost, drain, installedBroker, withChannel } from '../../test/harness/vhosts.ts';
@@ -58,11 +57,13 @@ async function setUp(kind = 'order') {
       sweeperTask({
         ...{ pool, publishing: connection, kinds: config.kinds, lanes: lanesOf(config.kinds), logger },
         ...{ interval: 1, overdue: 30_000, overdueInBacklog, ttl: 60_000 },
-        ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5, trust: TRUST },
-        transport: chooseRetryTransport('ttl', [1_000], { offersDelayedExchange: false, version: '' }),
+        ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5 },
+        ...outletOn(
+          (tickets) =>
+            Promise.resolve(void did.push(...tickets.map(({ exchange, body }) => [exchange, body.toString()]))),
+          config.kinds,
+        ),
         record: (records) => Promise.resolve(void did.push(...records)),
-        publish: (tickets) =>
-          Promise.resolve(void did.push(...tickets.map(({ exchange, body }) => [exchange, body.toString()]))),
       }),
     );
   return { pool, vhost, message, did, sweep };

@@ -1,9 +1,6 @@
 import { readLanes } from '../../db/destination/lanes.ts';
-import { forgetBodies } from '../../db/destination/messages/bodies.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import { forgetChunks } from '../../tables/copy/chunks.ts';
 import { sweepOverdue } from '../../db/destination/messages/messages.ts';
-import { forgetUntrusted } from '../../db/destination/dead-letters/untrusted.ts';
 import type { Pool } from '../../db/pool.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
@@ -14,11 +11,6 @@ import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { type PublishContext, ticketsOf } from '../pipeline/after-settling.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
-
-/** Maximum time to keep a stored message's body in case its consumer crashed before publishing, in milliseconds. */
-const LONGEST_KEPT = 60 * 60_000;
-/** Minimum milliseconds between cleanups. */
-const CLEANUP_INTERVAL = 10 * 60_000;
 
 interface SweeperContext extends PublishContext {
   pool: Pool;
@@ -51,26 +43,11 @@ export const sweeperTask = (context: SweeperContext): Task => ({
   },
 });
 
-/** Deletes bodies and chunks left behind by crashed consumers. `ttl` is the attempt log's TTL. */
-export function leftoversTask(pool: Pool, ttl: number): Task {
-  const kept = Math.min(LONGEST_KEPT, ttl);
-  return {
-    name: 'leftovers',
-    interval: Math.max(CLEANUP_INTERVAL, kept),
-    waitsFirst: true,
-    warning: 'deleting bodies that are no longer needed failed and will be repeated',
-    runOnce: (stop) =>
-      forgetBodies(pool, kept, stop)
-        .then(() => forgetChunks(pool))
-        .then(() => forgetUntrusted(pool)),
-  };
-}
-
 /** Resolves with the number of messages that got a new ticket. */
 async function sweep(context: SweeperContext, overdue: number, except: readonly string[]): Promise<number> {
   const swept = await sweepOverdue(context.pool, { overdue, limit: MAX_NAMED, except }, async (messages) => {
     await recordLastAttempts(messages, context);
-    await context.publish(ticketsOf(messages, context));
+    await context.announce(ticketsOf(messages, context));
   });
   context.metrics.swept.inc(swept);
   if (swept > 0) context.logger.warn({ messages: swept }, 'published new tickets for overdue messages');

@@ -17,13 +17,14 @@ import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { CHUNK_TYPE } from '../../rabbitmq/chunks.ts';
 import { COMMAND_TYPE, readCommand } from '../../rabbitmq/commands.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
-import type { Publication } from '../../rabbitmq/publisher.ts';
+import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { intakeQueue, laneQueue } from '../../rabbitmq/topology.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import type { PublishContext } from '../pipeline/after-settling.ts';
-import type { Delivery, Member, Properties, Trust } from './deliveries.ts';
+import type { ConsumerSetup } from '../configuration.ts';
+import type { Member } from '../pipeline/feed.ts';
+import type { Delivery, Properties, Trust } from './deliveries.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
 /** The field of a dead letter that holds its `Original`. It is also the kind of those that contain no message. */
@@ -36,7 +37,7 @@ const RELEASE_INTERVAL = 15_000;
 
 /** A message keeps its fields in the dead letter, where `hide` and erasures find them. Anything else is kept as `bytes`, in Base64. */
 type Original = { type: string; headers: Record<string, number> } & ({ message_id: string } | { bytes: string });
-type Context = Pick<PublishContext, 'kinds' | 'trust'> & { pool: Pool; hold: OutageHold };
+type Context = Pick<ConsumerSetup, 'kinds' | 'trust'> & { pool: Pool; hold: OutageHold };
 
 const versionIn = ({ properties }: ConsumeMessage) => readCount(properties.headers, HEADERS.version);
 
@@ -103,7 +104,9 @@ function letterOf(kind: string, fields: Record<string, unknown>, original: Origi
   return { messageId, kind, source: claimedSource(fields) ?? 'unknown', body: Buffer.from(writeJson(fields)) };
 }
 
-function publicationOf({ kind, body }: UntrustedLetter, { lanes, trust }: PublishContext): Publication {
+type ReleaseContext = Pick<ConsumerSetup, 'lanes' | 'trust'> & { publish: Publish; pool: Pool; logger: Logger };
+
+function publicationOf({ kind, body }: UntrustedLetter, { lanes, trust }: ReleaseContext): Publication {
   const fields = fieldsOf(parsedOf(body, Infinity));
   const original = fields[UNTRUSTED] as Original;
   const { type, headers } = original;
@@ -116,7 +119,7 @@ function publicationOf({ kind, body }: UntrustedLetter, { lanes, trust }: Publis
   return { ...common, messageId: original.message_id, body: Buffer.from(writeJson(fields)) };
 }
 
-export const releaseTask = (context: PublishContext & { pool: Pool; logger: Logger }): Task => ({
+export const releaseTask = (context: ReleaseContext): Task => ({
   name: 'untrusted',
   interval: RELEASE_INTERVAL,
   warning: 'the search for dead letters of users that are now trusted failed and will be repeated',

@@ -1,21 +1,12 @@
-import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import type { DeadAttempt, Listener } from '../../messages/listener.ts';
 import type { Attempt } from '../../messages/message.ts';
-import { written, type WrittenRecords } from '../../rabbitmq/attempt-records.ts';
-import type { Publish } from '../../rabbitmq/publisher.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
 /** Error logs are throttled to this interval per listener and event, in milliseconds. */
 const ERROR_INTERVAL = 10_000;
 
-/**
- * A listener that the consumer awaits, because a message must not advance until its last attempt is recorded. After a crash, any records
- * that may have been missed are replayed. If the listener rejects, the affected deliveries are not acknowledged.
- */
-export type RecordListener = (records: WrittenRecords, publish: Publish) => Promise<void>;
-
-/** Returns one emit function per event, which calls the listeners and logs their errors. Only `record` waits for its listeners and can reject. */
-export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[]) {
+/** Returns one emit function per event, which calls the listeners and logs their errors. */
+export function createEvents(listeners: readonly Listener[], logger: Logger) {
   function emitterOf<Event extends keyof Listener>(event: Event) {
     type Subject = Parameters<Required<Listener>[Event]>[0];
     const calls = listeners.flatMap((listener) => {
@@ -35,11 +26,6 @@ export function createEvents(listeners: readonly Listener[], logger: Logger, awa
     settled(attempts: readonly Attempt[]): void {
       if (attempts.length > 0) settled(attempts);
       for (const attempt of attempts) if (attempt.outcome.state === 'dead') dead(attempt as DeadAttempt);
-    },
-    async record(records: readonly AttemptRecord[], publish: Publish): Promise<void> {
-      if (records.length === 0) return;
-      const all = written(records);
-      await Promise.all(awaited.map((listen) => listen(all, publish)));
     },
   };
 }

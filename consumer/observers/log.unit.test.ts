@@ -15,7 +15,7 @@ test('each dead letter is logged as a warning with its reason but without its da
   const message = 'status 550 for Ada Lovelace';
   Object.assign(letter.message, { body: () => Buffer.from('{"data":{"to":["Ada Lovelace"]}}') });
   Object.assign(letter.outcome, { error: { kind: 'transient', message, stack: `Error: ${message}\n    at handle` } });
-  createEvents([log, metricsListener(metrics)], logger, []).settled([stored(), waiting(), letter]);
+  createEvents([log, metricsListener(metrics)], logger).settled([stored(), waiting(), letter]);
   log.close();
   log.close();
   const { messageId: message_id } = letter;

@@ -12,9 +12,9 @@ import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE, consumerTopology, type Name } fro
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, installedBroker, messagesIn, publishByHand, withChannel } from '../../test/harness/vhosts.ts';
 import { createAnnouncer } from '../broker/announcer.ts';
-import { createEvents } from './events.ts';
 import { createConsumerMetrics } from './metrics.ts';
 import { createRecorder } from './recorder.ts';
+import { written } from '../../rabbitmq/attempt-records.ts';
 
 const logger = pino({ level: 'silent' });
 
@@ -67,7 +67,7 @@ async function openRecorder() {
       QUEUE_MEMBERS: 1,
     }),
   });
-  const events = createEvents([], logger, [createAnnouncer({ ttl: 3_600_000, logger, metrics }), recorder.listener]);
+  const listeners = [createAnnouncer({ ttl: 3_600_000, logger, metrics }), recorder.listener];
   await declareTopology(connection, consumerTopology(connection, { ttlDelays: [], delayedExchange: false }), logger);
   const publisher = await createPublisher(connection);
   const stop = new AbortController();
@@ -99,7 +99,7 @@ async function openRecorder() {
       const record = someRecord();
       recorded.push(attemptKey(record));
       const before = queued;
-      await events.record([record], publish);
+      await Promise.all(listeners.map((listen) => listen(written([record]), publish)));
       return queued > before;
     },
     run: () => (running = recorder.run(stop.signal)),

@@ -17,7 +17,7 @@ export function createActivities(onFailure: (error: Error) => void) {
   const next = () => new Promise<void>((resolve) => waiting.push(resolve));
 
   return {
-    run(work: Promise<unknown>): void {
+    run: (work: Promise<unknown>): void => {
       running += 1;
       work.then(onEnd, (error: unknown) => {
         if (failure === undefined) {

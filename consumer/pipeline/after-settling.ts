@@ -1,27 +1,38 @@
 import { isRecorded, type RecordContext, recordLastAttempts, recordOfAttempt } from '../../messages/record.ts';
 import { followUpsOf } from '../../messages/follow-ups.ts';
 import type { Lanes } from '../../messages/lanes.ts';
-import { type Attempt, type KeptMessage, messageAfter } from '../../messages/message.ts';
-import { expirationOf } from '../../messages/retention.ts';
-import { deadLetter } from '../../rabbitmq/publications.ts';
-import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
-import { ticketsFor, type RetryTransport } from '../../rabbitmq/tickets.ts';
-import type { Trust } from '../broker/deliveries.ts';
-import { wakeUpsFor } from '../scheduler/wake-ups.ts';
+import { type Attempt, type KeptMessage, type Message, messageAfter } from '../../messages/message.ts';
+import { isScheduled } from '../../messages/placement.ts';
+import type { Position } from '../../messages/steps.ts';
 
-export interface PublishContext extends RecordContext {
-  lanes: Lanes;
-  transport: RetryTransport;
-  trust: Trust;
-  publish: Publish;
-  /** Whether a message was requeued. If so, publishing its ticket or dead letter is left to the redelivery, to avoid a duplicate. */
-  isReturned?: (messageId: string) => boolean;
+/** Says that a lane has work. For a message outside the scheduler, this is its ticket. Otherwise, it is a wake-up. */
+export interface Due extends Position {
+  id: string;
+  lane: string;
+  /** In milliseconds. */
+  dueIn?: number;
+  /** Set if the ticket replaces a redelivery. */
+  redelivered?: boolean;
+}
+
+/** Receives whatever follows a commit. */
+export interface Outlet extends Pick<RecordContext, 'record'> {
+  /** Like `record`, but subscribers are not notified a second time. */
+  recordAgain: RecordContext['record'];
+  /** Notifies consumers of work, and other programs of dead letters. Set `mayBeLost` if the lane may not exist yet. */
+  announce: (due: readonly Due[], more?: { dead?: readonly KeptMessage[]; mayBeLost?: boolean }) => Promise<void>;
   /** Counts the successful attempts that get no record, as with `record: 'failures'`. */
   tally?: (attempts: readonly Attempt[]) => void;
 }
 
-/** Records attempts that this process has settled. Resolves with their tickets, dead letters and wake-ups, which the caller has to publish. */
-export function recordAttempts(settled: readonly Attempt[], context: PublishContext): Promise<Publication[]> {
+export interface PublishContext extends RecordContext, Outlet {
+  lanes: Lanes;
+  /** Whether a message was requeued. If so, publishing its ticket or dead letter is left to the redelivery, to avoid a duplicate. */
+  isReturned?: (messageId: string) => boolean;
+}
+
+/** Records attempts that this process has settled, and then announces their tickets, dead letters and follow-ups. */
+export function recordAttempts(settled: readonly Attempt[], context: PublishContext): Promise<void> {
   const [attempts, unrecorded]: [Attempt[], Attempt[]] = [[], []];
   for (const one of settled) {
     const { kind, attempt, followsFailure } = one.message;
@@ -33,61 +44,48 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
   const after = attempts.map(messageAfter);
   const records = attempts.map((attempt, index) => recordOfAttempt(attempt, after[index] as KeptMessage, context));
   const knownAt = Math.max(...attempts.map(({ endedAt }) => endedAt.getTime()));
-  const publications = publicationsAfter(() => context.record(records), after, context, knownAt);
-  return settled.some(({ outcome }) => outcome.followUps)
-    ? withWakeUps(publications, wakeUpsFor(settled.flatMap(followUpsOf), context.trust.user))
-    : publications;
+  const wakeUps = settled.some(({ outcome }) => outcome.followUps) ? wakeUpsFor(settled.flatMap(followUpsOf)) : [];
+  return announceAfter(context.record(records), after, context, knownAt, wakeUps);
 }
-
-/** Kept separate because a closure inside `recordAttempts` would keep the attempts in memory. */
-const withWakeUps = (publications: Promise<Publication[]>, wakeUps: readonly Publication[]) =>
-  publications.then((others) => [...others, ...wakeUps]);
 
 /** Republishes the record and the ticket or dead letter for each message's last attempt, in case the previous consumer crashed right after committing. */
 export const finishMessages = (messages: readonly KeptMessage[], context: PublishContext): Promise<void> =>
-  publicationsAfter(() => recordLastAttempts(messages, context), messages, context, Date.now()).then(context.publish);
+  announceAfter(recordLastAttempts(messages, context), messages, context, Date.now());
 
 /**
- * Writes the attempt records, then resolves with the tickets and dead letters to publish. Records go first, because a ticket starts the next attempt, which
- * overwrites this one in the message's row. `knownAt` is when the due times were computed. It keeps ticket delays from growing if the clock jumps backward.
+ * Records go first, because a ticket starts the next attempt, which overwrites this one in the message's row. `knownAt` is when the due times
+ * were computed. It keeps ticket delays from growing if the clock jumps backward.
  */
-function publicationsAfter(
-  record: () => Promise<void>,
+function announceAfter(
+  recording: Promise<void>,
   messages: readonly KeptMessage[],
   context: PublishContext,
   knownAt: number,
-): Promise<Publication[]> {
-  // Extract what we need now, so that the messages can be garbage-collected while the records are being written.
-  const waiting = waitingOf(messages, context.lanes);
-  const letters = messages
-    .filter(({ state }) => state === 'dead')
-    .map((letter) => deadLetter(letter, expirationOf(context.kinds, letter.kind)));
-  const isOurs = (messageId = '') => !context.isReturned?.(messageId);
-  return record().then(() => [
-    ...ticketsAt(
-      Math.max(knownAt, Date.now()),
-      waiting.filter(({ id }) => isOurs(id)),
-      context,
-    ),
-    ...letters.filter(({ messageId }) => isOurs(messageId)),
-  ]);
+  wakeUps: readonly Due[] = [],
+): Promise<void> {
+  // Keep only these, so that the other messages can be garbage-collected while the records are being written.
+  const unfinished = messages.filter(({ state }) => state === 'waiting' || state === 'dead');
+  return recording.then(() => {
+    const ours = unfinished.filter(({ messageId }) => !context.isReturned?.(messageId));
+    const tickets = ticketsOf(ours, context, Math.max(knownAt, Date.now()));
+    return context.announce([...tickets, ...wakeUps], { dead: ours.filter(({ state }) => state === 'dead') });
+  });
 }
 
-type TicketContext = Pick<PublishContext, 'lanes' | 'transport' | 'trust'>;
+export function dueOf({ messageId, cycle, attempt, kind }: Message, lanes: Pick<Lanes, 'of'>): Due {
+  return { id: messageId, cycle, attempt, lane: lanes.of(kind) };
+}
 
-/** Builds the tickets that trigger waiting messages when they are due. Skips messages in the scheduler, which don't need tickets. */
-export const ticketsOf = (messages: readonly KeptMessage[], context: TicketContext): Publication[] =>
-  ticketsAt(Date.now(), waitingOf(messages, context.lanes), context);
-
-const waitingOf = (messages: readonly KeptMessage[], lanes: Lanes) =>
-  messages
-    .filter((message) => message.state === 'waiting')
-    .filter(({ placement }) => !placement)
-    .map(({ messageId: id, cycle, attempt, kind, dueAt }) => ({ id, cycle, attempt, lane: lanes.of(kind), dueAt }));
-
-const ticketsAt = (now: number, waiting: ReturnType<typeof waitingOf>, { transport, trust }: TicketContext) =>
-  ticketsFor(
-    waiting.map(({ id, cycle, attempt, lane, dueAt }) => ({ id, cycle, attempt, lane, dueIn: dueAt.getTime() - now })),
-    transport,
-    trust.user,
+/** Returns the tickets that trigger waiting messages when they are due. Messages in the scheduler need none. */
+export const ticketsOf = (messages: readonly KeptMessage[], { lanes }: { lanes: Lanes }, now = Date.now()): Due[] =>
+  messages.flatMap((one) =>
+    one.state === 'waiting' && !one.placement ? { ...dueOf(one, lanes), dueIn: one.dueAt.getTime() - now } : [],
   );
+
+/** Returns one wake-up per lane, ignoring messages that are not due yet. */
+export function wakeUpsFor(messages: Iterable<Pick<Message, 'messageId' | 'placement'>>): Due[] {
+  const lastByLane = new Map<string, string>();
+  for (const { messageId, placement } of messages)
+    if (placement && !isScheduled(placement)) lastByLane.set(placement.lane, messageId);
+  return [...lastByLane].map(([lane, id]) => ({ id, cycle: 0, attempt: 0, lane }));
+}

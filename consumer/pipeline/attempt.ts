@@ -3,34 +3,38 @@ import type { Attempt, Message } from '../../messages/message.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
 import { type PublishContext, recordAttempts } from './after-settling.ts';
 import type { Extension, RunHandler } from './extension.ts';
-import { LARGEST_READ_AHEAD, readLargeBodies } from './large-bodies.ts';
-import { replaceCanceledMessages } from '../scheduler/canceled.ts';
+import { LARGEST_READ_AHEAD } from './large-bodies.ts';
 import type { Claims } from '../claims.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { judge, probablyHasRow, type Verdicts } from './judge.ts';
-import { repeatAfterLateAttempts, type Strays } from '../tables/late-attempts.ts';
-import { type AcceptContext, createAccept, isForScheduler } from '../scheduler/accept.ts';
-import { createJobs, type JobsContext } from '../scheduler/jobs.ts';
-import { holdGroups, type Leases } from '../scheduler/leases.ts';
+import type { Strays } from '../tables/late-attempts.ts';
+import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { Events } from '../observers/events.ts';
-import { createOtherKinds, passOnOtherKinds } from '../other-kinds.ts';
-import { createOverruns } from '../scheduler/overruns.ts';
-import { countCrashesOfLongJobs } from '../quarantine/long-jobs.ts';
 import type { SettleContext } from './settle.ts';
-import { recordReplacedVersions } from '../tables/supersede.ts';
 import type { Tables } from '../tables/tables.ts';
 import type { Traces } from './traces.ts';
 
-export interface AttemptsContext
-  extends PublishContext, HandlerOptions, AcceptContext, JobsContext, Omit<SettleContext, 'kinds'> {
+export interface AttemptsContext extends PublishContext, HandlerOptions, Omit<SettleContext, 'kinds'> {
+  lane: { name: string };
   tables: Tables;
+  metrics: ConsumerMetrics;
   events: Events;
   claims?: Claims;
   strays?: Strays;
   traces?: Traces | undefined;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
+}
+
+/** What only some messages need. */
+interface Features extends Pick<HandlerOptions, 'onStart' | 'jobOf' | 'onTimeout'> {
+  extensions: readonly Extension[];
+  isForScheduler: (message: Message) => boolean;
+  /** Hands messages to the scheduler. Resolves with the IDs of any messages that must be judged again. */
+  accept: (messages: readonly Message[]) => Promise<string[]>;
+  countSteadyJobs: () => number;
+  overrunOf: (message: Message) => Promise<void> | undefined;
 }
 
 /** Runs a commit callback and tracks it. If earlier commits are still in progress, the callback gets a promise that resolves when they finish. */
@@ -45,28 +49,14 @@ interface Concluded {
 
 /**
  * Implements the steps of every attempt: `examine`, `run`, `conclude`. The pipeline and the quarantine share these steps, and differ only
- * in timing and batch size. `leases` manages the leases for messages that come from the scheduler.
+ * in timing and batch size.
  */
-export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'get' | 'holdGroup'>) {
-  const { pool, hold, kinds, lanes, tables, events, claims } = context;
-  const otherKinds = createOtherKinds(context, context.lane.name);
-  const jobs = createJobs(context, leases);
-  const overruns = createOverruns(context, leases);
-  const extensions: Extension[] = [
-    context.traces?.extension ?? {},
-    jobs.extension,
-    readLargeBodies(context),
-    countCrashesOfLongJobs(context, leases),
-    replaceCanceledMessages(context, otherKinds),
-    holdGroups(leases),
-    repeatAfterLateAttempts(context),
-    passOnOtherKinds(context, otherKinds),
-    recordReplacedVersions(context),
-    { beforeRunning: ({ run }) => hold(() => tables.prepare(run)) },
-  ];
+export function createAttempts(context: AttemptsContext, features: Features) {
+  const { pool, hold, tables, events, claims } = context;
+  const { extensions } = features;
   const runHandler = extensions.reduce<RunHandler>(
     (next, extension) => extension.aroundHandler?.(next) ?? next,
-    createHandlers({ ...context, startLease: leases.start, jobOf: jobs.get, onTimeout: overruns.add }),
+    createHandlers({ ...context, ...features }),
   );
 
   const report = <T>(message: Message, end: End, onEnd: (message: Message, end: End) => T): T => {
@@ -81,22 +71,8 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
     return preparing.length === 0 ? commit() : Promise.all(preparing).then(commit);
   }
 
-  /** Split from `conclude` so that the messages can be garbage collected while we wait for the attempt log and the broker to confirm. */
-  async function settleAndRecord(attempts: readonly Attempt[], inTurn: InTurn, onSettled?: (ids: string[]) => void) {
-    const moved = await inTurn((earlier) => settle(attempts, earlier));
-    events.settled(moved);
-    const settled = moved.map(idOf);
-    const others = moved.length === attempts.length ? [] : without(attempts.map(idOf), new Set(settled));
-    const following = extensions.flatMap((extension) => extension.afterSettling?.(moved, others) ?? []);
-    onSettled?.(settled);
-    await Promise.all(following);
-    return withPublications(recordAttempts(moved, context), { settled, others });
-  }
-
   return {
-    otherKinds,
-    countSteadyJobs: jobs.countSteady,
-    overrunOf: overruns.of,
+    ...features,
 
     /** Loads the messages' rows and decides what to do with each message. */
     async examine(messages: readonly Named[]): Promise<Verdicts> {
@@ -105,15 +81,12 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
       const isClaimed = claims && (await hold(() => claims.read()));
       const rows = await hold(() => readMessages(pool, messageIds, expected, LARGEST_READ_AHEAD));
       for (const extension of extensions) await extension.beforeJudging?.(messages, rows);
-      const verdicts = judge(messages, rows, (message) => isForScheduler(message, kinds, lanes), isClaimed);
+      const verdicts = judge(messages, rows, features.isForScheduler, isClaimed);
       // After a crash, the row may hold the only trace of the last attempt. Record that attempt before the next attempt overwrites it.
       if (verdicts.unrecorded.length > 0) await recordLastAttempts(verdicts.unrecorded, context);
       for (const extension of extensions) await extension.beforeRunning?.(verdicts, messages);
       return verdicts;
     },
-
-    /** Hands messages with an `accept` verdict to the scheduler. Resolves with the IDs of any messages that must be judged again. */
-    accept: createAccept(context),
 
     /**
      * Runs a message's handler, notifies the listeners, and calls `onEnd`. Returns synchronously if the handler is synchronous. Pass
@@ -129,15 +102,20 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
      * Settles attempts in the destination, notifies the listeners, records the attempts, and then publishes their tickets and dead letters.
      * `onSettled` is called right after the commit.
      */
-    conclude: (
+    async conclude(
       attempts: readonly Attempt[],
       inTurn: InTurn = (commit) => commit(),
       onSettled?: (messageIds: string[]) => void,
-    ): Promise<Concluded> =>
-      settleAndRecord(attempts, inTurn, onSettled).then(async ({ publications, concluded }) => {
-        await context.publish(publications);
-        return concluded;
-      }),
+    ): Promise<Concluded> {
+      const moved = await inTurn((earlier) => settle(attempts, earlier));
+      events.settled(moved);
+      const settled = moved.map(idOf);
+      const others = moved.length === attempts.length ? [] : without(attempts.map(idOf), new Set(settled));
+      const following = extensions.flatMap((extension) => extension.afterSettling?.(moved, others) ?? []);
+      onSettled?.(settled);
+      await Promise.all(following);
+      return after(recordAttempts(moved, context), { settled, others });
+    },
 
     /** Call this after the last call to `conclude`. */
     close: (): void => extensions.forEach((extension) => extension.close?.()),
@@ -145,9 +123,8 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
 }
 export type Attempts = ReturnType<typeof createAttempts>;
 
-/** Kept separate because a closure inside `settleAndRecord` would keep the attempts in memory. */
-const withPublications = (recording: ReturnType<typeof recordAttempts>, concluded: Concluded) =>
-  recording.then((publications) => ({ publications, concluded }));
+/** An `await` or a closure in `conclude` would keep the attempts in memory while we wait for the attempt log and the broker. */
+const after = (recording: Promise<void>, concluded: Concluded) => recording.then(() => concluded);
 
 const idOf = ({ message }: Attempt): string => message.messageId;
 const without = (messageIds: readonly string[], excluded: ReadonlySet<string>): string[] =>

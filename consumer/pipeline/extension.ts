@@ -10,7 +10,7 @@ export interface Extension {
   /** This hook may update messages in the destination. The rows passed in are not refreshed, just as if another process had made the update. */
   beforeJudging?(messages: readonly Named[], rows: ReadonlyMap<string, KeptMessage>): Promise<void> | undefined;
   /** May move messages out of `verdicts.run`. */
-  beforeRunning?(verdicts: Verdicts, messages: readonly Named[]): Promise<void>;
+  beforeRunning?(verdicts: Verdicts, messages: readonly Named[]): Promise<void> | undefined;
   /** Wraps the handler. For messages that the extension doesn't apply to, a synchronous handler must stay synchronous. */
   aroundHandler?(next: RunHandler): RunHandler;
   /** Called if the handler ends without producing an attempt to settle. */

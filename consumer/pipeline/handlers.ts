@@ -44,8 +44,8 @@ export interface HandlerOptions {
   timeout: number;
   /** Aborts running handlers. Aborted attempts are not counted. */
   cutOff: AbortSignal;
-  /** Called when a leased message's handler starts. The returned signal aborts the handler, like `cutOff`. */
-  startLease?: (messageId: string, timeout?: number) => AbortSignal;
+  /** Called when a handler starts. If it returns a signal, that aborts the handler like `cutOff`. */
+  onStart?: (message: Message, timeout?: number) => AbortSignal | undefined;
   jobOf?: (messageId: string) => Job | undefined;
   decide: Decide;
   /** Opens a database session for one attempt. When `signal` aborts, queries that are still waiting for a connection are canceled. */
@@ -140,7 +140,7 @@ export function createHandlers(options: HandlerOptions) {
 
   return function runHandler(message: Message): End | Promise<End> {
     const ownTimeout = timeoutOf(kinds.get(message.kind));
-    const lost = message.placement && options.startLease?.(message.messageId, ownTimeout);
+    const lost = options.onStart?.(message, ownTimeout);
     if (cutOff.aborted || lost?.aborted) return undefined;
     const content = contentOf(message, kinds);
     if ('unreadable' in content)

@@ -1,6 +1,5 @@
-import type { ConsumeMessage } from 'amqplib';
 import type { Message } from '../../messages/message.ts';
-import type { Delivery, Member } from '../broker/deliveries.ts';
+import type { Feed, Member, Work } from './feed.ts';
 
 /** A message, with one `Member` for each time it appears in a delivery. */
 export interface Named {
@@ -9,20 +8,21 @@ export interface Named {
   redelivered: boolean;
 }
 
-/** An unacknowledged delivery. Holds no references to its messages, so that one slow message doesn't keep the rest in memory. */
-interface Open<Raw> {
-  raw: Raw;
+/** An open delivery or lease. Holds no references to its messages, so that one slow message doesn't keep the rest in memory. */
+interface Open {
+  raw: unknown;
   /** The number of unfinished messages in this delivery. */
   left: number;
 }
 
-interface Entry<Raw> extends Named {
+interface Entry extends Named {
+  feed: Feed;
   /** The delivery that each member came from. */
-  deliveries: Open<Raw>[];
+  deliveries: Open[];
   /** The sequence number of the `take` call that created this entry. */
   turn: number;
   /** Duplicates that arrived while this message was in progress. They are judged once it is done. */
-  next: Entry<Raw> | undefined;
+  next: Entry | undefined;
   /** True if the message also has a waiting row in the destination. */
   hasRow: boolean;
   /** Set when the handler starts, and cleared when the attempt is settled. */
@@ -30,11 +30,11 @@ interface Entry<Raw> extends Named {
 }
 
 /**
- * Tracks in-progress messages and the deliveries that reference them. A delivery is acknowledged once all of its messages are done. If a
+ * Tracks in-progress messages and the deliveries that reference them. A feed is told once all messages of a delivery are done. If a
  * duplicate arrives while a message is in progress, the duplicate is judged after that message finishes.
  */
-export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: readonly Raw[]) => void) {
-  const inProgress = new Map<string, Entry<Raw>>();
+export function createInFlight() {
+  const inProgress = new Map<string, Entry>();
   let turn = 0;
   let size = 0;
   const noteRunning = (messageId: string, message: Message | undefined): void => {
@@ -44,7 +44,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
 
   return {
     /** Starts tracking these deliveries, and returns their messages for judging, except those that are already in progress. */
-    take(deliveries: readonly Delivery<Raw>[]): Named[] {
+    take(deliveries: readonly Work[], feed: Feed): Named[] {
       const taken: Named[] = [];
       turn += 1;
       for (const { raw, members, redelivered } of deliveries) {
@@ -53,15 +53,17 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
         for (const member of members) {
           const { messageId } = member;
           const current = inProgress.get(messageId);
-          const unjudged = current?.turn === turn ? current : current?.next;
-          if (unjudged) {
-            unjudged.members.push(member);
-            unjudged.deliveries.push(open);
-            unjudged.redelivered ||= redelivered;
+          let last = current;
+          while (last?.next) last = last.next;
+          if (last?.feed === feed && (last !== current || last.turn === turn)) {
+            last.members.push(member);
+            last.deliveries.push(open);
+            last.redelivered ||= redelivered;
             continue;
           }
           const entry = {
             messageId,
+            feed,
             members: [member],
             redelivered,
             deliveries: [open],
@@ -70,7 +72,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
             hasRow: false,
             running: undefined,
           };
-          if (current) current.next = entry;
+          if (last) last.next = entry;
           else {
             inProgress.set(messageId, entry);
             taken.push(entry);
@@ -99,19 +101,23 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
       }
     },
     noteRunning,
-    running: (): Message[] => [...inProgress.values()].flatMap(({ running }) => running ?? []),
-    /** Whether a message is in progress, and all of its current deliveries meet a condition. */
-    isOnlyFor: (messageId: string, condition: (raw: Raw) => boolean): boolean =>
-      inProgress.get(messageId)?.deliveries.every(({ raw }) => condition(raw)) === true,
-    isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
+    running: (feed: Feed): Message[] =>
+      [...inProgress.values()].flatMap((one) => (one.feed === feed ? (one.running ?? []) : [])),
+    feedOf: ({ messageId }: Message): Feed | undefined => inProgress.get(messageId)?.feed,
+    /** A message that its feed has taken back must not start, because another consumer may have received it. */
+    isReturned: (messageId: string): boolean => {
+      const entry = inProgress.get(messageId);
+      return entry?.deliveries.every(({ raw }) => entry.feed.isReturned(raw)) === true;
+    },
+    isRedelivered: ({ messageId }: Message): boolean => inProgress.get(messageId)?.redelivered === true,
     /** Marks an in-progress message as having a waiting row in the destination. */
     noteRow: (messageId: string): void => {
       const entry = inProgress.get(messageId);
       if (entry) entry.hasRow = true;
     },
     /** Counts each delivery's unfinished messages that have no waiting row in the destination. A message in several deliveries counts in the first. */
-    countWithoutRows: (): Map<Raw, number> => {
-      const counts = new Map<Raw, number>();
+    countWithoutRows: (): Map<unknown, number> => {
+      const counts = new Map<unknown, number>();
       for (const { deliveries, next, hasRow } of inProgress.values())
         for (const [index, { raw }] of [...deliveries, ...(next?.deliveries ?? [])].entries())
           counts.set(raw, (counts.get(raw) ?? 0) + Number(index === 0 && !hasRow));
@@ -121,7 +127,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
     size: (): number => size,
     /** Marks messages as done. Returns any deferred duplicates, which must now be judged. */
     done(messageIds: Iterable<string>): Named[] {
-      const finished: Raw[] = [];
+      const finished = new Map<Feed, unknown[]>();
       const again: Named[] = [];
       for (const messageId of messageIds) {
         const entry = inProgress.get(messageId);
@@ -129,7 +135,9 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
         size -= entry.deliveries.length;
         for (const open of entry.deliveries) {
           open.left -= 1;
-          if (open.left === 0) finished.push(open.raw);
+          if (open.left > 0) continue;
+          const ofFeed = finished.get(entry.feed) ?? [];
+          if (ofFeed.push(open.raw) === 1) finished.set(entry.feed, ofFeed);
         }
         // Empty the arrays explicitly, because a resized `Map` keeps deleted entries alive in its old hash table until the next full GC.
         entry.members.length = 0;
@@ -139,11 +147,11 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
           again.push(entry.next);
         } else inProgress.delete(messageId);
       }
-      acknowledge(finished);
+      for (const [feed, raw] of finished) feed.done(raw);
       return again;
     },
   };
 }
+export type InFlight = ReturnType<typeof createInFlight>;
 
-const withoutLease = (member: Member): Member =>
-  member.lease === undefined ? member : { ...member, lease: undefined };
+const withoutLease = (member: Member): Member => (member.hasLease ? { messageId: member.messageId } : member);

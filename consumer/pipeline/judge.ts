@@ -1,5 +1,5 @@
 import { type KeptMessage, type Message, newVersion } from '../../messages/message.ts';
-import type { Member } from '../broker/deliveries.ts';
+import type { Member } from './feed.ts';
 import type { Named } from './in-flight.ts';
 
 /** A delivered message that is newer than the version in the destination. */
@@ -17,7 +17,7 @@ export interface Verdicts {
   /** Redelivered messages whose attempt is already settled. The previous consumer may have crashed before publishing the record, ticket or dead letter. */
   finish: KeptMessage[];
   /** Messages that were forwarded to consumers that support their kind. */
-  passedOn?: Message[];
+  passedOn: Message[];
   /** Messages whose ticket came too early. */
   early: KeptMessage[];
   /** Messages whose new version must supersede the stored version before they can run. */
@@ -56,6 +56,7 @@ export function judge(
     run: [],
     claimed: [],
     finish: [],
+    passedOn: [],
     early: [],
     newer: [],
     accept: [],
@@ -92,8 +93,7 @@ export function judge(
     }
     const isDue = row.state === 'waiting' && row.dueAt.getTime() <= Date.now() + CLOCK_SKEW;
     if (row.placement) {
-      const isLeased = members.some(({ lease }) => lease !== undefined);
-      if (isLeased && isDue) {
+      if (isDue && members.some(({ hasLease }) => hasLease)) {
         verdicts.run.push(row);
         if (redelivered && row.attempt > 0) verdicts.unrecorded.push(row);
       } else if (redelivered && members.length > 0) verdicts.finish.push(row);

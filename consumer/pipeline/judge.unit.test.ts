@@ -4,6 +4,7 @@ import { contentOf } from '../../messages/content.ts';
 import type { KeptMessage, MessageState } from '../../messages/message.ts';
 import { deliveryOf, orderMessage, ticketOf } from '../../test/harness/deliveries.ts';
 import { readDelivery } from '../broker/deliveries.ts';
+import type { Feed } from './feed.ts';
 import { createInFlight } from './in-flight.ts';
 import { judge } from './judge.ts';
 
@@ -19,8 +20,11 @@ const rowAt = (state: MessageState, cycle: number, attempt: number, dueIn = -5) 
   }) as KeptMessage;
 
 function verdictOn(row: KeptMessage | undefined, ...deliveries: ReturnType<typeof deliveryOf>[]) {
-  const inFlight = createInFlight(() => undefined);
-  const named = inFlight.take(deliveries.map((one) => readDelivery(one, config.kinds, new Set(['us']))));
+  const inFlight = createInFlight();
+  const named = inFlight.take(
+    deliveries.map((one) => readDelivery(one, config.kinds, new Set(['us']))),
+    {} as Feed,
+  );
   return judge(named, new Map(row ? [[ID, row]] : []));
 }
 function nameOf(verdicts: ReturnType<typeof judge>): string {

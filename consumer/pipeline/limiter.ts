@@ -44,17 +44,16 @@ export function createLimiter<Item>(options: {
   handlerOf?: (item: Item) => string;
   /** The memory that a started item uses. It counts toward the limit until the caller releases it with `free()`, even after the handler ends. */
   bytesOf?: (item: Item) => number;
-  /** Whether an item is leased from the scheduler. Such items shouldn't wait here long, because they already count against shared limits. */
-  isLeased?: (item: Item) => boolean;
-  /** Called when the result of `room()` or `excess()` may have changed. */
-  onChange?: () => void;
+  /** See `Feed`. */
+  isRationed?: (item: Item) => boolean;
   /** Called with the hold when it begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
 }) {
   const { concurrency, rate } = options.lane;
-  const { handlerOf = () => '', bytesOf = () => 0, isLeased = () => false } = options;
+  const { handlerOf = () => '', bytesOf = () => 0, isRationed = () => false } = options;
   const starts = rate && createRate(rate);
   let waiting: Item[] = [];
+  let onChange: (() => void) | undefined;
   let running = 0;
   let bytes = 0;
   /** The current concurrency limit. After a hold, it increases each time a handler finishes. */
@@ -107,7 +106,7 @@ export function createLimiter<Item>(options: {
     }
     isStarting = false;
     fullSince = waiting.length > 0 || running >= concurrency ? (fullSince ?? performance.now()) : undefined;
-    options.onChange?.();
+    onChange?.();
   };
   const nextSlice = (): void => {
     const wasCutShort = slice?.isOver;
@@ -152,11 +151,11 @@ export function createLimiter<Item>(options: {
   return {
     /** Queues items. Those leased from the scheduler are interleaved with those from the broker, so that neither can starve the other. */
     add(items: readonly Item[]): void {
-      const leased = items.filter(isLeased);
+      const leased = items.filter(isRationed);
       if (leased.length === 0) waiting.push(...items);
       else {
-        const others = waiting.splice(waiting.findLastIndex(isLeased) + 1);
-        others.push(...items.filter((item) => !isLeased(item)));
+        const others = waiting.splice(waiting.findLastIndex(isRationed) + 1);
+        others.push(...items.filter((item) => !isRationed(item)));
         waiting.push(...leased.flatMap((item, n) => [...others.slice(n, n + 1), item]), ...others.slice(leased.length));
       }
       startNext();
@@ -164,7 +163,7 @@ export function createLimiter<Item>(options: {
     /** How many messages to lease from the scheduler: as many as could start now. If broker messages are waiting, leases must not outnumber them. */
     room(most: number): number {
       if (isPaused || isSuspended || isClosed) return 0;
-      const leased = waiting.filter(isLeased).length;
+      const leased = waiting.filter(isRationed).length;
       const others = waiting.length - leased;
       const perSecond = rate ? Math.ceil((1_000 * rate.starts) / rate.milliseconds) : Infinity;
       if (others > 0) return Math.max(0, Math.min(most, others, held ? 1 : allowed, perSecond) - leased);
@@ -174,7 +173,7 @@ export function createLimiter<Item>(options: {
     },
     /** Returns the leased items that won't start soon. During a hold, one item is kept back as the next probe. */
     excess: (): Item[] =>
-      isPaused || isClosed ? waiting.filter(isLeased) : held ? waiting.filter(isLeased).slice(1) : [],
+      isPaused || isClosed ? waiting.filter(isRationed) : held ? waiting.filter(isRationed).slice(1) : [],
     /** Call this when a handler has run for so long that its service must be available. Otherwise, a long probe would hold the lane for hours. */
     steady: noteSuccess,
     /** Call this when a handler finishes without hitting an unavailable service. */
@@ -192,7 +191,7 @@ export function createLimiter<Item>(options: {
       running -= 1;
       bytes -= bytesOf(item);
       const isReleased =
-        isLeased(item) || (refusedItems.delete(item) && waiting.some((other) => refusedItems.has(other)));
+        isRationed(item) || (refusedItems.delete(item) && waiting.some((other) => refusedItems.has(other)));
       if (!isReleased) {
         waiting.push(item);
         refusedItems.add(item);
@@ -202,7 +201,7 @@ export function createLimiter<Item>(options: {
         held = { failures: 0, isDue: false, probe: item, timer: undefined, isForScheduler: false };
         options.onHold({ service, since: new Date() });
       }
-      held.isForScheduler ||= isLeased(item);
+      held.isForScheduler ||= isRationed(item);
       if (held.probe === item) probeLater(held);
       return isReleased ? 'released' : 'kept';
     },
@@ -240,8 +239,10 @@ export function createLimiter<Item>(options: {
       clearImmediate(slice?.next);
       clearTimeout(rateTimer);
       clearTimeout(held?.timer);
-      options.onChange?.();
+      onChange?.();
     },
+    /** The listener is called when the result of `room()` or `excess()` may have changed. */
+    onChange: (listener: () => void): void => void (onChange = listener),
     running: () => running,
     /** How long the lane has been saturated, in milliseconds. */
     fullFor: (): number => (fullSince === undefined ? 0 : performance.now() - fullSince),

@@ -13,7 +13,7 @@ function openGate(lane: Partial<Lane> = {}, handlerOf: (item: number) => string 
     lane: { concurrency: Infinity, rate: undefined, ...lane },
     start: (item) => void started.push(item),
     handlerOf,
-    isLeased: (item) => item < 0,
+    isRationed: (item) => item < 0,
     onHold: (hold) => void holds.push(hold),
   });
   return { limiter, started, holds };

@@ -11,9 +11,8 @@ import { type Lane, laneOf, lanesOf } from '../../messages/lanes.ts';
 import type { Message } from '../../messages/message.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
-import { chooseRetryTransport } from '../../rabbitmq/tickets.ts';
 import { openEndput } from '../../test/harness/databases.ts';
-import { TRUST } from '../../test/harness/fake-broker.ts';
+import { outletOn, TRUST } from '../../test/harness/fake-broker.ts';
 import { NO_STORES } from '../../test/harness/settlements.ts';
 import { createBatchSize, type BatchSize } from './batch-size.ts';
 import type { Limiter } from './limiter.ts';
@@ -23,7 +22,8 @@ import { createEvents } from '../observers/events.ts';
 import { createConsumerMetrics, metricsListener } from '../observers/metrics.ts';
 import { createDecide } from './outcome.ts';
 import { createOutageHold } from '../outage/hold.ts';
-import { type PipelineContext, runPipeline } from './pipeline.ts';
+import { queueFeed, type QueueOptions } from '../broker/feed.ts';
+import { type PipelineContext, runLane } from '../lane.ts';
 import { createTables } from '../tables/tables.ts';
 
 const logger = pino({ level: 'silent' });
@@ -83,7 +83,7 @@ function startPipeline(
   /** The actions of the pipeline, in order. Notes are identified by their text. */
   const did: string[] = [];
   const published: Publication[] = [];
-  const subscription: PipelineContext['subscription'] = {
+  const subscription: QueueOptions['subscription'] = {
     async next(limit) {
       while (waiting.length === 0 && !isClosed && !ended) await new Promise<void>((resolve) => (wake = resolve));
       if (ended) throw ended;
@@ -121,34 +121,33 @@ function startPipeline(
   const kinds = kindsOf(noted, ...others);
   const lanes = lanesOf(kinds);
   const tables = createTables({ pool, kinds, lanes, logger });
-  const running = runPipeline({
-    ...{ subscription, pool, tables, kinds, lanes, batchSize, metrics, logger },
+  const context: PipelineContext = {
+    ...outletOn((publications) => Promise.resolve(void published.push(...publications)), kinds, 100),
+    ...{ pool, tables, kinds, lanes, batchSize, metrics, logger },
     lane: { ...laneOf('primary'), ...lane },
     decide: createDecide(kinds, () => retryPolicyOf(5, '100ms')),
     maxAttemptsOf: () => 5,
-    transport: chooseRetryTransport('ttl', [100], { offersDelayedExchange: false, version: '4.3.0' }),
     hold: createOutageHold({ limit: 1_000, cutOff: never, logger, onOutage: () => undefined }),
     record: (records) =>
       records.length === 0 || isConfirming
         ? Promise.resolve()
         : new Promise((resolve, reject) => void recording.push({ records, confirm: resolve, refuse: reject })),
-    publish: (publications) => Promise.resolve(void published.push(...publications)),
     openSession: () => expect.unreachable('these handlers send no queries'),
     stores: NO_STORES,
     isAnswering: () => Promise.resolve(true),
-    isBlocked: () => isBlocked,
+    blockage: () => (isBlocked ? 'alarm' : undefined),
     timeout: 60_000,
-    batchWait: 1,
     cutOff: never,
     wakeUps: createWakeUps(),
     keeper: createLeaseKeeper({ leaseTime: 600_000, handlerTimeout: 60_000, outageHold: 60_000 }),
-    onQuarantined: () => undefined,
+    workerFor: () => expect.unreachable('no lease expires here'),
     onLimiter: (opened) => (limiter = opened),
     onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
     onSettled: () => (settledGroups += 1),
     ...{ trust: TRUST, ttl: 3_600_000 },
-    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger, []),
-  });
+    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger),
+  };
+  const running = runLane(context, queueFeed({ subscription, batchWait: 1 }));
   return {
     ...{ did, taken, settled, recording, published, tables, ended: running },
     settledGroups: () => settledGroups,

@@ -4,16 +4,15 @@ import { traceparentOf } from '../../messages/body.ts';
 import { failureOf } from '../../messages/failure.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { outcomeOf } from '../../messages/record.ts';
-import { messagingAttributes } from '../../rabbitmq/spans.ts';
 import { activeTraceparent } from '../../runtime/active-span.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { idsOf, type Span, type SpanOptions, type Tracing } from '../../runtime/tracing.ts';
 import type { Extension } from './extension.ts';
 
-/** Traces the attempts of one lane or quarantine, which reads `queue` from the broker at `url`. */
-export function createTraces(tracing: Tracing, queue: string, url: string) {
+/** Traces the attempts of one lane or quarantine. `describe` returns the attributes that all spans of a kind share. */
+export function createTraces(tracing: Tracing, describe: (kind: string) => NonNullable<SpanOptions['attributes']>) {
   const open = new Map<string, Span>();
-  const attributesOf = rememberingLast((kind: string) => messagingAttributes('process', kind, queue, url));
+  const attributesOf = rememberingLast(describe);
 
   function spanOf(message: Message, startedAt?: number): Span {
     const { messageId, kind } = message;

@@ -3,6 +3,7 @@ import { traceparentOf } from '../../messages/body.ts';
 import { type Message, newMessage, type Outcome } from '../../messages/message.ts';
 import type { SpanOptions, Tracing } from '../../runtime/tracing.ts';
 import { createTraces } from './traces.ts';
+import { messagingAttributes } from '../../rabbitmq/spans.ts';
 
 const MESSAGE = newMessage({
   messageId: '01a1fe7f-7e03-8887-9a9f-c31986955353',
@@ -26,7 +27,12 @@ function record() {
       end: (error) => void spans.push({ ...span, error }),
     };
   };
-  return { spans, ...createTraces({ start }, 'primary_queue', 'amqps://user:secret@broker') };
+  return {
+    spans,
+    ...createTraces({ start }, (kind) =>
+      messagingAttributes('process', kind, 'primary_queue', 'amqps://user:secret@broker'),
+    ),
+  };
 }
 
 /** Returns how the span of an attempt was started and what it contains. */

@@ -11,19 +11,25 @@ import { createAnnouncer } from '../broker/announcer.ts';
 import { openBroker } from '../broker/broker.ts';
 import { createClaims } from '../claims.ts';
 import type { ConsumerSetup } from '../configuration.ts';
-import { publishContextOf } from '../lane.ts';
 import { createStrays } from '../tables/late-attempts.ts';
 import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createEvents } from '../observers/events.ts';
 import { createAttemptsLog } from '../observers/log.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
-import { EXIT_FAILED, HEARTBEAT_INTERVAL, type Report } from './fork.ts';
+import { EXIT_FAILED, HEARTBEAT_INTERVAL, LEASES_VARIABLE, type Report } from './fork.ts';
 import { runWorker } from './worker.ts';
 import { type Application, openServices } from '../services.ts';
 import { createTables } from '../tables/tables.ts';
+import { follow } from '../../runtime/abort.ts';
+import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
+import { queuedSuspects } from '../broker/suspects.ts';
+import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
 
-/** Entry point for the consumer's quarantine child process. Drains a lane's quarantine queue, then exits. */
+/** After this many milliseconds, the process takes no more suspects, so that other lanes get their turn. */
+const LONGEST_TURN = 5 * 60_000;
+
+/** Entry point for the consumer's quarantine child process. Runs the suspects of one feed, then exits. */
 export async function runQuarantineProcess(
   lane: string,
   setup: ConsumerSetup,
@@ -63,19 +69,22 @@ export async function runQuarantineProcess(
           report({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
       },
     };
-    const events = createEvents([log, reporter, ...setup.listeners], logger, [
-      createAnnouncer({ ttl, logger, metrics: createConsumerMetrics() }),
+    const metrics = createConsumerMetrics();
+    const recordListeners: RecordListener[] = [
+      createAnnouncer({ ttl, logger, metrics }),
       // Just queue the records. The consumer will write them to the attempt log.
       (records, publish) => publish(logPublications(records, ttl)),
-    ]);
+    ];
+    const outlet = brokerOutlet(broker.publisherFor(stop.signal), broker.transport, { ...setup, recordListeners });
     const shared = {
       ...setup,
       services,
       around: config.around,
       pool,
       shares,
-      broker,
-      events,
+      ...outlet,
+      metrics,
+      events: createEvents([log, reporter, ...setup.listeners], logger),
       tracing,
       logger,
       tables: createTables({ ...setup, pool, logger, migrates: configuration.migrates, served: [lane] }),
@@ -83,7 +92,8 @@ export async function runQuarantineProcess(
       claims: createClaims({ configuration, pool, logger }),
       wakeUps: createWakeUps(),
       keeper: createLeaseKeeper(configuration),
-      stop: stop.signal,
+      stop: follow(stop.signal, AbortSignal.timeout(LONGEST_TURN)).signal,
+      onHandler: () => report({ isHandling: true }),
       cutOff: stop.signal,
     };
     const tasks = createTasks(logger);
@@ -91,11 +101,15 @@ export async function runQuarantineProcess(
       end();
       return tasks.stop();
     });
-    tasks.start(
-      shared.claims.task,
-      shared.strays.task({ ...publishContextOf(shared, stop.signal), pool, logger, ttl }),
+    tasks.start(shared.claims.task, shared.strays.task(shared));
+    const leased = process.env[LEASES_VARIABLE];
+    const queued = queuedSuspects(broker, configuration.rabbitmq);
+    await runWorker(
+      lane,
+      shared,
+      leased ? (worker) => leasedSuspects(JSON.parse(leased) as HandedOver, worker) : queued,
     );
-    await runWorker(lane, { ...shared, onHandler: () => report({ isHandling: true }) });
+    report({ isFinished: true });
   } catch (error) {
     logger.warn({ err: error }, 'the quarantine could not be emptied, the consumer tries again');
     exitCode = EXIT_FAILED;

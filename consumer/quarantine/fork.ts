@@ -1,5 +1,6 @@
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
+import pLimit from 'p-limit';
 import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
@@ -10,10 +11,18 @@ import type { StartWorker } from './watch.ts';
 
 /** The environment variable that marks a quarantine child process. Its value is the lane name. */
 export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';
+/** Holds the child's suspects as JSON, if they come from the scheduler. Otherwise, it reads the lane's quarantine queue. */
+export const LEASES_VARIABLE = 'ORDER_INGESTION_QUARANTINE_LEASES';
+
+/** Each child has connections of its own, so the lanes take turns. */
+export const CHILDREN_AT_ONCE = 2;
+const inTurn = pLimit(CHILDREN_AT_ONCE);
 
 /** A report from the child process: the start of a handler, the outcome of an attempt, or an empty object as a heartbeat. */
 export interface Report {
   isHandling?: true;
+  /** The exit code cannot say this, because a handler may call `process.exit(0)`. */
+  isFinished?: true;
   outcome?: AttemptOutcome;
   reason?: DeadLetterReason | undefined;
 }
@@ -27,46 +36,41 @@ const HEARTBEAT_TIMEOUT = 60_000;
 /** Grace period for the child to requeue its message when the consumer stops, in milliseconds. */
 const STOP_TIMEOUT = 1_500;
 
-/**
- * Drains a lane's quarantine queue in a child process, so that a poison message can't crash the consumer. The child reruns the current
- * program, which calls `runConsumer` again.
- */
+/** Runs suspects in a child process, so that they can't crash the consumer. The child reruns the current program, which calls `runConsumer` again. */
 export const forkedWorker =
-  (lane: string, { metrics, logger }: { metrics: ConsumerMetrics; logger: Logger }): StartWorker =>
+  (lane: string, { metrics, logger }: { metrics: ConsumerMetrics; logger: Logger }, leased?: object): StartWorker =>
   ({ onProgress, onEnd }) => {
-    const [, program, ...args] = process.argv;
-    if (program === undefined) return undefined;
-    logger.info({ lane }, 'starting a process for the messages in the quarantine');
-    // The child inherits `--inspect`, so it needs its own port.
-    const execArgv = [...process.execArgv, ...(isInspectorOpen() ? ['--inspect-port=0'] : [])];
-    const child = fork(program, args, { execArgv, env: { ...process.env, [QUARANTINE_VARIABLE]: lane } });
-    const hung = setTimeout(() => isInspectorOpen() || child.kill('SIGKILL'), HEARTBEAT_TIMEOUT);
-    let isHandling = false;
-    let hasEnded = false;
-    child.on('message', ({ outcome, reason, ...report }: Report) => {
-      if (!hasEnded) hung.refresh();
-      if (report.isHandling) isHandling = true;
-      if (reason) metrics.deadLetters.inc({ reason });
-      if (!outcome) return;
-      metrics.attempts.inc({ outcome });
-      onProgress();
-    });
-    const onExit = (code: number | null, signal: NodeJS.Signals | null) => {
-      if (hasEnded) return;
-      hasEnded = true;
-      clearTimeout(hung);
-      const how = code === 0 ? 'finished' : code === EXIT_FAILED || !isHandling ? 'failed' : 'crashed';
-      onEnd({ how, code, signal });
-    };
-    child.on('exit', onExit);
-    child.on('error', (err) => {
-      logger.error({ err }, 'the process for the quarantine could not be started');
-      // No `exit` event fires if the spawn itself failed.
-      if (child.pid === undefined) onExit(null, null);
-    });
+    let child: ChildProcess | undefined;
+    let isStopped = false;
+
+    async function run(): Promise<void> {
+      if (isStopped) return;
+      logger.info({ lane }, 'starting a process for the messages in the quarantine');
+      const [, program = '', ...args] = process.argv;
+      // The child inherits `--inspect`, so it needs its own port.
+      const execArgv = [...process.execArgv, ...(isInspectorOpen() ? ['--inspect-port=0'] : [])];
+      const env = { ...process.env, [QUARANTINE_VARIABLE]: lane, [LEASES_VARIABLE]: leased && JSON.stringify(leased) };
+      child = fork(program, args, { execArgv, env });
+      const hung = setTimeout(() => isInspectorOpen() || child?.kill('SIGKILL'), HEARTBEAT_TIMEOUT).unref();
+      const seen = { end: false, handler: false };
+      child.on('message', ({ outcome, reason, isHandling, isFinished }: Report) => {
+        hung.refresh();
+        if (isFinished) seen.end = true;
+        if (isHandling) seen.handler = true;
+        if (reason) metrics.deadLetters.inc({ reason });
+        if (!outcome) return;
+        metrics.attempts.inc({ outcome });
+        onProgress();
+      });
+      const [code, signal] = (await once(child, 'exit').finally(() => clearTimeout(hung))) as unknown[];
+      const hasFailed = code === EXIT_FAILED || !seen.handler;
+      onEnd({ how: seen.end ? 'finished' : hasFailed ? 'failed' : 'crashed', code, signal });
+    }
+
+    const ended = inTurn(run).catch((err: unknown) => onEnd({ how: 'failed', err }));
     return async () => {
-      const ended = once(child, 'exit');
-      child.kill('SIGTERM');
-      if ((await inTime(ended, STOP_TIMEOUT)) === undefined) child.kill('SIGKILL');
+      isStopped = true;
+      if (child?.kill('SIGTERM')) await inTime(ended, STOP_TIMEOUT);
+      child?.kill('SIGKILL');
     };
   };

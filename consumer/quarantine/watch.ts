@@ -1,13 +1,8 @@
-import { readQueueDepth } from '../../rabbitmq/management.ts';
-import { quarantineQueue } from '../../rabbitmq/topology.ts';
-import { backoffDelay, unlessAborted } from '../../runtime/abort.ts';
-import type { Backoff } from '../../runtime/keep-running.ts';
+import { backoffDelay } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { Task } from '../../runtime/tasks.ts';
-import type { Broker } from '../broker/broker.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
-/** Starts a worker to drain a quarantine queue. Returns a stop function, or undefined if no worker can be started. */
+/** Starts a worker for a feed's suspects. Returns a stop function, or undefined if there is nothing to do. */
 export type StartWorker = (listeners: {
   /** Called each time the worker finishes a message. */
   onProgress: () => void;
@@ -18,20 +13,19 @@ export type StartWorker = (listeners: {
 /** Restart delay for a failed worker, in milliseconds. Each new process loads the whole program, which costs about a second of CPU time. */
 const BACKOFF = { shortest: 1_000, longest: 60_000 };
 
-/**
- * Starts a worker whenever the lane's quarantine has messages. If a message crashes the worker, the worker restarts immediately, because
- * crashes per message are capped. Any other failure could repeat forever, so it triggers a restart with backoff.
- */
-export function watchQuarantine(options: {
-  lane: string;
-  startWorker: StartWorker;
-  broker: Pick<Broker, 'publishing'>;
+export interface WatchContext {
+  lane: { name: string };
   metrics: ConsumerMetrics;
   logger: Logger;
-  interval: number;
-  backoff?: Backoff;
-}) {
-  const { lane, startWorker, broker, metrics, logger, interval, backoff = BACKOFF } = options;
+}
+
+/**
+ * Keeps one worker running while a feed has suspects. If a message crashes the worker, the worker restarts immediately, because
+ * crashes per message are capped. Any other failure could repeat forever, so it triggers a restart with backoff.
+ */
+export function watchQuarantine(context: WatchContext, startWorker: StartWorker, backoff = BACKOFF) {
+  const { metrics, logger } = context;
+  const lane = context.lane.name;
   let stopWorker: ReturnType<StartWorker>;
   let isClosed = false;
   /** Consecutive worker failures. Reset whenever a worker makes progress. */
@@ -74,18 +68,11 @@ export function watchQuarantine(options: {
       logger.warn({ lane, deliveries }, 'moved deliveries whose consumers had crashed to the quarantine');
       start();
     },
-    task: {
-      name: 'quarantine',
-      interval,
-      async runOnce(stop) {
-        if (!stopWorker && (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane)), stop)))
-          start();
-      },
-      async close() {
-        isClosed = true;
-        clearTimeout(restart);
-        await stopWorker?.();
-      },
-    } satisfies Task,
+    start,
+    close: async (): Promise<void> => {
+      isClosed = true;
+      clearTimeout(restart);
+      await stopWorker?.();
+    },
   };
 }

@@ -2,7 +2,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
@@ -19,13 +18,10 @@ async function watch(reports: Report[], code: number, shortest: number) {
   Object.assign(process, { argv: [process.execPath, program], execArgv: [] });
   const { logger, lines } = recordingLogger();
   const metrics = createConsumerMetrics();
-  const quarantine = watchQuarantine({
-    startWorker: forkedWorker('primary', { metrics, logger }),
-    ...{ lane: 'primary', broker: { publishing: {} as BrokerConnection }, metrics, logger },
-    ...{ interval: 600_000, backoff: { shortest, longest: 600_000 } },
-  });
+  const context = { lane: { name: 'primary' }, metrics, logger };
+  const quarantine = watchQuarantine(context, forkedWorker('primary', context), { shortest, longest: 600_000 });
   onTestFinished(async () => {
-    await quarantine.task.close();
+    await quarantine.close();
     Object.assign(process, { argv, execArgv });
     await rm(folder, { recursive: true });
   });
@@ -39,6 +35,7 @@ async function watch(reports: Report[], code: number, shortest: number) {
 
 test.each<[string, Report[], number]>([
   ['cannot start', [], 1],
+  ['never reaches the quarantine', [], 0],
   ['gives up after running a handler', [{ isHandling: true }], EXIT_FAILED],
 ])('a process that %s is replaced after growing delays', async (_, reports, code) => {
   const { delays } = await watch(reports, code, 16);
@@ -61,7 +58,10 @@ test('a settled attempt resets the delay', async () => {
   expect(Math.max(...delays())).toBeLessThanOrEqual(16);
 });
 
-test('a process that a handler crashes is replaced at once, because its message gets only a few crashes', async () => {
-  const { starts } = await watch([{ isHandling: true }], 1, 600_000);
-  await eventually(() => expect(starts()).toBeGreaterThanOrEqual(3));
-});
+test.each([0, 1])(
+  'a process that a handler ends with code %i is replaced at once, because its message gets only a few crashes',
+  async (code) => {
+    const { starts } = await watch([{ isHandling: true }], code, 600_000);
+    await eventually(() => expect(starts()).toBeGreaterThanOrEqual(3));
+  },
+);

@@ -1,44 +1,63 @@
-import { openConnection } from '../../rabbitmq/connection.ts';
-import { createSubscription } from '../../rabbitmq/subscription.ts';
 import { quarantineQueue } from '../../rabbitmq/topology.ts';
-import { inTime } from '../../runtime/abort.ts';
+import { follow } from '../../runtime/abort.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { openLane, type SharedContext } from '../lane.ts';
 import { createOutageHold } from '../outage/hold.ts';
+import type { HandedOver } from '../scheduler/suspects.ts';
 import { unlessFrozen } from '../tasks/retention.ts';
-import { emptyQuarantine, type QuarantineHooks } from './quarantine.ts';
+import { forkedWorker } from './fork.ts';
+import { isolate } from './isolation.ts';
+import { emptyQuarantine, type OpenSuspects, type QuarantineHooks } from './quarantine.ts';
+import type { StartWorker } from './watch.ts';
 
-/** A worker exits after this many milliseconds without a message. */
-const IDLE_TIMEOUT = 10_000;
-
-/** Consumes a lane's quarantine until the idle timeout expires or `stop` is aborted. Rejects if a server is unavailable for too long. */
+/** Runs suspects until there are no more, or `stop` is aborted. Rejects if a server is unavailable for too long. */
 export async function runWorker(
   lane: string,
-  context: SharedContext & QuarantineHooks & { stop: AbortSignal },
+  shared: SharedContext & QuarantineHooks,
+  open: OpenSuspects,
 ): Promise<void> {
-  const { configuration, broker, logger, stop, cutOff } = context;
+  const { configuration, kinds, logger, cutOff } = shared;
   const closers = createClosers(logger);
   try {
-    const connection = await openConnection(broker.url, { ...configuration.rabbitmq, name: 'quarantine' });
-    closers.push('connection of the quarantine', () => connection.close());
-    const subscription = await createSubscription(connection, quarantineQueue(lane), 1, { stop });
-    closers.push('subscription of the quarantine', () => subscription.close());
     const outageHold = createOutageHold({ limit: configuration.outageHold, cutOff, logger, onOutage: () => undefined });
-    const hold = unlessFrozen(outageHold, context.kinds, closers);
-    await emptyQuarantine({
-      ...context,
-      ...openLane(
-        context,
-        { name: `quarantine: ${lane}`, queue: quarantineQueue(lane), concurrency: 1, hold },
-        closers,
-      ),
-      lane: { name: lane },
-      subscription: {
-        ...subscription,
-        next: async (limit, wait) => (await inTime(subscription.next(limit, wait), IDLE_TIMEOUT)) ?? [],
-      },
-    });
+    const hold = unlessFrozen(outageHold, kinds, closers);
+    const options = { name: `quarantine: ${lane}`, queue: quarantineQueue(lane), concurrency: 1, hold };
+    await emptyQuarantine({ ...shared, ...openLane(shared, options, closers), lane: { name: lane } }, open);
   } finally {
     await closers.closeAll();
   }
+}
+
+/**
+ * Runs suspects in a child process, which gets `leased` instead of `open`. An application must not be started twice, so there they run in
+ * this process. A poison message then crashes the application repeatedly, until it is dead-lettered.
+ */
+export function workerOf(
+  lane: string,
+  shared: SharedContext & { stop: AbortSignal; isEmbedded: boolean },
+  open: OpenSuspects,
+  leased?: HandedOver,
+): StartWorker {
+  if (!shared.isEmbedded && process.argv[1] !== undefined) return forkedWorker(lane, shared, leased);
+  return ({ onProgress, onEnd }) => {
+    const logger = shared.logger.child({ lane });
+    logger.info('running the messages in the quarantine one at a time');
+    const closed = new AbortController();
+    const { signal: stop, release } = follow(shared.stop, closed.signal);
+    const guard: QuarantineHooks['guard'] = async (work, mayHaveCrashed) => {
+      const isDone = await isolate(work, mayHaveCrashed, stop);
+      if (isDone) onProgress();
+      return isDone ?? false;
+    };
+    const working = runWorker(lane, { ...shared, logger, stop, guard }, open)
+      .finally(release)
+      .then(
+        () => onEnd({ how: 'finished' }),
+        (err: unknown) => onEnd({ how: 'failed', err }),
+      );
+    return () => {
+      closed.abort();
+      return working;
+    };
+  };
 }

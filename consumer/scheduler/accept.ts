@@ -7,22 +7,21 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { NO_GROUP, placeInScheduler, placementOf, usesScheduler } from '../../messages/placement.ts';
 import type { Message, Placement } from '../../messages/message.ts';
-import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { orderedKey } from '../../rabbitmq/topology.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
+import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import type { WakeUps } from './wake-ups.ts';
 import { createWarningLimit } from './warnings.ts';
 
-export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'publish'> {
+export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'announce'> {
   lane: { name: string };
   pool: Pool;
   hold: OutageHold;
   wakeUps: WakeUps;
   logger: Logger;
-  /** Called when a message of an ordered kind joins its group with no ordering guarantee. */
-  onUnordered?: (kind: string) => void;
+  metrics: ConsumerMetrics;
 }
 
 /** Whether the message must be moved into the scheduler before it can run. */
@@ -60,7 +59,7 @@ export function createAccept(context: AcceptContext) {
   }
 
   function reportUnordered({ kind, messageId, state }: Message): void {
-    context.onUnordered?.(kind);
+    context.metrics.unordered.inc({ kind });
     if (!mayWarn(kind)) return;
     logger.warn(
       { kind, message_id: messageId },
@@ -71,7 +70,6 @@ export function createAccept(context: AcceptContext) {
   }
 
   return async function accept(messages: readonly Message[]): Promise<string[]> {
-    if (messages.length === 0) return [];
     const placed: Awaited<ReturnType<typeof place>>[] = [];
     for (const message of messages) placed.push(await place(message));
     const fresh = placed.filter(({ state }) => state === 'new');
@@ -93,7 +91,7 @@ export function createAccept(context: AcceptContext) {
     for (const lane of firsts.keys()) wakeUps.wakeUp(lane);
     firsts.delete(context.lane.name);
     const due = [...firsts].map(([lane, { messageId: id, cycle, attempt }]) => ({ id, cycle, attempt, lane }));
-    await context.publish(ticketsNow(due, context.trust.user));
+    await context.announce(due);
     return messages.flatMap(({ messageId }) => (accepted.has(messageId) ? [] : messageId));
   };
 }

@@ -7,7 +7,7 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { placeInScheduler } from '../../messages/placement.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { Member } from '../broker/deliveries.ts';
+import type { Member } from '../pipeline/feed.ts';
 import type { Extension } from '../pipeline/extension.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';

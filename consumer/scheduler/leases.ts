@@ -2,6 +2,7 @@ import pLimit from 'p-limit';
 import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
+import type { Message } from '../../messages/message.ts';
 import { isInspectorOpen } from '../../runtime/debugger.ts';
 import type { Extension } from '../pipeline/extension.ts';
 import type { LeaseKeeper } from './keeper.ts';
@@ -20,8 +21,8 @@ export interface Held extends GrantedLease {
   confirmed: { tick: number; time: number };
   /** The lease is not renewed past this time. */
   endsAt: number;
-  /** True if the quarantine is responsible for ending this lease. */
-  isHandedOver: boolean;
+  /** Set while the handler continues after its timeout. The release waits for it. */
+  overrun: Promise<void> | undefined;
   /** The hold to apply to the message's group when the lease is released. */
   hold: GroupHold | undefined;
 }
@@ -80,13 +81,12 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
         lost,
         confirmed,
         endsAt: Infinity,
-        isHandedOver: false,
+        overrun: undefined,
         hold: undefined,
       };
       // An older lease on this ID has either expired, which interrupts its handler, or the ID was reused after a cancel.
       const older = held.get(messageId);
-      if (older && !redelivered && !older.isHandedOver && performance.now() - older.confirmed.time < leaseTime)
-        superseded.add(older);
+      if (older && !redelivered && performance.now() - older.confirmed.time < leaseTime) superseded.add(older);
       else older?.lost.abort();
       held.set(messageId, lease);
       return lease;
@@ -98,7 +98,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     held.get(lease.messageId) === lease ? held.delete(lease.messageId) : superseded.delete(lease);
 
   function giveBack(lease: Held): void {
-    if (forget(lease) && !lease.isHandedOver) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
+    if (forget(lease)) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
   }
 
   async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number | undefined }> {
@@ -133,8 +133,9 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
     all,
-    /** Call when a message's handler starts. Returns a signal that aborts if the lease is lost. */
-    start: (messageId: string, timeout?: number): AbortSignal => {
+    /** Call when a message's handler starts. For a message in the scheduler, returns a signal that aborts if its lease is lost. */
+    start: ({ messageId, placement }: Message, timeout?: number): AbortSignal | undefined => {
+      if (!placement) return undefined;
       const lease = held.get(messageId);
       if (!lease) return AbortSignal.abort();
       const now = performance.now();

@@ -5,7 +5,7 @@ import { applySettings } from '../../db/server-settings.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import { withFormat } from '../broker/formats.ts';
+import { withFormat } from '../../rabbitmq/formats.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import type { WakeUps } from './wake-ups.ts';
 

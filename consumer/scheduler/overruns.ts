@@ -12,8 +12,6 @@ export function createOverruns(
   const overruns = new WeakMap<Message, Promise<void>>();
 
   async function wait({ messageId, kind }: Message, working: Promise<unknown>): Promise<void> {
-    const lease = leases.get(messageId);
-    if (lease) lease.endsAt += timeout;
     const abandoned = new AbortController();
     const { signal, release } = follow(cutOff, abandoned.signal);
     const timer = setTimeout(() => abandoned.abort(), timeout);
@@ -28,7 +26,11 @@ export function createOverruns(
   }
 
   return {
-    add: (message: Message, working: Promise<unknown>): void => void overruns.set(message, wait(message, working)),
+    add: (message: Message, working: Promise<unknown>): void => {
+      const [overrun, lease] = [wait(message, working), leases.get(message.messageId)];
+      overruns.set(message, overrun);
+      if (lease) [lease.overrun, lease.endsAt] = [overrun, lease.endsAt + timeout];
+    },
     /** If this message's handler has timed out, resolves when it ends, or after another `HANDLER_TIMEOUT`. Never rejects. */
     of: (message: Message): Promise<void> | undefined => overruns.get(message),
   };

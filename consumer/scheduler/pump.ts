@@ -1,39 +1,21 @@
-import type { Pool } from '../../db/pool.ts';
-import type { Lane } from '../../messages/lanes.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
 import type { Message } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
-import type { Activities } from '../pipeline/activities.ts';
-import type { BatchSize } from '../pipeline/batch-size.ts';
-import type { Delivery, Member } from '../broker/deliveries.ts';
-import type { Limiter } from '../pipeline/limiter.ts';
-import type { OutageHold } from '../outage/hold.ts';
-import { withoutLongJobs } from '../quarantine/long-jobs.ts';
-import type { WakeUps } from './wake-ups.ts';
+import type { OtherKinds } from '../other-kinds.ts';
+import type { Extension } from '../pipeline/extension.ts';
+import { type Feed, idOf, type Member, type Work } from '../pipeline/feed.ts';
+import type { Pipeline } from '../pipeline/pipeline.ts';
+import type { RunnerContext } from '../pipeline/runner.ts';
+import { isSuspect } from '../quarantine/suspicion.ts';
+import { replaceCanceledJobs } from './canceled.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
-import { handOver, isSuspect, type SuspectsContext } from './suspects.ts';
+import { withoutLongJobs } from './long-jobs.ts';
+import { createHandOver, type HandOverContext } from './suspects.ts';
+import type { WakeUps } from './wake-ups.ts';
 
-export interface PumpContext extends SuspectsContext {
-  lane: Lane;
-  kinds: Kinds;
-  pool: Pool;
-  hold: OutageHold;
+export interface PumpContext extends RunnerContext, Pick<HandOverContext, 'workerFor'> {
   wakeUps: WakeUps;
   keeper: LeaseKeeper;
-  batchSize: BatchSize;
-  /** True while a broker alarm blocks publishing. */
-  isBlocked: () => boolean;
-}
-
-/** The parts of the pipeline that the pump uses. */
-interface Pipeline {
-  limiter: Limiter<Message>;
-  activities: Activities;
-  /** Resolves once the messages are judged and the runnable ones are queued in the limiter. */
-  receive: (deliveries: readonly Delivery<Held>[]) => Promise<void>;
-  /** Marks messages as no longer in flight. */
-  done: (messageIds: readonly string[]) => void;
 }
 
 /** Maximum number of leased batches waiting to be handled or released. */
@@ -44,16 +26,21 @@ const LONGEST_SLEEP = 60_000;
 const LAST_POLL_TIMEOUT = 1_500;
 
 /**
- * Feeds a lane's pipeline from the scheduler. A lease acts as a delivery, and releasing it acts as the acknowledgment. Polls run one at a
- * time: after a wake-up, when leases end or need renewal, when the previous poll's `wakeIn` elapses, and when capacity frees up. Lanes that
- * do not use the scheduler never poll.
+ * Feeds a lane's pipeline from the scheduler. Polls run one at a time: after a wake-up, when leases end or need renewal, when the previous
+ * poll's `wakeIn` elapses, and when capacity frees up. Lanes that do not use the scheduler never poll.
  */
-export function createPump(context: PumpContext, { limiter, activities, receive, done }: Pipeline) {
-  const { lane, pool, hold, wakeUps, keeper, batchSize, isBlocked } = context;
+export function createPump(
+  { limiter, activities, take, done }: Pipeline,
+  context: PumpContext & { otherKinds: OtherKinds },
+) {
+  const { lane, pool, hold, wakeUps, keeper, batchSize, otherKinds } = context;
   const leases = createLeases({ lane: lane.name, pool, keeper, onDue: wake });
   /** `open` counts the leases in the pipeline. `unjudged` counts the subset that has not reached the limiter yet. */
   let [open, unjudged] = [0, 0];
-  const overruns = new Map<Held, Promise<void>>();
+  const quarantine = createHandOver(context, (lease) => {
+    leases.giveBack(lease);
+    if (!isStopping) wake();
+  });
   let isWakeUpPending = false;
   /** True if the last poll used all available capacity, so more work may be waiting. */
   let wantsRoom = false;
@@ -64,7 +51,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   let noAlarmUntil = 0;
 
   function room(): number {
-    if (isBlocked()) return 0;
+    if (context.blockage()) return 0;
     const most = batchSize.limit();
     const ahead = (batchSize.isRising() ? 1 : BATCHES_AHEAD) * most - Math.max(0, open - limiter.running());
     return Math.max(0, Math.min(most, ahead, limiter.room(most + unjudged) - unjudged));
@@ -107,15 +94,18 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     if (wakeIn === 0) isWakeUpPending = true;
     else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
       alarm = setTimeout(wakeUp, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
-    const suspects = await withoutLongJobs(granted.filter(isSuspect), context);
-    if (suspects.length > 0) activities.run(handOver(suspects, context));
+    const suspects = await withoutLongJobs(
+      granted.filter(({ expiries }) => isSuspect(expiries)),
+      context,
+    );
+    if (suspects.length > 0) quarantine.add(suspects);
     if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !suspects.includes(lease))));
   }
 
   async function deliver(granted: readonly Held[]): Promise<void> {
     open += granted.length;
     unjudged += granted.length;
-    await receive(granted.map(deliveryOf));
+    await take(granted.map(workOf), feed);
     unjudged -= granted.length;
     wake();
   }
@@ -126,15 +116,14 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       const lease = leases.get(messageId);
       if (lease) leases.giveBack(lease);
     }
-    done(messages.map(({ messageId }) => messageId));
+    done(messages.map(idOf));
   }
 
   function release(ended: readonly Held[]): void {
-    if (ended.length === 0) return;
     for (const lease of ended) {
-      const overrun = overruns.get(lease);
+      const { overrun } = lease;
       if (overrun) {
-        overruns.delete(lease);
+        lease.overrun = undefined;
         activities.run(overrun.then(() => release([lease])));
       } else {
         open -= 1;
@@ -145,59 +134,69 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   }
 
   const stopListening = wakeUps.listen(lane.name, wakeUp);
+  limiter.onChange(() => {
+    if (wantsRoom || open > 0) wake();
+  });
   // A previous session may have ended leases without reporting them.
   if (leases.needsPoll()) wake();
+  let onStop = (): void => undefined;
 
-  return {
-    leases,
-    giveBack,
-    /** Call after postponing messages that other consumers should run. Delays our next timed poll, so that those consumers get the leases first. */
-    yieldToOthers: (): void => void (noAlarmUntil = performance.now() + 3 * POLL_INTERVAL),
-    /** The number of leases in the pipeline. */
-    size: (): number => open,
-    /** Call when the limiter may have free capacity, or may hold leased messages that it will not start. */
-    onLimiterChange(): void {
-      if (wantsRoom || open > 0) wake();
-    },
-    release,
-    /** Delays the release of a message's lease until `overrun` resolves. */
-    keepUntil({ messageId }: Message, overrun: Promise<void>): void {
-      const lease = leases.get(messageId);
-      if (lease) overruns.set(lease, overrun);
-    },
-    /**
-     * Removes messages from a delivery if this lane already holds their leases. Otherwise, the delivery would tie up a prefetch slot until
-     * their handlers finish. Messages with a version are kept, because they may carry newer content of a source row. Removed
-     * messages that have a body are added to `removed`.
-     */
-    withoutLeased(delivery: Delivery, removed: Member[]): Delivery {
-      if (open === 0) return delivery;
-      const members: Member[] = [];
-      for (const member of delivery.members) {
-        if (member.message?.version ?? !leases.get(member.messageId)) members.push(member);
-        else if (member.message) removed.push(member);
-      }
-      // Poll anyway, because a wake-up may cover more messages than it lists.
-      if (members.length < delivery.members.length) wakeUp();
-      return { ...delivery, members };
-    },
-    stop(): void {
+  const feed: Feed<Held> = {
+    isRationed: true,
+    run: () => new Promise((resolve) => (onStop = resolve)),
+    belongsHere: () => true,
+    // A lost lease interrupts its handler instead.
+    isReturned: () => false,
+    done: release,
+    giveBack: (message) => giveBack([message]),
+    // The release of a lease queues its message again.
+    retryLater: (messages) => done(messages.map(idOf)),
+    stop() {
+      if (isStopping) return;
       isStopping = true;
       clearTimeout(alarm);
       stopListening();
+      activities.run(quarantine.close());
+      onStop();
     },
-    /** Gives back the remaining leases. Call after all work has stopped. Never rejects. */
-    async close(): Promise<void> {
+    async close() {
       leases.close();
       for (const lease of leases.all()) leases.giveBack(lease);
       if (leases.needsPoll()) await inTime(leases.poll(0), LAST_POLL_TIMEOUT).catch(() => undefined);
     },
   };
-}
 
-/** Wraps a lease as a delivery. Cycle -1 matches no stored position, so the delivery cannot start a message that has left the scheduler. */
-const deliveryOf = (lease: Held): Delivery<Held> => ({
+  const extension: Extension = {
+    beforeRunning({ wakeUps: woken, finish, passedOn }) {
+      for (const { placement } of [...woken, ...finish]) if (placement) wakeUps.wakeUp(placement.lane);
+      // Delay our next timed poll, so that the consumers that have these kinds get the leases first.
+      if (passedOn.some(({ placement, kind }) => placement && otherKinds.get(kind)?.isServed))
+        noAlarmUntil = performance.now() + 3 * POLL_INTERVAL;
+      return undefined;
+    },
+  };
+
+  /**
+   * Removes messages from deliveries if this lane already holds their leases. Otherwise, a delivery would tie up a prefetch slot until
+   * their handlers finish. Messages with a version are kept, because they may carry newer content of a source row.
+   */
+  async function removeLeased(deliveries: readonly Work[]): Promise<void> {
+    const isLeased = ({ message, messageId }: Member) => !message?.version && leases.get(messageId) !== undefined;
+    const removed = open === 0 ? [] : deliveries.flatMap(({ members }) => members.filter(isLeased));
+    if (removed.length === 0) return;
+    for (const one of deliveries) one.members = one.members.filter((member) => !isLeased(member));
+    // Poll anyway, because a wake-up may cover more messages than it lists.
+    wakeUp();
+    const withBodies = removed.filter(({ message }) => message);
+    if (withBodies.length > 0) await replaceCanceledJobs(withBodies, context, otherKinds);
+  }
+
+  return { feed, leases, extension, removeLeased, size: (): number => open };
+}
+export type Pump = ReturnType<typeof createPump>;
+
+const workOf = (lease: Held): Work<Held> => ({
   raw: lease,
   redelivered: lease.redelivered,
-  members: [{ messageId: lease.messageId, cycle: -1, attempt: -1, lease: lease.number }],
+  members: [{ messageId: lease.messageId, hasLease: true }],
 });

@@ -13,7 +13,7 @@ import { lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { copyOf } from '../../messages/source-table.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { createDatabase, createEndput, queryOnce } from '../../test/harness/databases.ts';
-import { createFakeBroker, MAX_ATTEMPTS, TRUST } from '../../test/harness/fake-broker.ts';
+import { createFakeBroker, MAX_ATTEMPTS, outletOn, TRUST } from '../../test/harness/fake-broker.ts';
 import { writeWaitingCopies } from '../tasks/waiting-copies.ts';
 
 const FORMATS = `set timezone to 'UTC'; set datestyle to 'ISO'; set intervalstyle to 'postgres'; set bytea_output to 'hex'; set extra_float_digits to 1`;
@@ -87,12 +87,12 @@ export async function openCopies(
 
   const search = () =>
     writeWaitingCopies({
-      ...{ pool, kinds, lanes: lanesOf(kinds), trust: TRUST, ttl: 3_600_000, stop: new AbortController().signal },
+      ...{ pool, kinds, lanes: lanesOf(kinds), ttl: 3_600_000, stop: new AbortController().signal },
       maxAttemptsOf: () => MAX_ATTEMPTS,
-      publish: (publications) => {
+      ...outletOn((publications) => {
         publications.forEach(broker.publish);
         return Promise.resolve();
-      },
+      }, kinds),
     });
 
   /** Publishes what has changed, and consumes until nothing more can be done. */

@@ -8,15 +8,15 @@ import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage, Message } from '../../messages/message.ts';
 import { heartbeatIntervalOf, retentionOf } from '../../messages/retention.ts';
-import { MAX_NAMED, ticketsNow } from '../../rabbitmq/tickets.ts';
+import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import type { Member } from '../broker/deliveries.ts';
+import type { Member } from '../pipeline/feed.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
 import type { Extension, RunHandler } from '../pipeline/extension.ts';
 import type { Named } from '../pipeline/in-flight.ts';
 import type { OutageHold } from '../outage/hold.ts';
-import { recordBeforeNewCycle } from './supersede.ts';
+import { announceNewCycles, recordBeforeNewCycle } from './supersede.ts';
 
 interface RepeatContext extends PublishContext {
   pool: Pool;
@@ -112,21 +112,19 @@ function checkRedeliveries(
  * Whether a delivery's version or cycle is older than the destination's. Equal content is no exception, because the delivery may have
  * triggered an attempt for a version in between.
  */
-const isBehind = ({ message, cycle }: Member, row: KeptMessage): boolean =>
+const isBehind = ({ message, cycle = Infinity }: Member, row: KeptMessage): boolean =>
   message ? (message.version?.number ?? Infinity) < (row.version?.number ?? 0) : cycle < row.cycle;
 
 /** Reruns messages in a new cycle. Skips dead and discarded ones, because they only ever run again in a new cycle anyway. */
 async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Promise<void> {
-  const { pool, hold, lanes, trust, logger } = context;
+  const { pool, hold, logger } = context;
   const open = rows.filter(({ state }) => state !== 'dead' && state !== 'discarded');
   if (open.length === 0) return;
   await recordBeforeNewCycle(open, context);
   const begun = await hold(() => beginRepeats(pool, open));
-  const due = open
-    .filter(({ messageId }) => begun.has(messageId))
-    .map(({ messageId: id, cycle, kind }) => ({ id, cycle: cycle + 1, attempt: 0, lane: lanes.of(kind) }));
-  await context.publish(ticketsNow(due, trust.user));
-  if (due.length > 0) logger.info(someOf(due.map(({ id }) => id)), 'repeating messages after late attempts');
+  const due = open.filter(({ messageId }) => begun.has(messageId));
+  await announceNewCycles(due, context);
+  if (due.length > 0) logger.info(someOf([...begun]), 'repeating messages after late attempts');
 
   const others = open.filter(({ messageId }) => !begun.has(messageId));
   const now = await read(others, context);

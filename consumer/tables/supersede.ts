@@ -3,10 +3,9 @@ import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { groupOfContent, placeInScheduler } from '../../messages/placement.ts';
-import type { KeptMessage } from '../../messages/message.ts';
+import type { KeptMessage, Message } from '../../messages/message.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
-import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
-import type { PublishContext } from '../pipeline/after-settling.ts';
+import { dueOf, type PublishContext } from '../pipeline/after-settling.ts';
 import type { Extension } from '../pipeline/extension.ts';
 import type { Named } from '../pipeline/in-flight.ts';
 import { isSameVersion, type NewerVersion } from '../pipeline/judge.ts';
@@ -15,7 +14,7 @@ import type { OutageHold } from '../outage/hold.ts';
 /** Upper bound on how long a record takes to reach the attempt log, even after a consumer crash, in milliseconds. */
 const MAX_RECORD_DELAY = 10 * 60_000;
 
-type CycleContext = Pick<PublishContext, 'kinds' | 'maxAttemptsOf' | 'publish'> & { ttl: number };
+type CycleContext = Pick<PublishContext, 'kinds' | 'maxAttemptsOf' | 'recordAgain'> & { ttl: number };
 
 /**
  * Supersedes messages with newer versions of their source rows. If the content changed, the message starts a new cycle and waits for its first attempt.
@@ -51,13 +50,13 @@ export async function supersede(
   });
 }
 
-/** Records each message's last attempt before a new cycle overwrites it. Uses the attempt log's queue, so listeners are not notified twice. */
+/** Records each message's last attempt before a new cycle overwrites it. */
 export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: CycleContext): Promise<void> =>
-  recordLastAttempts(
-    messages,
-    { ...context, record: recordInQueue(context.publish, context.ttl) },
-    Math.min(context.ttl, MAX_RECORD_DELAY),
-  );
+  recordLastAttempts(messages, { ...context, record: context.recordAgain }, Math.min(context.ttl, MAX_RECORD_DELAY));
+
+/** Sends the tickets for messages that have begun a new cycle since they were read. The sweeper replaces any that get lost. */
+export const announceNewCycles = (begun: readonly Message[], context: Pick<PublishContext, 'lanes' | 'announce'>) =>
+  context.announce(begun.map((one) => ({ ...dueOf(one, context.lanes), cycle: one.cycle + 1, attempt: 0 })));
 
 /** Records the previous version's last attempt, which may not be logged yet, before settling overwrites its row. */
 export const recordReplacedVersions = (context: Parameters<typeof recordBeforeNewCycle>[1]): Extension => ({

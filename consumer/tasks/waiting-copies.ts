@@ -10,10 +10,9 @@ import { inTransaction, isolateRefused, type Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import { type Kinds, namesOf, type Row } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
-import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
 import { attemptOf } from '../pipeline/handlers.ts';
-import { recordBeforeNewCycle } from '../tables/supersede.ts';
+import { announceNewCycles, recordBeforeNewCycle } from '../tables/supersede.ts';
 
 /** Tracks when table copying last made progress in this consumer. Startup counts as progress. */
 export function createCopyProgress() {
@@ -43,7 +42,7 @@ export type CopyProgress = ReturnType<typeof createCopyProgress>;
 
 const MAX_ATTEMPTS = 100;
 
-interface WaitingCopiesContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'maxAttemptsOf' | 'publish'> {
+interface WaitingCopiesContext extends PublishContext {
   pool: Pool;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
@@ -98,22 +97,8 @@ async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
   while (names.length > 0 && !stop.aborted) {
     const begun = await retryRefused(pool, names, (before) => recordBeforeNewCycle(before, context));
     if (begun.length === 0) return;
-    await publishTickets(context, begun);
+    await announceNewCycles(begun, context);
   }
-}
-
-/** Publishes tickets for each message's next cycle. The sweeper replaces any lost tickets. */
-async function publishTickets(
-  { lanes, trust, publish }: WaitingCopiesContext,
-  begun: readonly Message[],
-): Promise<void> {
-  const due = begun.map(({ messageId: id, cycle, kind }) => ({
-    id,
-    cycle: cycle + 1,
-    attempt: 0,
-    lane: lanes.of(kind),
-  }));
-  await publish(ticketsNow(due, trust.user));
 }
 
 /** Writes copied rows that were waiting for other rows. `isAll`: no waiting message was left unread. `areDead`: all those read were dead. */
@@ -130,7 +115,7 @@ export async function writeWaitingCopies(
     if (stop.aborted) return;
     const begun = await writeAhead(pool, joined(groups), kinds, (before) => recordBeforeNewCycle(before, context));
     written += begun.length;
-    await publishTickets(context, begun);
+    await announceNewCycles(begun, context);
   };
   const writeInOrder = async (attempts: readonly Attempt[]): Promise<void> => {
     const { groups } = await orderCopies(pool, attempts, kinds);

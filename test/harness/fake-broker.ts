@@ -8,9 +8,11 @@ import { createLeaseKeeper } from '../../consumer/scheduler/keeper.ts';
 import { createEvents } from '../../consumer/observers/events.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
 import { createDecide } from '../../consumer/pipeline/outcome.ts';
-import { type PipelineContext, runPipeline } from '../../consumer/pipeline/pipeline.ts';
+import { queueFeed, type QueueOptions } from '../../consumer/broker/feed.ts';
+import { brokerOutlet } from '../../consumer/broker/outlet.ts';
+import { type PipelineContext, runLane } from '../../consumer/lane.ts';
 import { emptyQuarantine } from '../../consumer/quarantine/quarantine.ts';
-import { withoutSuspects } from '../../consumer/broker/suspects.ts';
+import { suspectsIn, withoutSuspects } from '../../consumer/broker/suspects.ts';
 import { createTables } from '../../consumer/tables/tables.ts';
 import { classifyDestinationError } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -21,7 +23,7 @@ import { order } from '../../plugins/orders/kind.ts';
 import type { OrderMessage } from '../../plugins/orders/message.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import { readRecords } from '../../rabbitmq/attempt-records.ts';
-import type { Publication } from '../../rabbitmq/publisher.ts';
+import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import { chooseRetryTransport, readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_EXCHANGE, quarantineQueue, RETRIES_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { deliveryOf } from './deliveries.ts';
@@ -36,6 +38,13 @@ const DELAY = 10;
 
 const logger = pino({ level: 'silent' });
 const metrics = createConsumerMetrics();
+
+/** The broker's outlet, on a `publish` of the test. It drops records. */
+export function outletOn(publish: Publish, kinds: Kinds, delay = DELAY) {
+  const transport = chooseRetryTransport('ttl', [delay], { offersDelayedExchange: false, version: '4.3.0' });
+  const context = { kinds, trust: TRUST, ttl: 3_600_000, maxAttemptsOf: () => MAX_ATTEMPTS, recordListeners: [] };
+  return { ...brokerOutlet(publish, transport, context), tally: () => undefined };
+}
 
 /** Repeats an operation after a deadlock, as a consumer does. */
 const unlessInConflict = async <T>(operation: () => Promise<T>): Promise<T> =>
@@ -107,7 +116,7 @@ export function createFakeBroker(
     };
     const source = from === 'lane' ? queue : quarantine;
     const unacknowledged = new Set<ConsumeMessage>();
-    const subscription: PipelineContext['subscription'] = {
+    const subscription: QueueOptions['subscription'] = {
       next: async (limit) => {
         await new Promise(setImmediate);
         step();
@@ -150,18 +159,14 @@ export function createFakeBroker(
     } as unknown as Pool;
     const lane = lanes.all.get(PRIMARY_LANE) as Lane;
     const context: PipelineContext = {
-      ...{ pool: from === 'lane' ? pool : mortalPool, kinds, lanes, metrics, logger, publish },
+      ...{ pool: from === 'lane' ? pool : mortalPool, kinds, lanes, metrics, logger },
+      ...outletOn(publish, kinds, delay),
       lane,
-      subscription:
-        from === 'lane'
-          ? withoutSuspects(subscription, publish, () => undefined, { lane, trust: TRUST })
-          : subscription,
       tables: createTables({ pool, kinds, lanes, logger }),
       trust: TRUST,
       ttl: 3_600_000,
       decide: createDecide(kinds, () => retryPolicyOf(MAX_ATTEMPTS, `${delay}ms`)),
       maxAttemptsOf: () => MAX_ATTEMPTS,
-      transport: chooseRetryTransport('ttl', [delay], { offersDelayedExchange: false, version: '4.3.0' }),
       hold: async (operation) => {
         step();
         if (isForgetful) await unlessInConflict(operation);
@@ -179,21 +184,25 @@ export function createFakeBroker(
       openSession: () => expect.unreachable('these handlers send no queries'),
       stores: NO_STORES,
       isAnswering: () => Promise.resolve(true),
-      isBlocked: () => false,
+      blockage: () => undefined,
       timeout: 60_000,
-      batchWait: 0,
       batchSize: createBatchSize(20, () => undefined),
       cutOff: cutOff.signal,
-      events: createEvents([], logger, []),
+      events: createEvents([], logger),
       wakeUps: createWakeUps(),
       keeper: createLeaseKeeper({ leaseTime: 600_000, handlerTimeout: 60_000, outageHold: 60_000 }),
-      onQuarantined: () => undefined,
+      workerFor: () => expect.unreachable('no lease expires here'),
       onLimiter: () => undefined,
       onHold: () => undefined,
       onSettled: () => undefined,
     };
     try {
-      await (from === 'lane' ? runPipeline(context) : emptyQuarantine(context));
+      const innocent = withoutSuspects(subscription, publish, () => undefined, context);
+      if (from === 'lane') await runLane(context, queueFeed({ subscription: innocent, batchWait: 0 }));
+      else
+        await emptyQuarantine({ ...context, stop: cutOff.signal }, (worker) =>
+          suspectsIn(subscription, publish, worker),
+        );
       return steps !== Infinity;
     } catch (error) {
       if (!(error instanceof Error) || error.message !== 'killed') throw error;

@@ -1,29 +1,22 @@
-// A long job would occupy the quarantine, and one of its deliveries, for hours. So it stays in its lane, even if it may be crashing consumers.
+// A long job would occupy the quarantine for hours. So it stays in its lane, even if it may be crashing consumers.
 import pLimit from 'p-limit';
-import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
 import { rowsOf } from '../../db/pool.ts';
 import { timeoutOf } from '../../messages/job-options.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import type { Message } from '../../messages/message.ts';
 import { follow, unlessAborted } from '../../runtime/abort.ts';
-import { retry } from '../../runtime/keep-running.ts';
 import type { Extension, RunHandler } from '../pipeline/extension.ts';
 import type { End } from '../pipeline/handlers.ts';
-import type { Held, Leases } from '../scheduler/leases.ts';
-import { type CrashContext, crashed, CRASHES_ALLOWED } from './crashed.ts';
+import type { Held, Leases } from './leases.ts';
+import { type CrashContext, countingCrash, isSuspect } from '../quarantine/suspicion.ts';
 
 /** Kinds whose `timeout` is at most this many milliseconds use the quarantine. */
 const LONGEST_IN_QUARANTINE = 30_000;
-/** A long job also loses its lease when another message crashes the process. That message can do so this often before it is dead-lettered. */
-const SUSPICIOUS_EXPIRIES = 5;
 
 /** All consumers of a process share this limit, because a crash ends them all. */
 const oneAtATime = pLimit(1);
 
-export async function withoutLongJobs(
-  suspects: Held[],
-  { kinds, pool, hold }: Omit<CrashContext, 'decide'>,
-): Promise<Held[]> {
+export async function withoutLongJobs(suspects: Held[], { kinds, pool, hold }: CrashContext): Promise<Held[]> {
   if (suspects.length === 0) return suspects;
   const long = [...kinds.values()].filter((kind) => (timeoutOf(kind) ?? 0) > LONGEST_IN_QUARANTINE).flatMap(namesOf);
   if (long.length === 0) return suspects;
@@ -33,11 +26,7 @@ export async function withoutLongJobs(
 }
 
 /** Runs suspected long jobs one at a time, and counts their crashes as the quarantine does. */
-export function countCrashesOfLongJobs(
-  context: CrashContext & { cutOff: AbortSignal },
-  leases: Pick<Leases, 'get'>,
-): Extension {
-  const { pool, hold, cutOff } = context;
+export function countCrashesOfLongJobs(context: CrashContext, leases: Pick<Leases, 'get'>): Extension {
   /** A turn lasts until the attempt is settled, so that the next suspect cannot crash the process before that. */
   const turns = new Map<string, Promise<() => void>>();
   function endTurn(messageId: string): void {
@@ -46,24 +35,19 @@ export function countCrashesOfLongJobs(
   }
 
   async function run(message: Message, lease: Held, next: RunHandler): Promise<End> {
-    const { signal, release } = follow(cutOff, lease.lost.signal);
+    const { signal, release } = follow(context.cutOff, lease.lost.signal);
     const turn = new Promise<() => void>((begin) => void oneAtATime(() => new Promise<void>(begin)));
     turns.set(message.messageId, turn);
-    let crashes: number | undefined;
     let end: End;
     try {
       if (await unlessAborted(turn, signal).catch(() => undefined))
-        crashes = await hold(() => expectCrash(pool, message));
-      if (crashes !== undefined && !signal.aborted)
-        end = crashes < CRASHES_ALLOWED ? await next(message) : await crashed(message, crashes, context);
+        end = await countingCrash(message, context, (instead) =>
+          signal.aborted ? undefined : (instead ?? next)(message),
+        );
       return end;
     } finally {
       release();
-      if (!end || 'unavailable' in end) {
-        const how = { stop: cutOff, onFailure: () => undefined };
-        if (crashes !== undefined) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
-        endTurn(message.messageId);
-      }
+      if (!end || 'unavailable' in end) endTurn(message.messageId);
     }
   }
   return {
@@ -74,7 +58,7 @@ export function countCrashesOfLongJobs(
     close: () => [...turns.keys()].forEach(endTurn),
     aroundHandler: (next) => (message) => {
       const lease = message.placement && leases.get(message.messageId);
-      return lease && lease.expiries >= SUSPICIOUS_EXPIRIES ? run(message, lease, next) : next(message);
+      return lease && isSuspect(lease.expiries, true) ? run(message, lease, next) : next(message);
     },
   };
 }

@@ -1,0 +1,125 @@
+import type { Lane } from '../../messages/lanes.ts';
+import type { Attempt, Message } from '../../messages/message.ts';
+import { nextStep } from '../../messages/steps.ts';
+import { DestinationOutageError } from '../outage/hold.ts';
+import { addNeighbor } from '../quarantine/isolation.ts';
+import type { Activities } from './activities.ts';
+import type { Attempts, AttemptsContext, InTurn } from './attempt.ts';
+import type { BatchSize } from './batch-size.ts';
+import { createCommits } from './commits.ts';
+import { idOf } from './feed.ts';
+import type { End } from './handlers.ts';
+import type { InFlight } from './in-flight.ts';
+import { createLimiter, type Hold } from './limiter.ts';
+import type { NextSteps } from './verdicts.ts';
+
+export interface RunnerContext extends AttemptsContext {
+  lane: Lane;
+  batchSize: BatchSize;
+  /** Why `announce` would have to wait now, if it would. */
+  blockage: () => 'alarm' | 'disconnected' | undefined;
+  onHold: (hold: Hold | undefined) => void;
+  /** Called once a batch has been settled, published and acknowledged. */
+  onSettled: () => void;
+}
+
+type Parts = Pick<NextSteps, 'done' | 'again'> & {
+  inFlight: InFlight;
+  activities: Activities;
+  attempts: () => Attempts;
+};
+
+/** Runs the messages in a lane's limiter, and settles their attempts in batches as they finish, so a slow handler only delays its own message. */
+export function createRunner(context: RunnerContext, { inFlight, activities, attempts, done, again }: Parts) {
+  const { lane, lanes, kinds, batchSize, blockage, metrics, onHold } = context;
+  const { feedOf, isReturned } = inFlight;
+  const hasTimeouts = [...lanes.all.values()].some((one) => one.hasTimeouts);
+  const handlerOf = ({ kind, progress }: Message) =>
+    `${kind} ${nextStep(kinds.get(kind)?.steps ?? [], progress?.results ?? {}) ?? ''}`;
+  const isRationed = (message: Message) => feedOf(message)?.isRationed === true;
+  const limiter = createLimiter<Message>({ lane, start, handlerOf, bytesOf, isRationed, onHold });
+  context.cutOff.addEventListener('abort', () => limiter.close());
+  /** Process one batch at a time during ramp-up, and while nothing can be announced. */
+  const isCareful = () => blockage() !== undefined || batchSize.isRising();
+  const commits = createCommits({
+    conclude,
+    limit: batchSize.limit,
+    isCareful,
+    isDisconnected: () => blockage() === 'disconnected',
+    // If a kind upserts by key, batches must commit in order, or an older batch could overwrite a newer row with the same key.
+    isSerial: [...kinds.values()].some(({ name, key }) => key && lanes.of(name) === lane.name),
+    activities,
+  });
+
+  function start(message: Message): void {
+    if (isReturned(message.messageId)) {
+      drop(message);
+      return;
+    }
+    inFlight.noteRunning(message.messageId, message);
+    const running = attempts().run(message, onEnd);
+    if (running instanceof Promise)
+      activities.run(hasTimeouts ? running.catch((error: unknown) => runAgain(message, error)) : running);
+  }
+
+  function drop(message: Message): void {
+    done([message.messageId]);
+    limiter.dropped(message);
+  }
+
+  /** Repeats an attempt that an outage has broken off. Ending the session would do that too, but would interrupt all long jobs. */
+  function runAgain(message: Message, error: unknown): void {
+    if (!(error instanceof DestinationOutageError) || kinds.get(message.kind)?.onDelete) throw error;
+    onEnd(message, undefined);
+  }
+
+  function onEnd(message: Message, end: End): void {
+    if (end === undefined) {
+      feedOf(message)?.giveBack(message);
+      limiter.dropped(message);
+    } else if ('unavailable' in end) {
+      inFlight.noteRunning(message.messageId, undefined);
+      if (end.holdsGroup) drop(message);
+      else if (limiter.unavailable(message, end.unavailable) === 'released') feedOf(message)?.retryLater([message]);
+    } else {
+      // Queue this attempt first to preserve order, because `limiter.ended` may run the next handler synchronously.
+      commits.add(end);
+      const overrun = attempts().overrunOf(end.message);
+      if (overrun) void overrun.then(() => limiter.ended(message));
+      else limiter.ended(message);
+      commits.schedule();
+    }
+  }
+
+  function conclude(batch: readonly Attempt[], inTurn: InTurn): Promise<void> {
+    const endTimer = metrics.batchDuration.startTimer();
+    const endBatch = batchSize.begin();
+    const bytes = batch.reduce((sum, { message }) => sum + bytesOf(message), 0);
+    const concluding = attempts().conclude(batch, inTurn, inFlight.forget);
+    return concluding.then(async ({ settled, others }) => {
+      if (bytes > 0) limiter.free(bytes);
+      done(settled);
+      if (others.length > 0) await again(others);
+      endTimer();
+      context.onSettled();
+      endBatch();
+    });
+  }
+
+  return {
+    limiter,
+    isIdle: commits.isIdle,
+    ready: () => activities.until(() => !isCareful() || commits.isIdle()),
+    dropReturned: (): void => {
+      done(limiter.takeBack(new Set(limiter.waiting().filter(({ messageId }) => isReturned(messageId)))).map(idOf));
+      commits.schedule();
+    },
+    close: addNeighbor({
+      suspend: limiter.suspend,
+      // Waiting for long jobs would only stall the other lanes.
+      isQuiet: () => limiter.running() === attempts().countSteadyJobs() && commits.isIdle(),
+    }),
+  };
+}
+
+const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
