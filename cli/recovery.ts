@@ -29,6 +29,18 @@ recovery
   });
 
 recovery
+  .command('forget-broker')
+  .description(
+    'allows broker: false although the broker cannot be asked, and gives up the messages that are only in it',
+  )
+  .action(async () => {
+    const { leaveBroker } = await import('../db/destination/recovery/leave-broker.ts');
+    const { pool, logger } = await openDestination();
+    await leaveBroker(pool, () => Promise.resolve(undefined), logger).finally(() => pool.end());
+    print('This database is not tied to a broker. Send the messages again that were only in its queues.');
+  });
+
+recovery
   .command('done')
   .description('ends the report that a server has lost data, once you have sent the messages again')
   .action(async () => {

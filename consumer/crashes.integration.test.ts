@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
+import { deskOver } from '../apis/web/transport/broker.ts';
 import { createWebMetrics } from '../apis/web/metrics.ts';
 import { startWorker } from '../apis/web/dead-letters/worker.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
@@ -107,15 +108,18 @@ test('every attempt of every cycle is recorded when operators redrive messages w
     kinds,
     lanes: lanesOf(kinds),
     metrics: createWebMetrics(new Registry(), kinds),
-    broker: {
-      publishAll: async (publications) => {
-        for (const publication of publications) {
-          await new Promise(setImmediate);
-          broker.publish(publication);
-        }
+    transport: deskOver(
+      {
+        publishAll: async (publications) => {
+          for (const publication of publications) {
+            await new Promise(setImmediate);
+            broker.publish(publication);
+          }
+        },
+        purge: () => Promise.resolve(),
       },
-      purge: () => Promise.resolve(),
-    },
+      { kinds, attemptLogTtl: 3_600_000 },
+    ),
   });
   const messages = Array.from({ length: 30 }, () => orderMessage({ times: 9 }));
   const ids = messages.map(({ message_id }) => message_id);

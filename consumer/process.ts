@@ -3,13 +3,15 @@ import { consumerShares, isLogInDestination } from '../db/destination/budgets.ts
 import { checkStores } from '../db/check-stores.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
+import { createJoin } from '../db/destination/recovery/leave-broker.ts';
 import { writeReport } from '../db/destination/status/reports.ts';
-import type { Kinds } from '../messages/message-kind.ts';
+import { hasBroker, type Kinds } from '../messages/message-kind.ts';
 import type { Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { CONSUMER } from '../messages/record.ts';
 import type { Services } from '../messages/services.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
+import { formerBroker } from '../rabbitmq/former-broker.ts';
 import { startReporting } from '../rabbitmq/reports.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { INSPECTOR_WARNING, isInspectorOpen } from '../runtime/debugger.ts';
@@ -124,6 +126,9 @@ export function consumerService(
     closers.push('attempt log', () => attemptLog.close());
     await checkStores(destinationUrl, attemptLog, logger, shares.own);
 
+    const leaves = hasBroker(kinds) ? undefined : formerBroker(rabbitmq, configuration.isBrokerPrivate);
+    const join = createJoin({ ...configuration, role: 'consumer', pool, leaves }, host);
+
     const parts = await Promise.all(pluginsOf(kinds).flatMap(({ consumer }) => consumer?.() ?? []));
     let laneState: Record<'outage' | 'blocked', string | undefined> = { outage: state, blocked: undefined };
     const partStates = new Map<number, string | undefined>();
@@ -154,6 +159,7 @@ export function consumerService(
       consumeWhilePossible({
         ...{ ...setup, services, around, attached, sources, pool, shares, metrics, activity, logger, isEmbedded },
         openCarrier: (session, ofSession) => joinBroker({ ...session, recordListeners, onPaired }, ofSession),
+        join,
         // Tracing starts after the services, because they may register the application's SDK.
         tracing: await openTracing('consumer', env, { ...host, closers: ofTracing }),
         // An application may run several consumers in one process.

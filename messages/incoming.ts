@@ -18,7 +18,7 @@ import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './message-kind.ts';
 import type { Lanes } from './lanes.ts';
 import { timeOf } from './later.ts';
-import { placementOf, usesScheduler } from './placement.ts';
+import { placementOf, placeUnreadable, usesScheduler } from './placement.ts';
 import { type Arrived, type Dead, newMessage } from './message.ts';
 import { idOfReceived, writeEnvelope } from './outgoing.ts';
 import type { Metadata, Received } from './received.ts';
@@ -115,14 +115,14 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
 
 /**
  * Like `receivedMessageOf`, but if the kind uses the scheduler, also validates the data and determines the message's group and due time.
- * Invalid messages bypass the scheduler, so they cannot block a group.
+ * Invalid messages get no group, so they cannot block one.
  */
 export function placedMessageOf(incoming: Incoming, lanes: Lanes): ReceivedMessage {
   const { kind } = incoming;
   const received = receivedMessageOf(incoming);
   if (received.isIgnored || received.dead || !(kind.later !== undefined || usesScheduler(kind, lanes))) return received;
   const content = contentOf(newMessage(received), new Map([[kind.name, kind]]));
-  if (!('message' in content)) return received;
+  if (!('message' in content)) return { ...received, placement: placeUnreadable(kind.name, lanes) };
   try {
     return { ...received, placement: placementOf(content, lanes, timeByKind(kind, content.message)) };
   } catch (error) {

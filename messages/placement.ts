@@ -106,6 +106,10 @@ export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, a
   ...(at && { at }),
 });
 
+/** A message that is invalid or of an unknown kind needs the scheduler only if nothing else can deliver it. */
+export const placeUnreadable = (kind: string, lanes: Lanes): Placement | undefined =>
+  lanes.schedulesAll ? { lane: lanes.of(kind), group: NO_GROUP } : undefined;
+
 /** Whether all readable messages of a kind use the scheduler. */
 export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   if (lanes.schedulesAll) return true;

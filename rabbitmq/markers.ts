@@ -40,6 +40,7 @@ export function markersOf(connection: BrokerConnection) {
     prefix: connection.prefix,
     compare: (id: string) => declare(id, 'checkExchange'),
     replace: async (id: string): Promise<boolean> => (await declare(id, 'deleteExchange')) !== 'forbidden',
+    remove: () => ask((channel) => channel.deleteExchange(name)),
     async hasConsumers(): Promise<boolean> {
       const queue = await ask((channel) => channel.checkQueue(realName(connection, PRIMARY_QUEUE)));
       return typeof queue === 'object' && queue.consumerCount > 0;

@@ -32,9 +32,11 @@ interface Options {
   routes: readonly SendReport[];
 }
 
+export const processName = (role: string): string =>
+  `${role} on ${hostname()}:${process.pid}`.replaceAll(/[^\w .:-]/g, '_').slice(0, 200);
+
 export function createReporter({ role, notReady, routes }: Options) {
-  const name = `${role} on ${hostname()}:${process.pid}`.replaceAll(/[^\w .:-]/g, '_').slice(0, 200);
-  const identity = { id: randomUUID(), process: name };
+  const identity = { id: randomUUID(), process: processName(role) };
   const used = new Set<SendReport>();
   const busy = new Set<SendReport>();
   let failing: { since: string; checks: number; whileStarting: string | undefined } | undefined;

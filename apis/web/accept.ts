@@ -14,13 +14,13 @@ import {
 } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
-import { isScheduled, placementOf, usesScheduler } from '../../messages/placement.ts';
+import { isScheduled, placementOf, placeUnreadable, usesScheduler } from '../../messages/placement.ts';
 import { roundFractions } from '../../messages/numbers.ts';
 import { envelopeOf, HTTP_SOURCE, idOfRequest } from '../../messages/outgoing.ts';
 import { ordinaryRouteOf } from '../../messages/plugin.ts';
 import { retentionOf } from '../../messages/retention.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
-import { type Due, ticketsNow } from '../../rabbitmq/tickets.ts';
+import type { Due } from '../../rabbitmq/tickets.ts';
 import { limitOf } from '../../runtime/client-errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { warnOfIgnored } from '../../runtime/options.ts';
@@ -30,7 +30,7 @@ import { publicPathOf } from '../http/base-path.ts';
 import { ApiError, compileValidator, errorAnswers, invalidRequest } from '../http/errors.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { Services } from './services.ts';
-import type { DeskBroker } from './dead-letters/worker.ts';
+import type { Transport } from './transport/transport.ts';
 import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
 
@@ -89,7 +89,8 @@ function createAccept(services: Services): Accept {
     const data = (await complete?.()) ?? given;
     const completed = complete ? bodyWith(data) : requested;
     const content = () => readContent(kind.name, parseBody(completed(requestId)), kinds);
-    const placement = at !== undefined || usesScheduler(kind, lanes) ? placementOf(content(), lanes, at) : undefined;
+    const isPlaced = at !== undefined || usesScheduler(kind, lanes);
+    const placement = isPlaced ? (placementOf(content(), lanes, at) ?? placeUnreadable(kind.name, lanes)) : undefined;
     const hasFailed = kind.http?.hasFailed;
     const span = traceRequest(request, reply, kind, services);
     const accepted = await onDestination(() =>
@@ -302,8 +303,8 @@ export function traceRequest(
   return span;
 }
 
-/** Publishes tickets for new messages in the background. If a ticket is lost, the sweeper finds its message. */
-export function createTickets(broker: Pick<DeskBroker, 'publishAll'>, lanes: Lanes, logger: Logger) {
+/** Announces new messages in the background. If a ticket is lost, the sweeper finds its message. */
+export function createTickets(announce: Transport['announce'], lanes: Lanes, logger: Logger) {
   const waiting: Due[] = [];
   let sending: Promise<void> | undefined;
   const sendAll = async () => {
@@ -311,7 +312,7 @@ export function createTickets(broker: Pick<DeskBroker, 'publishAll'>, lanes: Lan
     await new Promise(setImmediate);
     while (waiting.length > 0) {
       const due = waiting.splice(0);
-      await broker.publishAll(ticketsNow(due)).catch((err: unknown) => {
+      await announce(due).catch((err: unknown) => {
         logger.warn({ err, messages: due.length }, 'publishing tickets failed; the sweeper will find the messages');
       });
     }

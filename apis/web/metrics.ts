@@ -25,7 +25,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
       'Connections refused because of the client limit, and invalid frames.',
       'why',
     ),
-    attempts: counter('storefront_attempts_total', 'Attempts received from the broker.'),
+    attempts: counter('storefront_attempts_total', 'Attempts that the live feed has received.'),
     unreadable: counter(
       'storefront_unreadable_messages_total',
       'Messages from exchange attempts that could not be parsed.',

@@ -9,17 +9,16 @@ import type { Name } from '../../rabbitmq/topology.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
-import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
-import { checkPairing, WrongBrokerError } from '../../db/destination/recovery/pairing.ts';
+import { WrongPrefixError } from '../../db/destination/prefix.ts';
+import { BrokerInUseError, createJoin } from '../../db/destination/recovery/leave-broker.ts';
 import { createUserSessions } from '../../db/destination/access/user-sessions.ts';
 import type { ConfiguredChannel } from '../../messages/channels.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
+import { hasBroker, type Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
 import { checkRetention } from '../../messages/retention.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
-import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
-import { withMarkers } from '../../rabbitmq/markers.ts';
+import { formerBroker } from '../../rabbitmq/former-broker.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { PRIVATE_BROKER_VARIABLE } from '../../runtime/data-folder.ts';
@@ -46,7 +45,6 @@ import { extraRowsTask } from './balance/extra-rows.ts';
 import { readWebConfiguration } from './configuration.ts';
 import { erasuresTask } from './erasure/cleaner.ts';
 import { cleanFeed } from './erasure/feed.ts';
-import { listenToAttempts, queueDepthTask } from './feed/attempts.ts';
 import { createFeed } from './feed/feed.ts';
 import { createFeedClients, feedTasks } from './feed/socket.ts';
 import type { Authenticator } from './access/actor.ts';
@@ -56,15 +54,14 @@ import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
 import { createHealth } from './status/facts.ts';
 import { createMonitor } from './status/monitor.ts';
-import { createQueueDepths } from './queue-depths.ts';
-import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
+import { startWorker } from './dead-letters/worker.ts';
 import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
+import { brokerTransport } from './transport/broker.ts';
+import { postgresTransport } from './transport/postgres.ts';
 
 /** Statement timeout for HTTP requests, in milliseconds. */
 const STATEMENT_TIMEOUT = 5_000;
-/** How long the start waits for the broker to say whose it is, in milliseconds. */
-const PAIRING_TIMEOUT = 2_000;
 
 /** The config options that the web process needs in addition to the kinds. */
 interface WebConfig {
@@ -150,19 +147,24 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
 
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
-    const queues = createQueueDepths(rabbitmq, pool);
     const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
+    const isPrivate = Boolean(env[PRIVATE_BROKER_VARIABLE]);
+    const parts = { ...configuration, pool, kinds, lanes, attemptLog, readSchedulerCounts, isPrivate };
+    const { transport, ...route } = hasBroker(kinds)
+      ? { transport: brokerTransport(parts, host), rabbitmq, leaves: undefined }
+      : { transport: postgresTransport(parts), rabbitmq: undefined, leaves: formerBroker(rabbitmq, isPrivate) };
+    const { queues } = transport;
+    const join = createJoin({ ...configuration, ...route, role: 'web', pool: operatorPool }, host);
     // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
     let notReady: string | undefined = 'the totals have not been read yet';
-    const monitor = createMonitor({ pool: operatorPool, queues, lanes, rabbitmq, notReady: () => notReady }, host);
+    const monitor = createMonitor({ pool: operatorPool, queues, lanes, ...route, notReady: () => notReady }, host);
     const readers = { pool, deskPool, queues, readSchedulerCounts, monitor };
     const services = { ...configuration, ...readers, env, kinds, sources, lanes, metrics, logger };
     const health = await createHealth(services);
-    const broker = createDeskBroker(rabbitmq, lanes, logger);
-    const tickets = createTickets(broker, lanes, logger);
-    closers.push('the broker', async () => {
+    const tickets = createTickets(transport.announce, lanes, logger);
+    closers.push('the transport', async () => {
       await inTime(tickets.close(), stopTimeout / 4);
-      await broker.close();
+      await transport.close?.();
     });
     const app = await createApp({
       ...services,
@@ -171,7 +173,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       attemptLog,
       feed,
       clients,
-      record: recordInQueue(broker.publishAll, attemptLogTtl),
+      record: transport.record,
       tickets,
       registry,
       tracing,
@@ -192,13 +194,6 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const tasks = createTasks(logger);
     const { isIdle, noteActivity } = watchActivity(app, clients.count);
     const shared = { kinds, feed, metrics, stop: tasks.signal, logger };
-    /** Other errors are ignored, because a web process has to start while the broker is down. */
-    const refuseWrongBroker = () =>
-      withMarkers(rabbitmq, (markers) => checkPairing(operatorPool, markers)).catch((error: unknown) => {
-        if (!(error instanceof WrongBrokerError)) return;
-        host.fail(error);
-        throw error;
-      });
     const totals = await feedTotalsTask({
       ...shared,
       url: destinationUrl,
@@ -206,11 +201,11 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       pool: countingPool,
       share: shares.totals,
       prepare: async () => {
-        await registerPrefix(pool, configuration.prefixes).catch((error: unknown) => {
-          if (error instanceof WrongPrefixError) host.fail(error);
+        await join().catch((error: unknown) => {
+          if (error instanceof WrongPrefixError || error instanceof BrokerInUseError) host.fail(error);
           throw error;
         });
-        if (!env[PRIVATE_BROKER_VARIABLE]) await inTime(refuseWrongBroker(), responseTimeout(PAIRING_TIMEOUT));
+        await transport.approve?.();
         if (!mount) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
       },
       onState: (reason) => {
@@ -219,28 +214,21 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       },
     });
     const showsFailures = login.reading !== 'login';
-    const listening = listenToAttempts({
-      ...shared,
-      rabbitmq,
-      queues,
-      showsFailures,
-      onAttempts: noteActivity,
-      onConnection: monitor.onConnection,
-    });
-    const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger, isIdle });
+    const audience = { ...shared, showsFailures, isIdle, onAttempts: noteActivity, onConnection: monitor.onConnection };
+    const listening = transport.follow(audience, tasks);
+    const desk = startWorker({ ...configuration, ...shared, lanes, pool: operatorPool, transport, isIdle });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
     const { sourceApis, verifyInterval } = configuration;
     const comparing = { ...shared, pool: verifyPool, readQueue: (queue: Name) => queues.readQueue(queue) };
     closers.push('the tasks and the feed', () => Promise.all([tasks.stop(), listening]));
     tasks.start(
       { ...totals, isIdle },
-      { ...queueDepthTask(feed, queues), isIdle },
       monitor.task,
       ...feedTasks(feed, clients),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       ...sourceApis.map((api) => spotCheckTask(api, comparing)),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
-      { ...erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }), isIdle },
+      { ...erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq, transport }), isIdle },
       { name: 'erasures in the feed', interval: 2_000, maxBackoff: 5_000, runOnce: () => cleanFeed(pool, feed) },
       // A table created at runtime may match a table name pattern in the config, so keep looking for such tables and add their kinds.
       {

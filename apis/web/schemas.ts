@@ -126,3 +126,9 @@ export function shown(value: unknown): unknown {
 
 /** Response schema for file downloads. */
 export const Binary = Type.Unsafe<Buffer>({ type: 'string', format: 'binary' });
+
+export const NoBroker = Type.Optional(
+  Type.Boolean({
+    description: 'False if the config has `broker: false`. There are no queues then, and their depths are 0.',
+  }),
+);

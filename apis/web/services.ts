@@ -21,6 +21,8 @@ export interface Monitored {
   unwritable?: string | undefined;
   /** Why the broker blocks publishing. */
   alarm?: string | undefined;
+  /** Names the processes that lack the broker that the destination uses. */
+  disagreement?: string | undefined;
   reports: readonly ProcessReport[];
   /** Undefined if the search for them keeps failing. */
   standstills: readonly Standstill[] | undefined;
@@ -43,14 +45,15 @@ export interface Services {
   logger: Logger;
   /** Undefined if tracing is off. */
   tracing?: Tracing | undefined;
-  queues: Omit<QueueDepths, 'onConnection'>;
+  /** Responses include `note` beside their depths. */
+  queues: Omit<QueueDepths, 'onConnection'> & { note?: { broker: false } };
   /** Counts the messages in the scheduler. With a large backlog, the result is cached for up to 30 seconds. */
   readSchedulerCounts: () => Promise<SchedulerCounts>;
   /** `probeWrites` resolves with the reason why the destination takes no writes, if any. */
   monitor: { read: () => Promise<Monitored>; probeWrites: () => Promise<string | undefined> };
   /** Persists attempt records. */
   record: RecordContext['record'];
-  /** Publishes tickets for new messages in the background. */
+  /** Announces new messages in the background. */
   tickets: { send(messageId: string, kind: string): void };
   /** Request deduplication windows, in milliseconds. Requests are matched by idempotency key (`keyTtl`), or by body if there is no key (`bodyTtl`). */
   repeats: { keyTtl: number; bodyTtl: number };

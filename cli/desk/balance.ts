@@ -75,7 +75,7 @@ function tableOf(all: readonly Exclude<keyof Row, 'source'>[], rows: readonly Ro
   return [...inColumns([['source', ...columns.map((column) => column.replace('_', ' '))], ...cells]), ''];
 }
 
-export function balanceTable({ sources, unknown, queues }: Balance): string {
+export function balanceTable({ sources, unknown, queues, broker }: Balance): string {
   const received = sources.flatMap(receivedRow);
   const rows = sources.flatMap(({ received: counts, ...source }) =>
     counts ? [] : { ...source, source: titleOfSource(source.source) },
@@ -89,8 +89,10 @@ export function balanceTable({ sources, unknown, queues }: Balance): string {
       return types.length > 0 ? `${source} has ignored: ${types.join(', ')}` : [];
     }),
     `dead letters without a known source: ${unknown.dead} dead, ${unknown.discarded} discarded`,
-    `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
-      `retries: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,
+    broker === false
+      ? `waiting or running: ${queues.retries}`
+      : `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
+        `retries: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,
     ...sources.flatMap(({ source, verified = [] }) =>
       verified.map(
         ({ at, result, ...one }) =>

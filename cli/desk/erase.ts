@@ -86,14 +86,14 @@ async function waitForStores({ web, watch, progress }: Terminal, id: number): Pr
   const goesOn = 'The web processes keep at it. Repeat the command to check.';
   const last = await watch(
     () => {
-      progress.show('cleaning the attempt log and the queues');
+      progress.show('cleaning the attempt log and any queues');
       return web.get<ErasureProgress>(`/v0/erasures/${id}`);
     },
     ({ pending, problem }) => pending === 0 || problem !== null,
     `The destination is erased, but the other stores may not be. ${goesOn}`,
   );
   if (last?.pending === 0) return undefined;
-  return `${last?.problem ?? 'The attempt log and the queues are not cleaned yet'}. ${goesOn}`;
+  return `${last?.problem ?? 'The cleanup has not finished yet'}. ${goesOn}`;
 }
 
 const listOf = (ids: readonly string[]): string =>
@@ -115,12 +115,12 @@ function linesOf(report: Report, width: number): string[] {
       ...wrap(`No such message in the destination. Check what you have entered. ${missing}`, width),
       ...paragraph(
         report.id !== null,
-        'If the attempt log, the queues, the feed or the log files still had its content, that was erased all the same.',
+        'If the attempt log, a queue, the feed or the log files still had its content, that was erased all the same.',
       ),
     ];
   const what = counted(messages.length, 'message');
   const done =
-    problems.length > 0 ? ' from the destination' : ' from the destination, the attempt log, the queues and the feed';
+    problems.length > 0 ? ' from the destination' : ' from the destination, the attempt log, the feed and any queues';
   return [
     ...wrap(
       isDryRun ? `Would erase the content of ${what}. Nothing was changed.` : `Erased the content of ${what}${done}.`,

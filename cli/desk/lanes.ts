@@ -21,10 +21,12 @@ function stateOf(lane: Lane): string {
   return states.join(', ') || 'open';
 }
 
+const hasQueue = ({ broker }: Lane) => broker !== false;
+
 export const LANE_COLUMNS: Column<Lane>[] = [
   { title: 'lane', of: ({ name }) => name },
-  { title: 'queued', of: ({ ready }) => ready, isRight: true },
-  { title: 'unacked', of: ({ unacknowledged }) => unacknowledged, isRight: true },
+  { title: 'queued', of: ({ ready }) => ready, isRight: true, appliesTo: hasQueue },
+  { title: 'unacked', of: ({ unacknowledged }) => unacknowledged, isRight: true, appliesTo: hasQueue },
   { title: 'running', of: ({ line }) => line?.running, isOptional: true },
   { title: 'in scheduler', of: ({ line }) => line?.backlog, isOptional: true },
   { title: 'blocked', of: ({ line }) => line?.blocked, isOptional: true },

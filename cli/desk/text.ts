@@ -85,6 +85,8 @@ export interface Column<Row> {
   isRight?: boolean;
   /** Hides the column if every value is empty or 0. */
   isOptional?: boolean;
+  /** Hides the column unless it applies to a row. */
+  appliesTo?: (row: Row) => boolean;
   /** Marks a trailing column as long text. The text is wrapped, or moved below the row if space is tight. */
   isText?: boolean;
 }
@@ -96,6 +98,7 @@ const NARROWEST = 40;
 export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], width: number): string[] {
   if (rows.length === 0) return [];
   const columns = all
+    .filter(({ appliesTo }) => !appliesTo || rows.some(appliesTo))
     .filter(({ of, isOptional }) => !isOptional || rows.some((row) => of(row)))
     .map(({ title, of, isRight = false, isText = false }) => {
       const values = rows.map(of);

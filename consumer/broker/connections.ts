@@ -1,5 +1,6 @@
 import { once, setMaxListeners } from 'node:events';
 import type { ConsumeMessage } from 'amqplib';
+import { registerPrefix } from '../../db/destination/prefix.ts';
 import { pair } from '../../db/destination/recovery/pairing.ts';
 import { MAX_IN_LIST } from '../../messages/body.ts';
 import { type Lane, laneOf, PRIMARY_LANE } from '../../messages/lanes.ts';
@@ -64,6 +65,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
   try {
     const broker = await openBroker({ ...context, approve, lanes: { ...lanes, all } }, closers);
     watch(broker.publishing);
+    await registerPrefix(context.pool, configuration.prefixes);
     const advice = await adviseOnTimeout(
       configuration.rabbitmq.replication.management,
       realName(broker.publishing, PRIMARY_QUEUE),

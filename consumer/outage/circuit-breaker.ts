@@ -1,4 +1,3 @@
-import { registerPrefix } from '../../db/destination/prefix.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import { probeDestination } from '../../db/destination/probes.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
@@ -68,7 +67,7 @@ export function consumeWhilePossible(
       const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
       await prepareDestination(configuration.destinationUrl, working, logger, migrates, context.shares.own);
       await probeDestination(pool);
-      await registerPrefix(pool, configuration.prefixes);
+      await context.join(configuration.lanes.length > 0 ? configuration.lanes : [...lanes.all.keys()]);
       await tables.check(served, context.attached);
       await rules.register();
       prefix = '';

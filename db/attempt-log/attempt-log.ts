@@ -6,8 +6,8 @@ export interface AttemptLog {
   readonly store: string;
   /** Rejects with a `CodedError` if the log's format requires a newer release. Read-only. */
   check(): Promise<void>;
-  /** Creates missing tables and indexes, and applies a changed TTL. */
-  prepare(): Promise<void>;
+  /** Creates missing tables and indexes, and applies a changed TTL. With `expires: false`, PostgreSQL's log leaves expiry to other processes. */
+  prepare(options?: { expires: boolean }): Promise<void>;
   /**
    * Writes records, ignoring duplicate keys. Resolves with any records that the store permanently refused. On failure, some records may
    * still have been written. If the records are already serialized, pass their JSON as `texts`.
@@ -17,7 +17,18 @@ export interface AttemptLog {
   attemptsOf(messageId: string): Promise<AttemptRecord[]>;
   /** Replaces each of these messages' records with the result of `change`. Return the same object from `change` to skip a record. */
   rewrite(messageIds: readonly string[], change: (record: AttemptRecord) => AttemptRecord): Promise<void>;
+  /** Reads what was written since the call that returned `cursor`. The first call only returns a cursor. MongoDB cannot do this. */
+  readSince?(cursor: LogCursor | undefined, limit: number): Promise<NewRecords>;
   close(): Promise<void>;
+}
+
+export type LogCursor = Record<'snapshot' | 'at', string>;
+
+export interface NewRecords {
+  cursor: LogCursor | undefined;
+  count: number;
+  /** A random sample if `count` exceeds the limit. */
+  records: AttemptRecord[];
 }
 
 export interface RefusedRecord {

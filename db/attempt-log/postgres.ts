@@ -27,6 +27,7 @@ import {
 } from '../pool.ts';
 import { runTogether } from '../together.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
+import { readSince, REWRITTEN } from './follow.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
 
@@ -79,10 +80,10 @@ export function createPostgresAttemptLog(
     async check() {
       await withMigrationClient(url, { logger, share }, findSteps);
     },
-    async prepare() {
+    async prepare({ expires } = { expires: true }) {
       await orUnavailable(() => runSteps(url, LOG_STORE, { logger, migrates, share }));
-      if (!isPrepared) tasks.start(expiryTask(pool, ttl));
-      isPrepared = true;
+      if (expires && !isPrepared) tasks.start(expiryTask(pool, ttl));
+      isPrepared ||= expires;
     },
     write: (records, texts) =>
       orUnavailable(async () => {
@@ -107,6 +108,7 @@ export function createPostgresAttemptLog(
       const rows = await orUnavailable(() => rowsOf<{ document: AttemptRecord }>(pool, text, [messageId]));
       return rows.map(({ document }) => document);
     },
+    readSince: (cursor, limit) => orUnavailable(() => readSince(pool, cursor, limit)),
     rewrite: (messageIds, change) => orUnavailable(() => rewrite(pool, messageIds, change)),
     async close() {
       await tasks.stop();
@@ -184,7 +186,7 @@ async function rewrite(pool: Pool, ...[messageIds, change]: Parameters<AttemptLo
   const text = 'select document from ingestion_log.attempts where message_id = any ($1::uuid[])';
   const rows = (await rowsOf<{ document: AttemptRecord }>(pool, text, [messageIds])).flatMap(({ document }) => {
     const record = change(document);
-    return record === document ? [] : { record, document: escapeUnicode(JSON.stringify(record)) };
+    return record === document ? [] : { record, document: REWRITTEN + escapeUnicode(JSON.stringify(record)) };
   });
   for (const part of partsOf(rows.sort(compareKeys)))
     await pool.query(

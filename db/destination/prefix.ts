@@ -1,8 +1,7 @@
 // Stores RABBITMQ_PREFIX in the destination to catch mismatches. A process with a different prefix would be cut off on its own set of queues.
-import type pg from 'pg';
 import { NO_PREFIX } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/errors.ts';
-import { type Pool, rowsOf } from '../pool.ts';
+import { type Database, type Pool, rowsOf } from '../pool.ts';
 
 export interface PrefixSettings {
   prefix: string;
@@ -17,7 +16,7 @@ export class WrongPrefixError extends CodedError {
 }
 
 /** Resolves with undefined if no process has registered a prefix yet. */
-export const readPrefix = async (client: Pool | pg.Client): Promise<string | undefined> =>
+export const readPrefix = async (client: Database): Promise<string | undefined> =>
   (await rowsOf<{ prefix: string }>(client, 'select prefix from ingestion.rabbitmq_prefix'))[0]?.prefix;
 
 export const describePrefix = (prefix: string): string =>

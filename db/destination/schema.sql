@@ -229,6 +229,12 @@ CREATE TABLE ingestion.process_reports (
   CONSTRAINT process_reports_pkey PRIMARY KEY (id)
 );
 
+CREATE TABLE ingestion.processes (
+  id uuid NOT NULL, process text NOT NULL, has_broker boolean NOT NULL, lanes text[] NOT NULL,
+  seen_at timestamp with time zone NOT NULL,
+  CONSTRAINT processes_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.queue_readers (
   source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,
   CONSTRAINT queue_readers_pkey PRIMARY KEY (source)

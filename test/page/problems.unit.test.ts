@@ -36,6 +36,7 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
   broker_unavailable: ['problem', 'broker_unavailable', noBroker],
   broker_blocked: ['problem', 'broker_blocked', { alarm: DETAIL }, noBroker],
   destination_unwritable: ['problem', 'destination_unwritable', { unwritable: DETAIL }],
+  broker_mismatch: ['problem', 'broker_mismatch', { disagreement: 'Finish the deploy.' }],
   data_lost: ['problem', 'data_lost', { losses: [{ server: 'broker', noticedAt: new Date(EARLIER) }] }],
   not_ready: [
     'problem',

@@ -60,7 +60,8 @@ export function createBalanceReader(
     const rows = sumOf(own, 'messages');
     if (rows > 0) sources.set(HTTP_SOURCE, { rows, unpublished: 0, running: false });
     const reads = { totals, received, failedDeletions, verifications, lanes, drift, lines, sources };
-    return balanceOf({ ...reads, queues: { ready, inHand, deadLetters } }, hasSettled, new Date());
+    const balance = balanceOf({ ...reads, queues: { ready, inHand, deadLetters } }, hasSettled, new Date());
+    return { ...balance, ...queues.note };
   }
   return shareReading(read, (took) => SHARED_FOR - took);
 }

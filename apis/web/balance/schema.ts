@@ -2,7 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { SnapshotProgress } from '../../../tables/read/table-state.ts';
 import { TableResult } from '../../../tables/verify/result.ts';
-import { named, nullable, Time } from '../schemas.ts';
+import { named, NoBroker, nullable, Time } from '../schemas.ts';
 import { ReceivedBalance } from './received.ts';
 import { StoppedTable } from './source-apis.ts';
 
@@ -131,6 +131,7 @@ export const Balance = named('Balance', {
     { dead: Type.Integer(), discarded: Type.Integer() },
     { description: 'Dead letters without a known source, such as messages that could not be parsed.' },
   ),
+  broker: NoBroker,
   queues: Type.Object({
     primary_queue: nullable(
       Type.Integer(),

@@ -124,7 +124,7 @@ const editSchema = {
 const rebuildSchema = {
   tags: ['desk'],
   summary: 'Empty dlq_queue and publish all current dead letters to it',
-  response: { 202: Operation },
+  response: { 202: Operation, ...errorAnswers({ 409: 'The config has `broker: false`.' }) },
 };
 
 /** In bytes. Leaves room for a thousand IDs, or for a body with escaped characters. */
@@ -133,8 +133,9 @@ const bodyLimit = 2 * MAX_BODY_BYTES;
 /** Registers the routes that start operations: `POST /v0/dead-letters/redrive`, `discard`, `restore`, `rebuild` and `{message_id}/edit`. */
 export function registerCommands(
   app: HttpServer,
-  { kinds, deskPool: pool, guard, env }: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>,
+  services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'> & { queues?: Partial<Services['queues']> },
 ): void {
+  const { kinds, deskPool: pool, guard, env, queues } = services;
   const onRequest = guard.requireRole('operator');
   const start = (command: Command) =>
     onDestination(async () => {
@@ -168,6 +169,8 @@ export function registerCommands(
   }
 
   app.post('/v0/dead-letters/rebuild', { onRequest, schema: rebuildSchema }, async (request, reply) => {
+    if (queues?.note)
+      throw new ApiError(409, 'NO_BROKER', 'There is no queue to rebuild, because the config has broker: false.');
     const all = { act: 'rebuild', selection: { filter: {} }, comment: null, rate: null, maxDeadShare: null } as const;
     return reply.code(202).send(await start({ ...all, actor: guard.actorOf(request).name }));
   });

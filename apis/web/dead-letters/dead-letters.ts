@@ -13,7 +13,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
-import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
+import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
 import { filterFields, readLetterFilter } from './filter.ts';
@@ -26,6 +26,7 @@ export const LetterSummary = named('LetterSummary', {
   sources: Type.Array(Type.Object({ source: Type.String(), dead: Type.Integer(), discarded: Type.Integer() })),
   kinds: Type.Array(Type.Object({ kind: Type.String(), dead: Type.Integer(), discarded: Type.Integer() })),
   reasons: Type.Array(Type.Object({ reason: Type.String(), dead: Type.Integer() })),
+  broker: NoBroker,
   queue: nullable(
     Type.Integer(),
     'Messages in dlq_queue. It keeps every dead letter since the last rebuild, even those that were redriven. Null if the ' +
@@ -89,7 +90,7 @@ const lettersSchema = {
   response: { 200: LetterPage },
 };
 
-type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'readyIn'> };
+type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'readyIn' | 'note'> };
 
 /** Registers the read-only `/v0/dead-letters` routes, which list, count, group, show and download dead letters. */
 export function registerDeadLetters(app: HttpServer, services: DeadLetterServices): void {
@@ -112,6 +113,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
       sources: groupedBy(counts, ({ source }) => source).map(([source, own]) => ({ source, ...statesOf(own) })),
       kinds: byKind(counts, kinds).map(([kind, own]) => ({ kind, ...statesOf(own) })),
       reasons: byReason.map(([reason, own]) => ({ reason, dead: sumOf(own, 'letters') })),
+      ...queues.note,
       queue: queue ?? null,
     };
   });

@@ -25,7 +25,8 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';
 import type { Guard } from '../access/guard.ts';
 import { createWebMetrics } from '../metrics.ts';
-import { createDeskBroker, type DeskBroker, startWorker } from './worker.ts';
+import { startWorker } from './worker.ts';
+import { createDeskBroker, type DeskBroker, deskOver } from '../transport/broker.ts';
 
 export const silent = pino({ level: 'silent' });
 export const kinds = kindsOf(order);
@@ -94,8 +95,9 @@ export async function createDeskWithLetters(broker: RunningBroker) {
       const metrics = createWebMetrics(createMetricsRegistry(), kinds);
       const broker = createDeskBroker({ ...rabbitmq, url, heartbeat }, lanes, silent);
       brokers.push(broker);
+      const transport = deskOver(broker, { kinds, attemptLogTtl: 600_000 });
       workers.push(
-        startWorker({ kinds, lanes, maxAttempts: 5, attemptLogTtl: 600_000, pool, broker, metrics, logger: silent }),
+        startWorker({ kinds, lanes, maxAttempts: 5, attemptLogTtl: 600_000, pool, transport, metrics, logger: silent }),
       );
     },
     /** Adds dead letters and resolves with their IDs in the order of dead-lettering. */

@@ -3,7 +3,14 @@ import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
-import { groupOfContent, groupOfRuns, isPlacedByData, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
+import {
+  groupOfContent,
+  groupOfRuns,
+  isPlacedByData,
+  NO_GROUP,
+  placeUnreadable,
+  usesScheduler,
+} from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
@@ -37,6 +44,8 @@ export async function placementsOf(
   for (const letter of letters) {
     const { messageId, placement } = letter;
     const kind = kinds.get(letter.kind);
+    const ofUnknown = !kind && !placement && placeUnreadable(letter.kind, lanes);
+    if (ofUnknown) placements.set(messageId, ofUnknown);
     if (!kind || !(placement || usesScheduler(kind, lanes))) continue;
     const bytes = body ?? (isPlacedByData(kind) ? (await withLargeBody(pool, letter)).body() : undefined);
     const placed = placementOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);

@@ -18,23 +18,15 @@ import type { PoolClient } from '../../../db/pool.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';
 import { claimedSource, MAX_KEPT_BYTES, parseBody } from '../../../messages/body.ts';
 import { ownIdsOf } from '../../../messages/content.ts';
-import { type Lanes, PRIMARY_LANE } from '../../../messages/lanes.ts';
-import { expirationOf } from '../../../messages/retention.ts';
+import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
-import { recordInQueue } from '../../../rabbitmq/attempt-records.ts';
-import { type BrokerConnection, BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
-import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
-import { deadLetter } from '../../../rabbitmq/publications.ts';
-import { openPublisher, type Publication } from '../../../rabbitmq/publisher.ts';
-import { reconnecting } from '../../../rabbitmq/reconnect.ts';
-import { ticketsNow } from '../../../rabbitmq/tickets.ts';
-import { DEAD_LETTER_QUEUE, deskTopology, type Name, realName } from '../../../rabbitmq/topology.ts';
+import { BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
 import { pause } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
-import type { Logger } from '../../../runtime/logger.ts';
 import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
+import type { DeskTransport } from '../transport/transport.ts';
 
 /** Each process loads up to `MAX_RUNNING` running operations, and works on `AT_ONCE` of them concurrently. */
 const AT_ONCE = 6;
@@ -51,7 +43,7 @@ interface WorkerContext extends Pick<
   Services,
   'kinds' | 'lanes' | 'pool' | 'maxAttempts' | 'attemptLogTtl' | 'metrics' | 'logger'
 > {
-  broker: Pick<DeskBroker, 'publishAll' | 'purge'>;
+  transport: DeskTransport;
   stop: AbortSignal;
   /** Aborted at the shutdown deadline. */
   cutOff: AbortSignal;
@@ -93,7 +85,7 @@ function operationsTask(context: WorkerContext): Task {
 
 /** Runs an operation for one time slice. If the process crashes, the sweeper publishes the missing tickets. */
 async function workAt(client: PoolClient, id: string, context: WorkerContext): Promise<void> {
-  const { broker, lanes, metrics, stop, cutOff } = context;
+  const { transport, lanes, metrics, stop, cutOff } = context;
   const begunAt = performance.now();
   const isStopped = () => stop.aborted;
   while (!isStopped() && performance.now() - begunAt < TIME_SLICE) {
@@ -107,7 +99,7 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
     }
     try {
       if (act === 'rebuild' && operation.taken === 0) {
-        await broker.purge(DEAD_LETTER_QUEUE);
+        await transport.purgeLetters(client);
         await beginRebuild(client, id);
       }
       const atOnce = rate === null ? STEP : Math.max(1, Math.ceil(rate / BATCHES_PER_SECOND));
@@ -116,7 +108,7 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
         await finishOperation(client, id);
         return;
       }
-      await publishBefore(operation, letters, context);
+      await saveBefore(client, operation, letters, context);
       // An edit may change the source.
       const source = body === null ? undefined : claimedSource(parseBody(body, MAX_KEPT_BYTES));
       const ownIds = ownIdsOf(act === 'redrive' ? letters : [], context.kinds);
@@ -128,7 +120,7 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
           letters.flatMap(({ messageId: id, kind }) => [id, ownIds.get(id)].map((one) => [one, lanes.of(kind)])),
         );
         const due = changed.map((one) => ({ ...one, attempt: 0, lane: laneOf.get(one.id) ?? PRIMARY_LANE }));
-        await broker.publishAll(ticketsNow(due), cutOff);
+        await transport.announce(due, cutOff);
       }
       if (operation.waitsFor !== null) await noteWaiting(client, id, null);
       if (rate !== null) await pause((letters.length * 1_000) / rate, stop);
@@ -140,25 +132,20 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
 }
 
 /**
- * Publishes whatever must be safe in the broker before an operation updates its messages. A redrive overwrites each message's last attempt, so we
- * publish that attempt's record, unless it is too old for the attempt log. For a restore or rebuild, we publish the dead letters themselves.
+ * Saves what must be durable before an operation updates its messages. A redrive overwrites each message's last attempt, so we
+ * record that attempt, unless it is too old for the attempt log. For a restore or rebuild, we publish the dead letters themselves.
  */
-async function publishBefore(
+async function saveBefore(
+  client: PoolClient,
   { act }: Operation,
   letters: readonly TakenLetter[],
-  { kinds, maxAttempts, attemptLogTtl: ttl, broker, cutOff }: WorkerContext,
+  { kinds, maxAttempts, attemptLogTtl: ttl, transport, cutOff }: WorkerContext,
 ): Promise<void> {
   if (act === 'discard') return;
-  const publish = (publications: Publication[]) => broker.publishAll(publications, cutOff);
-  if (isSentAgain(act)) {
-    const attemptsOf = (kind: string) => maxAttemptsOf(kinds, kind, maxAttempts);
-    return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record: recordInQueue(publish, ttl) }, ttl);
-  }
-  const published = letters.map((letter) => deadLetter(letter, expirationOf(kinds, letter.kind)));
-  // A rebuild bypasses the exchange, because other bound queues have already received these dead letters.
-  return publish(
-    act === 'rebuild' ? published.map((one) => ({ ...one, exchange: '', routingKey: DEAD_LETTER_QUEUE })) : published,
-  );
+  if (!isSentAgain(act)) return transport.copyLetters(client, letters, act === 'rebuild', cutOff);
+  const attemptsOf = (kind: string) => maxAttemptsOf(kinds, kind, maxAttempts);
+  const record: Services['record'] = (records) => transport.record(records, cutOff);
+  return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record }, ttl);
 }
 
 export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
@@ -174,28 +161,3 @@ export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
     },
   };
 }
-
-/** The publisher confirm timeout, in milliseconds. */
-const CONFIRM_TIMEOUT = 30_000;
-
-/** The desk's publisher. Connects lazily and reconnects after a failure. Failed calls reject with a `BrokerUnavailableError`. */
-export function createDeskBroker(rabbitmq: BrokerSettings, lanes: Lanes, logger: Logger) {
-  const topologyOf = (connection: BrokerConnection) => deskTopology(connection, [...lanes.all.keys()]);
-  const sessions = reconnecting(() => openPublisher({ ...rabbitmq, name: 'web: desk', topologyOf, logger }));
-  return {
-    /** Resolves when all messages are confirmed. On failure, the caller must retry the whole batch. */
-    publishAll: (publications: readonly Publication[], cutOff?: AbortSignal): Promise<void> =>
-      publications.length === 0
-        ? Promise.resolve()
-        : sessions.use(({ publisher }) => publisher.publishAll(publications, CONFIRM_TIMEOUT, cutOff)),
-    purge: (queue: Name): Promise<void> =>
-      sessions.use(async ({ connection }) => {
-        const channel = await connection.model.createChannel();
-        channel.on('error', () => undefined);
-        await channel.purgeQueue(realName(connection, queue));
-        await channel.close();
-      }),
-    close: sessions.close,
-  };
-}
-export type DeskBroker = ReturnType<typeof createDeskBroker>;

@@ -13,15 +13,14 @@ import type { Pool, PoolClient } from '../../../db/pool.ts';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { type ErasedCycles, erasedRecord, isErasedIn } from '../../../messages/erased.ts';
 import { readRecords } from '../../../rabbitmq/attempt-records.ts';
-import { type BrokerAccess, openConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { HEADERS, readCount } from '../../../rabbitmq/headers.ts';
-import { readQueue } from '../../../rabbitmq/management.ts';
-import { type QueueFilter, filterQueue } from '../../../rabbitmq/filter-queue.ts';
+import type { QueueFilter } from '../../../rabbitmq/filter-queue.ts';
 import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_QUEUE, type Name, realName } from '../../../rabbitmq/topology.ts';
 import { reasonOf } from '../../../runtime/errors.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import type { Task } from '../../../runtime/tasks.ts';
+import type { Transport } from '../transport/transport.ts';
 
 /** The delay before a second cleanup, in milliseconds. It catches attempts that were settled just before the erasure but published after it. */
 const SECOND_CLEANING = 60_000;
@@ -35,7 +34,8 @@ const RECORDS_AT_ONCE = 500;
 interface CleanerContext {
   pool: Pool;
   attemptLog: Pick<AttemptLog, 'rewrite'>;
-  rabbitmq: BrokerAccess;
+  rabbitmq: { prefix: string };
+  transport: Pick<Transport, 'cleanQueue'>;
   logger: Logger;
   stop: AbortSignal;
 }
@@ -55,7 +55,7 @@ export function erasuresTask(context: CleanerContext): Task {
 }
 
 async function cleanDue(client: PoolClient, context: CleanerContext): Promise<void> {
-  const { attemptLog, logger, stop } = context;
+  const { attemptLog, transport, logger, stop } = context;
   const began = performance.now();
   const taken = await takeDue(client, MESSAGES_AT_ONCE);
   if (taken.length === 0) return;
@@ -67,7 +67,7 @@ async function cleanDue(client: PoolClient, context: CleanerContext): Promise<vo
   const clean = (store: string, work: () => Promise<void>) =>
     work().catch((error: unknown) => void problems.push(`${store} was not cleaned: ${reasonOf(error)}`));
   const cleanQueue = (queue: Name, queueFilter: QueueFilter) =>
-    clean(`queue ${realName(context.rabbitmq, queue)}`, () => filterOnce(queue, queueFilter, context));
+    clean(`queue ${realName(context.rabbitmq, queue)}`, () => transport.cleanQueue(client, queue, queueFilter, stop));
   // Clean the queue first, because it drains into the attempt log.
   await cleanQueue(ATTEMPT_LOG_QUEUE, ({ content }) => rewritten(content, withoutContent));
   await clean('the attempt log', async () => {
@@ -88,20 +88,6 @@ function cyclesOf(erasures: readonly PendingErasure[]): ErasedCycles {
   const cycles = new Map<string, number>();
   for (const { message_id: id, cycle } of erasures) cycles.set(id, Math.max(cycle, cycles.get(id) ?? cycle));
   return cycles;
-}
-
-async function filterOnce(queue: Name, queueFilter: QueueFilter, { rabbitmq, stop }: CleanerContext): Promise<void> {
-  const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'web: erasure' });
-  try {
-    const { ready } = await readQueue(connection, queue).catch((error: unknown) => {
-      // No consumer has declared the queue yet.
-      if (replyCodeOf(error) === 404) return { ready: 0 };
-      throw error;
-    });
-    if (ready > 0) await filterQueue(connection, queue, queueFilter, stop);
-  } finally {
-    await connection.close();
-  }
 }
 
 function rewritten(body: Buffer, change: (record: AttemptRecord) => AttemptRecord): Buffer {

@@ -21,16 +21,19 @@ import { type Feed, shortened } from './feed.ts';
 /** How many deliveries are parsed before yielding to the event loop. Each has up to 256 KiB of records. */
 const MESSAGES_AT_ONCE = 4;
 
-interface ListenerOptions {
-  onAttempts?: () => void;
-  onConnection?: (connection: BrokerConnection) => void;
-  rabbitmq: BrokerAccess;
+export interface Audience {
+  onAttempts: () => void;
   kinds: Kinds;
   feed: Feed;
-  queues: QueueDepths;
   /** If false, failed attempts are counted but not listed, so that their errors are not exposed on a feed that needs no login. */
   showsFailures: boolean;
   metrics: WebMetrics;
+}
+
+interface ListenerOptions extends Audience {
+  onConnection: (connection: BrokerConnection) => void;
+  rabbitmq: BrokerAccess;
+  queues: QueueDepths;
   stop: AbortSignal;
   logger: Logger;
 }
@@ -44,7 +47,7 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
       await declareTopology(connection, webTopology(connection), logger);
       const subscription = await subscribeToExchange(connection, ATTEMPTS_EXCHANGE);
       queues.onConnection(connection);
-      options.onConnection?.(connection);
+      options.onConnection(connection);
       works();
       feed.connection('broker', 'up', Date.now());
       metrics.brokerAway.set(0);
@@ -75,7 +78,6 @@ export const queueDepthTask = (feed: Feed, queues: QueueDepths): Task => ({
 async function listen(subscription: Subscription, options: ListenerOptions): Promise<never> {
   for (;;) {
     const deliveries = await unlessAborted(subscription.next(MESSAGES_AT_ONCE, 0), options.stop);
-    options.onAttempts?.();
     for (const delivery of deliveries) emit(delivery, options);
     subscription.acknowledge(deliveries);
     // Under load there is always another message. Let the event loop handle requests in between.
@@ -83,7 +85,8 @@ async function listen(subscription: Subscription, options: ListenerOptions): Pro
   }
 }
 
-function emit({ content, properties }: ConsumeMessage, { kinds, feed, showsFailures, metrics }: ListenerOptions): void {
+function emit({ content, properties }: ConsumeMessage, audience: Audience): void {
+  const { kinds, feed, metrics } = audience;
   let records: AttemptRecord[];
   let tally: Tally | undefined;
   try {
@@ -93,10 +96,19 @@ function emit({ content, properties }: ConsumeMessage, { kinds, feed, showsFailu
     metrics.unreadable.inc();
     return;
   }
-  metrics.attempts.inc(records.length + (tally?.attempts ?? 0));
+  metrics.attempts.inc(tally?.attempts ?? 0);
   if (tally)
     feed.successes(sourceOf(tally.example), tally, attemptEventOf({ ...tally.example, outcome: 'succeeded' }, kinds));
-  for (const record of records) {
+  showAttempts(records, audience);
+}
+
+/** If the records are a sample of `count` attempts, each of them is counted several times. */
+export function showAttempts(records: readonly AttemptRecord[], audience: Audience, count = records.length): void {
+  const { kinds, feed, showsFailures, metrics } = audience;
+  audience.onAttempts();
+  metrics.attempts.inc(count);
+  for (const [index, record] of records.entries()) {
+    const weight = Math.ceil((count - index) / records.length);
     const { outcome, cycle, processing, step_attempt, step_number = 1 } = record;
     const position = {
       cycle,
@@ -107,7 +119,7 @@ function emit({ content, properties }: ConsumeMessage, { kinds, feed, showsFailu
     if (outcome !== 'advanced') {
       const isShown = showsFailures || outcome === 'succeeded';
       const make = () => attemptEventOf({ ...record, outcome }, kinds);
-      feed.attempt(sourceOf(record), outcome, isShown ? make : undefined, position);
+      feed.attempt(sourceOf(record), outcome, isShown ? make : undefined, position, weight);
     } else if (cycle === 0 && processing.processing_attempts === 1) {
       const { message_id, processed_at: at } = record;
       feed.arrived({ message_id, source: sourceOf(record), ...shortTitleOf(record), at });

@@ -89,9 +89,15 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       if (noted.arrivals.length < DELTA_ATTEMPTS) noted.arrivals.push(arrival);
     },
     /** Counts an attempt. `make` builds its feed event, and is only called if the attempt is sampled for display. Pass undefined to only count it. */
-    attempt(source: string, outcome: Outcome, make: (() => AttemptEvent) | undefined, position = FIRST): void {
-      attemptRates.count(source, outcome, position);
-      sample.add(outcome, make);
+    attempt(
+      source: string,
+      outcome: Outcome,
+      make: (() => AttemptEvent) | undefined,
+      position = FIRST,
+      weight = 1,
+    ): void {
+      attemptRates.count(source, outcome, position, weight);
+      sample.add(outcome, make, weight);
     },
     /** Counts messages that succeeded without a retry, and shows one as an example. The `first` field says how many were in their first cycle. */
     successes(source: string, { attempts, first }: { attempts: number; first: number }, example: AttemptEvent): void {

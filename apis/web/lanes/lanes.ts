@@ -8,7 +8,7 @@ import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { sumOfDepths } from '../queue-depths.ts';
 import { onDestination } from '../requests.ts';
-import { named, nullable, shown, Time } from '../schemas.ts';
+import { named, NoBroker, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { type SchedulerCount, countsByLane } from '../scheduler/counts.ts';
 
@@ -49,6 +49,7 @@ export const Lane = named('Lane', {
     description:
       'The kinds of messages in this lane. Empty if none uses it any more. Its queue is still emptied if its kinds have only moved to other lanes.',
   }),
+  broker: NoBroker,
   ready: nullable(
     Type.Integer(),
     'Number of ready messages in its queue. Null if the broker does not respond. One message in the queue can be a batch of up to 50.',
@@ -84,7 +85,7 @@ const params = Type.Object({ name: Type.String({ description: 'Name of the lane,
 const SHARED_FOR = 500;
 
 type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes' | 'readSchedulerCounts'> & {
-  queues: Pick<Services['queues'], 'readyIn' | 'inFlightOf'>;
+  queues: Pick<Services['queues'], 'readyIn' | 'inFlightOf' | 'note'>;
 };
 
 /** `GET /v0/lanes`; `POST /v0/lanes/{name}/pause` and `resume`. */
@@ -109,6 +110,7 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
       return states.map(({ name, pausedAt, pausedBy, service, since }): Static<typeof Lane> => ({
         name,
         kinds: lanes.kindsIn(name),
+        ...queues.note,
         ...(depths.get(name) ?? { ready: null, unacknowledged: null }),
         paused_at: pausedAt?.toISOString() ?? null,
         paused_by: pausedBy,

@@ -75,7 +75,11 @@ async function setUp() {
     [...lanes.all.keys()].map((name) => ({ name, kinds: lanes.kindsIn(name) })),
   );
   await registerRules(pool, lanes.all.values());
-  const worker = startWorker({ ...shared, pool, broker: { publishAll: done, purge: done } });
+  const worker = startWorker({
+    ...shared,
+    pool,
+    transport: { announce: done, record: done, copyLetters: done, purgeLetters: done },
+  });
   onTestFinished(() => worker.stop(5_000));
   const { token } = await desk.logIn('operator');
   const get = async <Answer>(url: string) => (await desk.get(url, token)).json<Answer>();

@@ -1,5 +1,6 @@
 // Watches for what the counts don't show: processes that are not ready, servers that respond but take no writes, and work that stands still.
 import { Value } from 'typebox/value';
+import { readDisagreement } from '../../../db/destination/status/presence.ts';
 import { createWriteProbe, readReports, writeReport } from '../../../db/destination/status/reports.ts';
 import { readStandstills } from '../../../db/destination/status/waiting-work.ts';
 import { parsedOf } from '../../../messages/body.ts';
@@ -24,7 +25,7 @@ const MAX_REPORTS = 200;
 const MAX_FAILURES = 3;
 
 interface Options extends Pick<Services, 'pool' | 'queues' | 'lanes'> {
-  rabbitmq: BrokerSettings;
+  rabbitmq: BrokerSettings | undefined;
   notReady: () => string | undefined;
 }
 
@@ -72,7 +73,7 @@ export function createMonitor(options: Options, host: Host) {
       warning: 'the search for work that stands still failed and will be repeated',
       async runOnce(stop) {
         failures += 1;
-        await unlessAborted(lookForWork(options, rabbitmq.prefix), stop);
+        await unlessAborted(lookForWork(options, rabbitmq?.prefix ?? ''), stop);
         failures = 0;
       },
     } satisfies Task,
@@ -84,7 +85,7 @@ export function createMonitor(options: Options, host: Host) {
       forgetExpired();
       const reports = [...(await readReports(pool)), ...[...received.values()].map(({ report }) => report)];
       const standstills = failures > MAX_FAILURES ? undefined : await readStandstills(pool);
-      return { unwritable, alarm: await alarm, reports, standstills };
+      return { unwritable, alarm: await alarm, reports, standstills, disagreement: await readDisagreement(pool) };
     },
   };
 }

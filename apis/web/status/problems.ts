@@ -88,6 +88,13 @@ export const RULES: Record<ProblemType, Rule> = {
     absence: (_, facts) => overIf(!isBrokerDown(facts)),
     over: () => 'the broker accepts messages again',
   }),
+  broker_mismatch: rule({
+    severity: 'problem',
+    find: ({ disagreement: detail }) => (detail ? [{ kinds: [], detail }] : []),
+    summary: () => 'Processes disagree about the broker',
+    absence: () => 'over',
+    over: () => 'all processes agree about the broker',
+  }),
   data_lost: rule({
     severity: 'problem',
     find({ losses }) {

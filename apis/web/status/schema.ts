@@ -38,6 +38,7 @@ export const Problem = named('Problem', {
     'not_ready',
     'stalled',
     'data_lost',
+    'broker_mismatch',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),

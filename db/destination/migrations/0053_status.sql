@@ -20,3 +20,13 @@ create table ingestion.waiting_work (
   primary key (place, name)
 );
 call ingestion.copy_grants('ingestion.waiting_work');
+
+-- The running consumers and web processes. See status/presence.ts.
+create table ingestion.processes (
+  id uuid primary key,
+  process text not null,
+  has_broker boolean not null,
+  lanes text[] not null,
+  seen_at timestamptz not null
+);
+call ingestion.copy_grants('ingestion.processes');

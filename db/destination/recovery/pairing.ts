@@ -12,7 +12,7 @@ import { noteLoss } from './losses.ts';
 type Marking = 'same' | 'other' | 'none' | 'forbidden';
 
 /** The broker's side, see rabbitmq/markers.ts. */
-interface Markers {
+export interface Markers {
   prefix: string;
   compare(id: string): Promise<Marking>;
   /** Resolves with false if the user lacks the permission. */
@@ -109,10 +109,15 @@ export async function examinePairing(client: pg.ClientBase, markers: Markers): P
   return { stored, marker, marking, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
 }
 
+export const LOCK_PAIRING = `select pg_advisory_xact_lock(hashtextextended('ingestion.pairing', 0))`;
+export const SHARE_PAIRING = `pg_advisory_xact_lock_shared(hashtextextended('ingestion.pairing', 0))`;
+/** Web processes and releases up to 1.4.0 store only their prefix. */
+export const USES_BROKER = '(exists (table ingestion.pairing) or exists (table ingestion.rabbitmq_prefix))';
+
 /** Whether a broker may hold messages for this destination. Inside a transaction, the answer holds until it ends. */
 export async function usesBroker(database: Database): Promise<boolean> {
-  await database.query(`select pg_advisory_xact_lock_shared(hashtextextended('ingestion.pairing', 0))`);
-  return hasRow(database, 'select from ingestion.pairing');
+  await database.query(`select ${SHARE_PAIRING}`);
+  return hasRow(database, `select where ${USES_BROKER}`);
 }
 
 const whileLocked = <T>(
@@ -121,7 +126,7 @@ const whileLocked = <T>(
   act: (client: pg.ClientBase, found: Examination) => Promise<T>,
 ): Promise<T> =>
   inTransaction(pool, async (client) => {
-    await client.query(`select pg_advisory_xact_lock(hashtextextended('ingestion.pairing', 0))`);
+    await client.query(LOCK_PAIRING);
     return act(client, await examinePairing(client, markers));
   });
 

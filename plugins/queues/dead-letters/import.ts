@@ -1,7 +1,7 @@
 // A one-time import of a queue into the destination. Deliveries are acknowledged only after they are stored, so it is safe to interrupt.
 import { userInfo } from 'node:os';
 import type { ConsumeMessage } from 'amqplib';
-import { createDeskBroker } from '../../../apis/web/dead-letters/worker.ts';
+import { createDeskBroker } from '../../../apis/web/transport/broker.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../../db/destination/pool.ts';
 import { registerPrefix } from '../../../db/destination/prefix.ts';

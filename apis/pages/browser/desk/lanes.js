@@ -72,6 +72,8 @@ export function createLanes(page, loadSchedulerLists) {
     const { name, kinds, ready, unacknowledged } = lane;
     const state = laneStateOf(lane);
     const number = (/** @type {number | null} */ n) => (n === null ? '–' : formats.number(n));
+    const depth =
+      lane.broker === false ? '' : text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) });
     const what = lane.paused_at === null ? 'pause' : 'resume';
     const run = () => void control(lane, what);
     const button = operatorButton(page, what, run, { className: 'is-small to-end', of: name, isDirect: true });
@@ -83,8 +85,8 @@ export function createLanes(page, loadSchedulerLists) {
           ${button}
         </div>
         <p class="note">
-          ${text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) })}
-          ${kinds.join() === name ? nothing : html`· ${foreignText(kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind'))}`}
+          ${depth}
+          ${kinds.join() === name ? nothing : html`${depth && '· '}${foreignText(kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind'))}`}
         </p>
         ${lane.line && loadSchedulerLists()?.laneNotes(lane.line)}
         ${reasonsOf(lane).map((reason) => html`<p class="small">${foreignText(reason)}</p>`)}

@@ -85,6 +85,7 @@ export function startQueue(page, onAnswer) {
           ${text('show')}
         </button>
       `;
+      if (summary?.broker === false) return aside('audit', audit);
       return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
     },
   };

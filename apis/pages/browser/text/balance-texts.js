@@ -88,6 +88,7 @@ export const balanceTexts = {
   'balance.verified.unfinished': ['Not all rows were compared:', 'Nem todas as linhas foram comparadas:'],
   'balance.announce.off': ['The balance has a difference.', 'O balanço tem uma diferença.'],
   'balance.none': ['No sources yet.', 'Nenhuma origem ainda.'],
+  'balance.note.waiting': ['Waiting or running: {waiting}.', 'Em espera ou em execução: {waiting}.'],
   'balance.note.quiet': [
     'Idle. Queue: {primary}, retries: {retries}, dead-letter queue: {dlq}.',
     'Sem atividade. Fila: {primary}, novas tentativas: {retries}, fila de mensagens mortas: {dlq}.',

@@ -1,0 +1,79 @@
+// Lets a destination go back to PostgreSQL alone, unless that would leave messages behind in its broker.
+import type pg from 'pg';
+import { CodedError } from '../../../runtime/errors.ts';
+import type { Host } from '../../../runtime/lifecycle.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
+import { type PrefixSettings, readPrefix, registerPrefix } from '../prefix.ts';
+import { createPresence, PRESENCE_TTL, readProcesses } from '../status/presence.ts';
+import { examinePairing, LOCK_PAIRING, type Markers, usesBroker } from './pairing.ts';
+
+/** The broker's side, see rabbitmq/former-broker.ts. Resolves with the reason why the broker cannot be left, if any. */
+type FormerBroker = (request: {
+  prefix: string;
+  lanes: string[];
+  isOurs: (markers: Markers) => Promise<boolean>;
+  closes: boolean;
+}) => Promise<string | undefined>;
+
+export class BrokerInUseError extends CodedError {
+  constructor(reason: string) {
+    super('BROKER_NOT_LEFT', `this destination cannot run with broker: false yet, because ${reason}`);
+  }
+}
+
+/** Rejects with a `BrokerInUseError` if the broker is still needed, and resolves with false if there is none. Only `closes` changes anything. */
+export async function checkLeaving(client: pg.ClientBase, broker: FormerBroker, closes = false): Promise<boolean> {
+  if (!(await usesBroker(client))) return false;
+  const users = (await readProcesses(client)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));
+  if (users.length > 0)
+    throw new BrokerInUseError(
+      `these processes use RabbitMQ: ${users.join(', ')}. Remove that option, or stop them once the queues are empty. ` +
+        `A process that was killed counts for ${PRESENCE_TTL / 1_000} more seconds`,
+    );
+  const reason = await broker({
+    prefix: (await readPrefix(client)) ?? '',
+    lanes: (await rowsOf<{ name: string }>(client, 'select name from ingestion.lanes')).map(({ name }) => name),
+    async isOurs(markers) {
+      const { stored, marking, refusal } = await examinePairing(client, markers);
+      return !refusal && marking !== 'other' && !(marking === 'none' && stored?.marker);
+    },
+    closes,
+  });
+  // Another process may have left the broker in the meantime.
+  if (reason !== undefined && (await usesBroker(client))) throw new BrokerInUseError(reason);
+  return true;
+}
+
+/** Unties the destination from its broker. It contacts none if the destination has none. Rejects with a `BrokerInUseError`. */
+export async function leaveBroker(pool: Pool, broker: FormerBroker, logger: Logger): Promise<void> {
+  // The first check takes no lock, because it may wait for the broker.
+  if (!(await withClient(pool, (client) => checkLeaving(client, broker)))) return;
+  await inTransaction(pool, async (client) => {
+    await client.query(LOCK_PAIRING);
+    if (!(await checkLeaving(client, broker, true))) return;
+    await client.query(`
+      delete from ingestion.pairing;
+      delete from ingestion.rabbitmq_prefix;
+      update ingestion.lanes set has_intake = false, intake_lags_until = null where has_intake`);
+    logger.warn('the destination has left RabbitMQ, and runs on PostgreSQL alone');
+  });
+}
+
+/** Returns the function that a process calls whenever it has prepared the destination. `leaves` is only given for `broker: false`. */
+export function createJoin(
+  options: { role: string; pool: Pool; prefixes: PrefixSettings; leaves: FormerBroker | undefined },
+  host: Host,
+) {
+  const { role, pool, prefixes, leaves } = options;
+  const list = createPresence(role, !leaves, pool, host);
+  let hasJoined = false;
+  return async (lanes: readonly string[] = []): Promise<void> => {
+    // A process that is already running may continue beside those that bring a broker.
+    if (leaves && !hasJoined) await leaveBroker(pool, leaves, host.logger);
+    // The first prefix is stored only once the broker has responded, so that a deploy with a wrong URL can be rolled back.
+    if (!leaves && (await readPrefix(pool)) !== undefined) await registerPrefix(pool, prefixes);
+    hasJoined = true;
+    await list(lanes);
+  };
+}

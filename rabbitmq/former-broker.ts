@@ -1,0 +1,90 @@
+// Checks that a broker holds nothing that its destination still needs, and closes it to publishers.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inTime } from '../runtime/abort.ts';
+import { reasonOf } from '../runtime/errors.ts';
+import { counted } from '../runtime/progress.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
+import { type BrokerConnection, onChannel, openConnection, replyCodeOf } from './connection.ts';
+import type { BrokerSettings } from './declare.ts';
+import { listQueues, readQueue } from './management.ts';
+import { markersOf } from './markers.ts';
+import * as names from './topology.ts';
+
+/** In seconds. The management API can still show deliveries this long after they were acknowledged. */
+const STATISTICS_LAG = 12;
+/** In milliseconds. */
+const TIMEOUT = 30_000;
+
+const DRAIN = 'Stop the publishers, run the consumers without that option until the queues are empty, and stop them';
+const FIND =
+  'Set RABBITMQ_URL to the broker that it has used. If that is gone for good, or this database is a copy, run: order-ingestion recovery forget-broker';
+
+interface Request {
+  prefix: string;
+  lanes: readonly string[];
+  isOurs: (markers: ReturnType<typeof markersOf>) => Promise<boolean>;
+  closes: boolean;
+}
+
+/** The returned function resolves with the reason why the broker cannot be left, if any. The private broker of `start` is always ours. */
+export function formerBroker(rabbitmq: BrokerSettings, isPrivate = false) {
+  async function examine(connection: BrokerConnection, { prefix, lanes, isOurs, closes }: Request) {
+    const real = (name: names.Name) => names.realName(connection, name);
+    const read = (queue: names.Name) =>
+      readQueue(connection, queue).catch((error: unknown) => {
+        if (replyCodeOf(error) !== 404) throw error;
+      });
+    const markers = markersOf(connection);
+    if (!isPrivate && !((await isOurs(markers)) && (await read(names.PRIMARY_QUEUE))))
+      return `it has used another broker than this one. ${FIND}`;
+
+    const ofLanes = [names.laneQueue, names.intakeQueue, names.quarantineQueue].flatMap((queue) => lanes.map(queue));
+    const own = new Set([names.PRIMARY_QUEUE, ...ofLanes, names.ATTEMPT_LOG_QUEUE, names.KAFKA_QUEUE].map(real));
+    async function findBusy(): Promise<string | undefined> {
+      for (const queue of own) {
+        const { ready = 0, consumers = 0 } = (await read(queue)) ?? {};
+        if (ready + consumers > 0)
+          return `queue ${queue} in RabbitMQ has ${ready > 0 ? counted(ready, 'message') : 'a consumer'}. ${DRAIN}`;
+      }
+      return undefined;
+    }
+    for (let waited = 0; ; waited += 1) {
+      // A source may have filled a lane that no consumer has registered, and a client may hold deliveries without a subscription.
+      const pattern = `^\\Q${prefix}\\E(primary_queue|quarantine|attempt_log|(lane|intake|quarantine)_.+)$`;
+      const listed = closes ? [] : await listQueues(rabbitmq.replication.management, pattern);
+      for (const { name } of listed) own.add(name);
+      const busy = await findBusy();
+      if (busy) return busy;
+      const held = listed.find(({ unacknowledged }) => unacknowledged > 0);
+      if (!held) break;
+      if (waited >= STATISTICS_LAG) return `queue ${held.name} in RabbitMQ has unacknowledged messages. ${DRAIN}`;
+      await sleep(1_000);
+    }
+    if (!closes) return undefined;
+
+    // Publishers fail without the exchange. If a message has just slipped in, the consumer that drains it declares the exchange again.
+    await onChannel(connection, (channel) => channel.deleteExchange(real(names.ORDERS_EXCHANGE)));
+    const late = await findBusy();
+    if (late) return late;
+    // These are copies, which no later erasure could reach.
+    if (await read(names.DEAD_LETTER_QUEUE))
+      await onChannel(connection, (channel) => channel.purgeQueue(real(names.DEAD_LETTER_QUEUE)));
+    await markers.remove();
+    return undefined;
+  }
+
+  return async (request: Request): Promise<string | undefined> => {
+    let connection: BrokerConnection | undefined;
+    try {
+      connection = await openConnection(rabbitmq.url, { ...rabbitmq, prefix: request.prefix, name: 'leaving' });
+      const examining = examine(connection, request).then((reason) => ({ reason }));
+      const answer = await inTime(examining, responseTimeout(TIMEOUT));
+      if (!answer) throw new Error('it does not respond');
+      return answer.reason;
+    } catch (error) {
+      return `RabbitMQ may still hold messages, and cannot be asked (${reasonOf(error)}). ${FIND}`;
+    } finally {
+      await connection?.close();
+    }
+  };
+}
