@@ -33,7 +33,7 @@ import { checkPostgres, type Database } from './postgres.ts';
 import { checkProcess, isHere } from './processes.ts';
 import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
-import { checkBroker, checkExpiry, checkPrefix, checkTables } from './tables.ts';
+import { checkBroker, checkExpiry, checkLosses, checkPrefix, checkTables, checkWayBack } from './tables.ts';
 
 /** @internal */
 declare module '../messages/plugin.ts' {
@@ -137,8 +137,11 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
         whenReady: async (client) => {
           if (!hasConfig) return;
           await checkTables(report, client, kinds, tables);
-          await checkPrefix(report, client, consumer.prefixes);
-          if (hasBroker(kinds) && env.RABBITMQ_URL) await checkBroker(report, client, consumer.rabbitmq);
+          if (hasBroker(kinds)) {
+            await checkPrefix(report, client, consumer.prefixes);
+            if (env.RABBITMQ_URL) await checkBroker(report, client, consumer.rabbitmq);
+          } else await checkWayBack(report, client, consumer.rabbitmq, consumer.isBrokerPrivate);
+          await checkLosses(report, client);
           await checkDeliveries(report, client, notify);
         },
       }),

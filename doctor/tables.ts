@@ -7,6 +7,7 @@ import { warnOfOrderChanges } from '../db/destination/scheduler/changes.ts';
 import { kindsOf, sampleMoves } from '../db/destination/scheduler/regroup.ts';
 import { readRules } from '../db/destination/scheduler/rules.ts';
 import { faultOfChange, type PrefixSettings, readPrefix } from '../db/destination/prefix.ts';
+import { BrokerInUseError, checkLeaving } from '../db/destination/recovery/leave-broker.ts';
 import { LOSSES, readLosses } from '../db/destination/recovery/losses.ts';
 import { examinePairing } from '../db/destination/recovery/pairing.ts';
 import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
@@ -17,6 +18,8 @@ import { appearsLater, hasTable, type Kinds } from '../messages/message-kind.ts'
 import { lanesOf } from '../messages/lanes.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import type { BrokerAccess } from '../rabbitmq/connection.ts';
+import type { BrokerSettings } from '../rabbitmq/declare.ts';
+import { formerBroker } from '../rabbitmq/former-broker.ts';
 import { withMarkers } from '../rabbitmq/markers.ts';
 import type { Report } from './finding.ts';
 
@@ -69,10 +72,24 @@ export async function checkPrefix(report: Report, client: pg.Client, settings: P
   if (fault !== undefined) report.problem('prefix', fault);
 }
 
-/** Checks that the broker belongs to this destination, and that neither has lost data. The checks of RabbitMQ report a broker that is unavailable. */
+/** Checks that the broker belongs to this destination. The checks of RabbitMQ report a broker that is unavailable. */
 export async function checkBroker(report: Report, client: pg.Client, broker: BrokerAccess): Promise<void> {
   const found = await withMarkers(broker, (markers) => examinePairing(client, markers)).catch(() => undefined);
   if (found?.refusal) report.problem('broker', found.refusal.message);
+}
+
+/** Checks that processes with `broker: false` would start. It asks a broker only if the destination has used one. */
+export async function checkWayBack(report: Report, client: pg.Client, broker: BrokerSettings, isPrivate: boolean) {
+  try {
+    if (await checkLeaving(client, formerBroker(broker, isPrivate)))
+      report.ok('broker', 'RabbitMQ is drained, so the next process that starts leaves it');
+  } catch (error) {
+    if (!(error instanceof BrokerInUseError)) throw error;
+    report.problem('broker', error.message);
+  }
+}
+
+export async function checkLosses(report: Report, client: pg.Client): Promise<void> {
   for (const { server } of await readLosses(client))
     report.warning('broker', `${LOSSES[server]}: follow docs/recovery.md`);
 }
