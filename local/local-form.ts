@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasBroker, KindsByName } from '../messages/message-kind.ts';
 import { parseDuration } from '../runtime/configuration.ts';
@@ -7,10 +7,21 @@ import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folde
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
 import { overriding, withBothNames } from '../runtime/released-names.ts';
 import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
+import { readBrokerHistory } from './broker-history.ts';
 import { commandLine } from './command-line.ts';
 import { explainFailure } from './failure.ts';
 import { BROKER_PROGRAMS, installForProject } from './install.ts';
-import { chooseNames, CONSUMER, layOut, ownUrlOf, type Project, servicesOf, settingsOf } from './layout.ts';
+import {
+  chooseNames,
+  CONSUMER,
+  layOut,
+  MANAGEMENT,
+  ownUrlOf,
+  type Project,
+  RABBITMQ,
+  servicesOf,
+  settingsOf,
+} from './layout.ts';
 import { serverParts } from './local-servers.ts';
 import { apiTokenIn, type Launch, writeRunning } from './running.ts';
 import type { Service } from './service.ts';
@@ -25,6 +36,8 @@ import { UserError } from './user-error.ts';
 import { type Description, watchProject } from './watch.ts';
 
 const INSPECT = '--inspect';
+/** RabbitMQ 3.10 takes about 6 s to shut down with the management plugin enabled. */
+const SERVER_STOP_TIMEOUT = 6_300;
 
 /** The config and its settings at one point in time. With `--watch`, every change to the project creates a new one. */
 interface Version {
@@ -38,9 +51,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
   const { folder, SERVERS_PASSWORD: password } = launch.settings;
   const names = chooseNames(config, (name) => existsSync(join(folder, name, 'data')));
   const hasMongod = findOnPath('mongod', launch.env.PATH) !== undefined;
-  // A project that has begun without a broker keeps its attempt log in the destination when it gets one.
-  const logMark = join(folder, 'attempt_log_in_destination');
-  const logsInDestination = !launch.env.ATTEMPT_LOG_URL && (!hasBroker(config.kinds) || existsSync(logMark));
+  const history = readBrokerHistory(folder, hasBroker(config.kinds), launch.env);
   const servers: Supervised[] = [];
   const processes: Supervised[] = [];
   /** Maps setting names to ports. A service keeps its port until the launcher stops. */
@@ -51,7 +62,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
   let apiToken: string | undefined;
 
   const versionOf = (project: Project, env: NodeJS.ProcessEnv): Version => ({
-    project: { ...withoutReplaced(project, env), names, logsInDestination },
+    project: { ...withoutReplaced(project, env), names, logsInDestination: history.logsInDestination },
     env,
     settings: readLauncherSettings(env, project),
   });
@@ -98,24 +109,30 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
   };
 
   const startServers = async () => {
-    const { project, env, settings } = first;
+    const { env, settings } = first;
+    const project = history.isLeaving ? { ...first.project, kinds: new KindsByName(config.kinds) } : first.project;
+    if (history.isLeaving) screen.say('RabbitMQ starts once more, to check that it holds no messages.');
     await findPostgres();
     const needed = servicesOf(project).shared.map(({ program }) => program);
     if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });
-    await assignPorts(first);
+    await assignPorts({ ...first, project });
     const forServers = { ...sharedOf(first), PATH, LD_LIBRARY_PATH };
     const parts = serverParts({ env: forServers, settings, screen }, project, ports, hasMongod);
     // Check all databases before making any changes, so that data written by a newer release stays intact if we refuse to start.
     await Promise.all(parts.map(async ({ check }) => checkStore((await check?.()) ?? '', env)));
     savePassword();
-    if (logsInDestination) writeFileSync(logMark, '');
+    history.noteStart();
     await startAll(parts, servers, stop);
   };
 
   const startProcesses = async (version: Version, signal: AbortSignal) => {
     const { project, env, settings } = version;
-    const shared = sharedOf(version);
+    const former = (history.isLeaving ? [RABBITMQ, MANAGEMENT] : []).map((service) => ({
+      service,
+      url: service.url(ports[service.variable] ?? 0, password),
+    }));
+    const shared = { ...sharedOf(version), ...settingsOf(former) };
     const place = { ports, consumers: await assignPorts(version), password, folder, hasMongod };
     const system = layOut(project, place, { ...env, HTTP_HOST: settings.HTTP_HOST });
     const inspector = ports[INSPECT] && `127.0.0.1:${ports[INSPECT]}`;
@@ -130,6 +147,10 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
       },
     }));
     await startAll(parts, processes, signal);
+    if (history.isLeaving) {
+      await servers.find(({ name }) => name === 'rabbitmq')?.stop(SERVER_STOP_TIMEOUT);
+      history.noteLeft();
+    }
 
     const addresses = JSON.stringify(system.running);
     if (addresses === shown) {
@@ -206,8 +227,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     },
     async stop() {
       await stopProcesses();
-      // RabbitMQ 3.10 takes about 6 s to shut down with the management plugin enabled.
-      await Promise.all(servers.map((part) => part.stop(6_300)));
+      await Promise.all(servers.map((part) => part.stop(SERVER_STOP_TIMEOUT)));
       // Kill any processes that were still starting.
       await endProcesses(await findLeftovers(folder));
       return servers.length > 0 ? `Data and logs are in ${folder}.` : undefined;

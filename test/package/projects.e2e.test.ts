@@ -105,7 +105,7 @@ test('init creates a project that conforms to its types, and an application can 
   await eventually(async () => expect(await system.endput('select sensor from readings')).toHaveLength(1));
 });
 
-test('init --no-broker runs without Erlang, and keeps its data when it gets a broker', async () => {
+test('init --no-broker runs without Erlang, and keeps its data when it gets a broker and leaves it', async () => {
   const project = join(installed.folder, 'alone');
   const PATH = join(installed.folder, 'without-erlang');
   await Promise.all([mkdir(project), mkdir(PATH)]);
@@ -135,8 +135,11 @@ test('init --no-broker runs without Erlang, and keeps its data when it gets a br
 
   expect(await startAndSend({ PATH }, 1)).not.toHaveProperty('RABBITMQ_URL');
   const config = join(project, 'ingestion.config.ts');
-  await writeFile(config, (await readFile(config, 'utf8')).replace('broker: false,', ''));
+  const original = await readFile(config, 'utf8');
+  await writeFile(config, original.replace('broker: false,', ''));
   expect(await startAndSend({}, 2)).toHaveProperty('RABBITMQ_URL');
+  await writeFile(config, original);
+  expect(await startAndSend({}, 3)).not.toHaveProperty('RABBITMQ_URL');
 });
 
 test('examples/existing-queue: plain JSON from the queue of another program is stored once', async () => {
