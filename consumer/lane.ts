@@ -123,7 +123,10 @@ export function openLane(
 ): Omit<LaneContext, 'lane'> {
   const { configuration, pool, decide, logger, cutOff } = shared;
   const { destinationUrl, storeTimeout, handlerTimeout, rabbitmq } = configuration;
-  const describe = (kind: string) => messagingAttributes('process', kind, realName(rabbitmq, queue), rabbitmq.url);
+  const describe = (kind: string) => ({
+    ...messagingAttributes('process', kind, realName(rabbitmq, queue), rabbitmq.url),
+    ...shared.spanAttributes,
+  });
   const traces = shared.tracing && createTraces(shared.tracing, describe);
   const wrap = createWrap(shared.around, traces?.inSpan);
   const sending = sendingOf(shared.kinds, shared.lanes.of, traces?.parentOfFollowUp);

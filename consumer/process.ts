@@ -28,10 +28,10 @@ import {
 } from '../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
 import { requireFilesInBundle } from '../runtime/package-files.ts';
+import type { SendReport } from '../runtime/reports.ts';
 import { createTasks } from '../runtime/tasks.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createActivity } from './observers/activity.ts';
-import { createAnnouncer } from './broker/announcer.ts';
 import { setUpConsumer } from './configuration.ts';
 import { warnOfMisplaced } from './scheduler/rules.ts';
 import { createEvents } from './observers/events.ts';
@@ -41,10 +41,10 @@ import { createConsumerMetrics, metricsListener } from './observers/metrics.ts';
 import { consumeWhilePossible } from './outage/circuit-breaker.ts';
 import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
 import { runQuarantineProcess } from './quarantine/child.ts';
-import { createRecorder } from './observers/recorder.ts';
 import { withFormat } from '../rabbitmq/formats.ts';
 import { type Application, findOwner, openServices } from './services.ts';
-import { joinBroker } from './broker/carrier.ts';
+import { attachBroker } from './broker/carrier.ts';
+import { workAlone } from './scheduler/alone.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
@@ -146,20 +146,19 @@ export function consumerService(
     const tasks = createTasks(logger);
     closers.push('the check for lost commits', tasks.stop);
     tasks.start(lostCommits.task);
-    let onPaired = (): void => undefined;
-    const paired = new Promise<void>((resolve) => (onPaired = resolve));
-    const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics, paired });
-    // Processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
-    const problem = () => state ?? recorder.outage();
-    startReporting({ role: 'consumer', rabbitmq, notReady: problem, write: (one) => writeReport(pool, one) }, host);
-    const recordListeners = [createAnnouncer({ ttl, logger, metrics }), recorder.listener];
-    const recording = recorder.run(stop.signal);
+    const broker = hasBroker(kinds)
+      ? attachBroker({ attemptLog, ttl, rabbitmq, logger, metrics }, stop.signal)
+      : undefined;
+    // With a broker, processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
+    const problem = () => state ?? broker?.outage();
+    const write: SendReport = (one) => writeReport(pool, one);
+    startReporting({ role: 'consumer', rabbitmq: broker && rabbitmq, notReady: problem, write }, host);
     const activity = createActivity(kinds);
     const consume = async (services: Services) =>
       consumeWhilePossible({
         ...{ ...setup, services, around, attached, sources, pool, shares, metrics, activity, logger, isEmbedded },
-        openCarrier: (session, ofSession) => joinBroker({ ...session, recordListeners, onPaired }, ofSession),
         join,
+        openCarrier: broker?.openCarrier ?? ((session, ofSession) => workAlone({ ...session, attemptLog }, ofSession)),
         // Tracing starts after the services, because they may register the application's SDK.
         tracing: await openTracing('consumer', env, { ...host, closers: ofTracing }),
         // An application may run several consumers in one process.
@@ -201,7 +200,7 @@ export function consumerService(
     closers.push('consumer and recorder', async () => {
       stop.abort();
       const timer = setTimeout(() => cutOff.abort(), Math.max(0, stopTimeout - TIME_TO_GIVE_BACK));
-      await Promise.allSettled([consuming, recording, ...runningParts]);
+      await Promise.allSettled([consuming, broker?.recording, ...runningParts]);
       clearTimeout(timer);
     });
     return handle;

@@ -13,17 +13,29 @@ import type { InFlight } from '../pipeline/in-flight.ts';
 import { watchQuarantine } from '../quarantine/watch.ts';
 import { workerOf } from '../quarantine/worker.ts';
 import { type Carrier, type CarrierContext, isFatal } from '../session.ts';
+import { createAnnouncer } from './announcer.ts';
 import { messagesOf, openConnections } from './connections.ts';
 import { queueFeed } from './feed.ts';
 import { createLink } from './link.ts';
 import { brokerOutlet, type OutletContext } from './outlet.ts';
+import { createRecorder } from './recorder.ts';
 import { queuedSuspects, spareFromSuspicion, withoutSuspects } from './suspects.ts';
 
 /** Reconnect backoff, in milliseconds. */
 const RECONNECT = { shortest: 250, longest: 5_000 };
 
+/** Starts the broker's work that outlives a session. */
+export function attachBroker(options: Parameters<typeof createRecorder>[0], stop: AbortSignal) {
+  let onPaired = (): void => undefined;
+  const recorder = createRecorder({ ...options, paired: new Promise((resolve) => (onPaired = resolve)) });
+  const recordListeners = [createAnnouncer(options), recorder.listener];
+  const openCarrier: CarrierContext['openCarrier'] = (session, closers) =>
+    joinBroker({ ...session, recordListeners, onPaired }, closers);
+  return { openCarrier, outage: recorder.outage, recording: recorder.run(stop) };
+}
+
 /** Connects a session to the broker, and reconnects as needed. Closing the connections requeues all unacknowledged deliveries. */
-export async function joinBroker(
+async function joinBroker(
   context: CarrierContext & OutletContext & { onPaired: () => void },
   closers: Closers,
 ): Promise<Carrier> {

@@ -81,7 +81,7 @@ export function consumeWhilePossible(
         if (isFatal(error)) throw error;
         if (isProgrammingError(error) && !hasStarted) throw error;
         report(explainFailure(error, prefix), !isProgrammingError(error));
-        logFailure(logger, { err: error }, 'consuming is paused until the destination database and the broker respond');
+        logFailure(logger, { err: error }, 'consuming is paused until the servers respond');
       },
     },
   ).finally(tasks.stop);

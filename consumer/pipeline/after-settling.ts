@@ -23,6 +23,8 @@ export interface Outlet extends Pick<RecordContext, 'record'> {
   announce: (due: readonly Due[], more?: { dead?: readonly KeptMessage[]; mayBeLost?: boolean }) => Promise<void>;
   /** Counts the successful attempts that get no record, as with `record: 'failures'`. */
   tally?: (attempts: readonly Attempt[]) => void;
+  /** Overrides the attributes that describe RabbitMQ. */
+  spanAttributes?: Record<string, string | undefined>;
 }
 
 export interface PublishContext extends RecordContext, Outlet {

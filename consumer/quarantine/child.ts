@@ -1,9 +1,9 @@
-import { consumerShares, QUARANTINE } from '../../db/destination/budgets.ts';
+import { consumerShares, isLogInDestination, QUARANTINE } from '../../db/destination/budgets.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import { logPublications } from '../../rabbitmq/attempt-records.ts';
-import { createClosers } from '../../runtime/lifecycle.ts';
+import { type Closers, createClosers } from '../../runtime/lifecycle.ts';
 import { createLogger } from '../../runtime/logger.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { openTracing } from '../../runtime/tracing.ts';
@@ -25,6 +25,11 @@ import { follow } from '../../runtime/abort.ts';
 import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
 import { queuedSuspects } from '../broker/suspects.ts';
 import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
+import { openAttemptLog } from '../../db/attempt-log/open.ts';
+import { hasBroker } from '../../messages/message-kind.ts';
+import type { SharedContext } from '../lane.ts';
+import { createOutageHold } from '../outage/hold.ts';
+import { destinationOutlet } from '../scheduler/alone.ts';
 
 /** After this many milliseconds, the process takes no more suspects, so that other lanes get their turn. */
 const LONGEST_TURN = 5 * 60_000;
@@ -57,10 +62,7 @@ export async function runQuarantineProcess(
     const shares = consumerShares(QUARANTINE.connections, 0);
     const pool = createDestinationPool(configuration.destinationUrl, { name: 'quarantine', share: shares.own, logger });
     closers.push('destination pool', () => pool.end());
-    const onBlocked = () => undefined;
-    const broker = await openBroker({ ...setup, onBlocked, stop: stop.signal, logger }, closers);
 
-    const ttl = configuration.attemptLogTtl;
     const log = createAttemptsLog(logger);
     closers.push('log of attempts', log.close);
     const reporter: Listener = {
@@ -69,24 +71,15 @@ export async function runQuarantineProcess(
           report({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
       },
     };
-    const metrics = createConsumerMetrics();
-    const recordListeners: RecordListener[] = [
-      createAnnouncer({ ttl, logger, metrics }),
-      // Just queue the records. The consumer will write them to the attempt log.
-      (records, publish) => publish(logPublications(records, ttl)),
-    ];
-    const outlet = brokerOutlet(broker.publisherFor(stop.signal), broker.transport, { ...setup, recordListeners });
+    const base = { ...setup, pool, shares, logger, metrics: createConsumerMetrics(), cutOff: stop.signal };
+    const { outlet, queued } = await (hasBroker(kinds) ? withBroker : withoutBroker)(base, closers);
     const shared = {
-      ...setup,
+      ...base,
+      ...outlet,
       services,
       around: config.around,
-      pool,
-      shares,
-      ...outlet,
-      metrics,
       events: createEvents([log, reporter, ...setup.listeners], logger),
       tracing,
-      logger,
       tables: createTables({ ...setup, pool, logger, migrates: configuration.migrates, served: [lane] }),
       strays: createStrays(),
       claims: createClaims({ configuration, pool, logger }),
@@ -94,7 +87,6 @@ export async function runQuarantineProcess(
       keeper: createLeaseKeeper(configuration),
       stop: follow(stop.signal, AbortSignal.timeout(LONGEST_TURN)).signal,
       onHandler: () => report({ isHandling: true }),
-      cutOff: stop.signal,
     };
     const tasks = createTasks(logger);
     closers.push('tasks', () => {
@@ -103,7 +95,6 @@ export async function runQuarantineProcess(
     });
     tasks.start(shared.claims.task, shared.strays.task(shared));
     const leased = process.env[LEASES_VARIABLE];
-    const queued = queuedSuspects(broker, configuration.rabbitmq);
     await runWorker(
       lane,
       shared,
@@ -118,4 +109,24 @@ export async function runQuarantineProcess(
   }
   // The consumer restarts this process if any messages remain.
   process.exit(exitCode);
+}
+
+type Base = ConsumerSetup & Pick<SharedContext, 'pool' | 'shares' | 'logger' | 'metrics' | 'cutOff'>;
+
+async function withBroker(base: Base, closers: Closers) {
+  const broker = await openBroker({ ...base, onBlocked: () => undefined, stop: base.cutOff }, closers);
+  // Just queue the records. The consumer will write them to the attempt log.
+  const queue: RecordListener = (records, publish) => publish(logPublications(records, base.ttl));
+  const context = { ...base, recordListeners: [createAnnouncer(base), queue] };
+  const outlet = brokerOutlet(broker.publisherFor(base.cutOff), broker.transport, context);
+  return { outlet, queued: queuedSuspects(broker, base.configuration.rabbitmq) };
+}
+
+async function withoutBroker(base: Base, closers: Closers) {
+  const { configuration, ttl, logger } = base;
+  const share = isLogInDestination(configuration) ? base.shares.attemptLog : undefined;
+  const attemptLog = await openAttemptLog(configuration.attemptLogUrl, ttl, logger, false, share);
+  closers.push('attempt log', () => attemptLog.close());
+  const hold = createOutageHold({ ...base, limit: configuration.outageHold, onOutage: () => undefined });
+  return { outlet: destinationOutlet({ ...base, attemptLog, hold }), queued: () => [] };
 }

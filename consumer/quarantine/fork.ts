@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import pLimit from 'p-limit';
+import { QUARANTINE } from '../../db/destination/budgets.ts';
 import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
@@ -15,8 +16,7 @@ export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';
 export const LEASES_VARIABLE = 'ORDER_INGESTION_QUARANTINE_LEASES';
 
 /** Each child has connections of its own, so the lanes take turns. */
-export const CHILDREN_AT_ONCE = 2;
-const inTurn = pLimit(CHILDREN_AT_ONCE);
+const inTurn = pLimit(QUARANTINE.processes);
 
 /** A report from the child process: the start of a handler, the outcome of an attempt, or an empty object as a heartbeat. */
 export interface Report {

@@ -230,7 +230,7 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 export const sweepOverdue = (
   pool: Pool,
   { overdue, limit, except = [] }: { overdue: number; limit: number; except?: readonly string[] },
-  publishAgain: (messages: KeptMessage[]) => Promise<void>,
+  publishAgain: (messages: KeptMessage[], client: PoolClient) => Promise<void>,
 ): Promise<number> =>
   inTransaction(poolFor(pool, 'outer'), async (client) => {
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
@@ -240,7 +240,7 @@ export const sweepOverdue = (
                       and m.message_id not in (${CLAIMED_IDS}) and not ${AT_BREAKPOINT} order by m.due_at limit $2`;
     const messages = await selectMessages(client, oldest, [overdue, limit, except]);
     if (messages.length === 0) return 0;
-    await publishAgain(messages);
+    await publishAgain(messages, client);
     await change(client, markSwept(overdue), messages);
     return messages.length;
   });

@@ -11,8 +11,8 @@ import { createPublisher, type Publication } from '../../rabbitmq/publisher.ts';
 import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE, consumerTopology, type Name } from '../../rabbitmq/topology.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, installedBroker, messagesIn, publishByHand, withChannel } from '../../test/harness/vhosts.ts';
-import { createAnnouncer } from '../broker/announcer.ts';
-import { createConsumerMetrics } from './metrics.ts';
+import { createAnnouncer } from './announcer.ts';
+import { createConsumerMetrics } from '../observers/metrics.ts';
 import { createRecorder } from './recorder.ts';
 import { written } from '../../rabbitmq/attempt-records.ts';
 

@@ -1,6 +1,6 @@
 import type { ConsumeMessage } from 'amqplib';
-import { type AttemptLog, AttemptLogUnavailableError } from '../../db/attempt-log/attempt-log.ts';
-import { type AttemptRecord, withoutContent } from '../../messages/attempt-record.ts';
+import { AttemptLogUnavailableError } from '../../db/attempt-log/attempt-log.ts';
+import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import { logPublications, readRecords, type WrittenRecords } from '../../rabbitmq/attempt-records.ts';
 import { openConnection } from '../../rabbitmq/connection.ts';
 import { declareTopology, type BrokerSettings } from '../../rabbitmq/declare.ts';
@@ -9,9 +9,8 @@ import { createSubscription, type Subscription } from '../../rabbitmq/subscripti
 import { ATTEMPT_LOG_QUEUE, consumerTopology } from '../../rabbitmq/topology.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
-import type { ConsumerMetrics } from './metrics.ts';
+import { type RecordsContext, writeRecords } from '../observers/records.ts';
 
 /** The batch size and prefetch limit for draining the queue into the attempt log, in deliveries. */
 const MESSAGES_AT_ONCE = 20;
@@ -22,43 +21,29 @@ const BATCH_WAIT = 50;
 const LOG_TIMEOUT = 1_000;
 const DETOUR = 2_000;
 
-/**
- * Writes records directly to the attempt log. If the log is unavailable, falls back to the `attempt_log` queue so that ingestion can
- * continue. `run` drains that queue once the log recovers. Writes are idempotent.
- */
-export function createRecorder(options: {
-  attemptLog: AttemptLog;
+interface RecorderOptions extends RecordsContext {
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   rabbitmq: BrokerSettings;
-  logger: Logger;
-  metrics: ConsumerMetrics;
   /** Resolves once the broker is known to belong to this destination. Until then, its queue may hold another system's records. */
   paired?: Promise<void>;
-}) {
+}
+
+/**
+ * Writes records directly to the attempt log. If the log is unavailable, falls back to the `attempt_log` queue so that ingestion can
+ * continue. `run` drains that queue once the log recovers.
+ */
+export function createRecorder(options: RecorderOptions) {
   const { attemptLog, rabbitmq, logger, metrics } = options;
   /** Records go through the queue until this time. */
   let detourUntil = 0;
   let isPrepared = false;
   let outage: string | undefined;
 
-  const write = async (records: readonly AttemptRecord[], texts?: readonly string[]): Promise<void> => {
-    let refused = await attemptLog.write(records, texts);
-    // Retry rejected records without their message content, which is the only part that the log can reject.
-    if (refused.length > 0) refused = await attemptLog.write(refused.map(({ record }) => withoutContent(record)));
-    for (const { record, reason } of refused) {
-      const { message_id, processing } = record;
-      const attempt = processing.processing_attempts;
-      logger.error({ message_id, attempt, reason }, 'the attempt log rejected a record');
-    }
-    metrics.recorded.inc(records.length - refused.length);
-    metrics.recordsRefused.inc(refused.length);
-  };
-
   const isWritten = async ({ records, texts }: WrittenRecords): Promise<boolean> => {
     if (!isPrepared || Date.now() < detourUntil) return false;
     try {
-      const writing = write(records, texts).then(() => true);
+      const writing = writeRecords(options, records, texts).then(() => true);
       return (await inTime(writing, LOG_TIMEOUT)) ?? false;
     } catch (error) {
       if (!(error instanceof AttemptLogUnavailableError || isProgrammingError(error))) throw error;
@@ -111,7 +96,7 @@ export function createRecorder(options: {
         const deliveries = await subscription.next(MESSAGES_AT_ONCE, BATCH_WAIT);
         const records = deliveries.flatMap(recordsIn);
         if (deliveries.length === 0) return;
-        await untilDone(() => write(records), stop);
+        await untilDone(() => writeRecords(options, records), stop);
         subscription.acknowledge(deliveries);
       }
     } finally {
