@@ -1,8 +1,11 @@
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { BrokerConnection } from './connection.ts';
 import { createSubscription } from './subscription.ts';
+import { laneQueue } from './topology.ts';
 
 /** A subscription for `most` messages whose deliveries arrive when the test says so. */
 async function subscribe(most: number, weigh: () => number) {
@@ -92,5 +95,29 @@ test('large deliveries wait on disk before the broker gives up on a paused conne
     subscription.acknowledge(batch);
   }
   expect(socket.isPaused).toBe(false);
+  await subscription.close();
+});
+
+test.each([
+  ['on disk, without pausing the connection', tmpdir(), 0],
+  ['in the socket if there is no disk', join(tmpdir(), 'no', 'such', 'folder'), 1],
+])('the deliveries of a lane that is out of memory wait %s, and return in order', async (_, folder, pauses) => {
+  vi.stubEnv('TMPDIR', folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const consume = vi.fn<(queue: string, take: (delivery: object) => void) => object>(() => ({ consumerTag: '' }));
+  const channel = { consume, on: vi.fn(), once: vi.fn(), prefetch: vi.fn(), ack: vi.fn(), close: vi.fn() };
+  const resume = vi.fn();
+  const connection = { model: { createChannel: () => channel }, prefix: '', pause: vi.fn(() => resume) };
+  const subscription = await createSubscription(connection as never, laneQueue('scans'), 100);
+  const bodyOf = (n: number) => Buffer.alloc(3e6 + n, n);
+  const first = subscription.next(1, 0);
+  for (let n = 0; n < 17; n += 1) consume.mock.lastCall?.[1]({ content: bodyOf(n), fields: {} });
+  expect(subscription.held()).toHaveLength(12);
+  for (let n = 0; n < 17; n += 1) {
+    const batch = await (n === 0 ? first : subscription.next(1, 0));
+    expect(batch.map(({ content }) => content.equals(bodyOf(n)))).toEqual([true]);
+    subscription.acknowledge(batch);
+  }
+  for (const call of [connection.pause, resume]) expect(call).toHaveBeenCalledTimes(pauses);
   await subscription.close();
 });

@@ -26,13 +26,13 @@ const write = (what: string) => `insert into written values ('${what}')`;
 type Sql = <Result extends object>(text: string) => Promise<Result[]>;
 
 /** Returns a function that runs one attempt on the connections of a lane, and resolves with its outcome. */
-function openLane({ at = url, own = pool } = {}) {
+function openLane({ at = url, own = pool, timeout = 600_000 } = {}) {
   const hold = createOutageHold({ limit: 60_000, cutOff: never, logger, onOutage: () => undefined });
   const { close, ...queries } = openQueries(at, 'lane', { pool: own, hold, logger });
   onTestFinished(close);
   const kinds = kindsOf(order);
   const decide = createDecide(kinds, () => retryPolicyOf(5, '10s'));
-  const handlers = createHandlers({ kinds, logger, timeout: 600_000, cutOff: never, decide, ...queries });
+  const handlers = createHandlers({ kinds, logger, timeout, cutOff: never, decide, ...queries });
   return async (work: (sql: Sql) => unknown) => {
     const handle = (_: unknown, { query }: AttemptContext) => {
       const working = work((text) => query(text, []));
@@ -246,4 +246,13 @@ test('a statement that waits for a connection ends with its attempt, but the han
   await expect(waiting).rejects.toThrow('the attempt ended before the statement could start');
   await query(write('cleanup'), []);
   expect(await written()).toEqual(['cleanup']);
+});
+
+test('a handler does not time out while it waits for a connection, but does when it hangs afterward', async () => {
+  const attempt = openLane({ timeout: 500 });
+  // The setting makes each handler keep its connection, so they run in three rounds.
+  const hang = (sql: Sql) => sql(`set app.tenant to 'a'; ${write('ran')}`).then(() => new Promise(() => undefined));
+  const outcomes = await Promise.all(Array.from({ length: 11 }, () => attempt(hang)));
+  for (const outcome of outcomes) expect(outcome).toMatchObject(failedWith('waiting', 'no result after 500 ms'));
+  await eventually(async () => expect(await written()).toHaveLength(11));
 });

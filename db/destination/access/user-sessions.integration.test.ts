@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, queryOnce } from '../../../test/harness/databases.ts';
+import { eventually } from '../../../test/harness/eventually.ts';
 import { createUserSessions, OpenTransactionError } from './user-sessions.ts';
 
 // `consumer/pipeline/queries.integration.test.ts` tests sessions through the handlers that use them.
@@ -16,4 +17,13 @@ test('a request leaves nothing to the next one on its connection, and keeps the 
   await run('insert into written values (2)');
   expect(await queryOnce(url, 'table written')).toEqual([{ n: 2 }]);
   expect(await run('show statement_timeout')).toEqual([{ statement_timeout: '77s' }]);
+});
+
+test('a statement that has timed out does not keep its session on the server', async () => {
+  const { url, drop } = await createDatabase();
+  const sessions = createUserSessions(url, { name: 'sleeper', logger: pino({ level: 'silent' }), queryTimeout: 500 });
+  onTestFinished(() => sessions.close().then(drop));
+  await expect(sessions.use((query) => query('select pg_sleep(600)', []))).rejects.toThrow('timeout');
+  const left = `select from pg_stat_activity where application_name = 'sleeper'`;
+  await eventually(async () => expect(await queryOnce(url, left)).toEqual([]));
 });

@@ -1,0 +1,34 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { consumerShares, QUARANTINE } from '../../db/destination/budgets.ts';
+import { CONNECTIONS } from '../../db/pool.ts';
+import { BUDGETS } from '../../runtime/settings.ts';
+import { SOURCE_CONNECTIONS } from '../../tables/capture/pool.ts';
+import { read } from './documents.ts';
+
+/** Lets one lane after another take all it can get. Resolves with the number of those before the last that got anything. */
+async function lanesThatMayHang(size: number): Promise<number> {
+  const shares = consumerShares(size);
+  for (let lanes = 0; ; lanes += 1) {
+    const { query } = shares.lane();
+    for (let n = 0; n < size; n += 1) query.budget.take(query).catch(() => undefined);
+    await setImmediate();
+    if (query.limits[0].used === 0) return lanes - 1;
+  }
+}
+
+test('the manual states how many connections each process opens', async () => {
+  const manual = read('docs/operations.md').replaceAll(/\s+/g, ' ');
+  for (const statement of [
+    `| consumer | ${BUDGETS.consumer}, or`,
+    `| web process | ${BUDGETS.web}, or`,
+    `| ${QUARANTINE.connections} in each of up to ${QUARANTINE.processes} child processes`,
+    `| source API | ${SOURCE_CONNECTIONS}, to`,
+    `The smallest budget is ${BUDGETS.smallest}.`,
+    `each consumer and web process opens up to ${CONNECTIONS}.`,
+    `A lane uses up to ${consumerShares(BUDGETS.consumer).lane().query.limits[0].max} connections`,
+    `By default, ${await lanesThatMayHang(BUDGETS.consumer)} lanes can hang`,
+    `With the smallest budget, ${await lanesThatMayHang(BUDGETS.smallest)} can.`,
+  ])
+    expect(manual).toContain(statement);
+});
