@@ -67,7 +67,7 @@ async function openIntake(
   context: Context & Pick<CommandsContext, 'reply'>,
   closers: Closers,
 ): Promise<() => Promise<void>> {
-  const { configuration, lanes, logger, cutOff } = context;
+  const { configuration, broker, lanes, logger, cutOff } = context;
   const { rabbitmq } = configuration;
   // The second channel reads the queue's depth.
   const connection = await context.connectionFor(2);
