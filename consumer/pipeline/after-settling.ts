@@ -65,12 +65,15 @@ function announceAfter(
   knownAt: number,
   wakeUps: readonly Due[] = [],
 ): Promise<void> {
-  // Keep only these, so that the other messages can be garbage-collected while the records are being written.
-  const unfinished = messages.filter(({ state }) => state === 'waiting' || state === 'dead');
+  // Extract what we need now, so that the messages can be garbage-collected while the records are being written.
+  const waiting = ticketsOf(messages, context, knownAt);
+  const dead = messages.filter(({ state }) => state === 'dead');
+  const isOurs = (messageId: string) => !context.isReturned?.(messageId);
   return recording.then(() => {
-    const ours = unfinished.filter(({ messageId }) => !context.isReturned?.(messageId));
-    const tickets = ticketsOf(ours, context, Math.max(knownAt, Date.now()));
-    return context.announce([...tickets, ...wakeUps], { dead: ours.filter(({ state }) => state === 'dead') });
+    const elapsed = Math.max(0, Date.now() - knownAt);
+    for (const ticket of waiting) ticket.dueIn -= elapsed;
+    const due = [...waiting.filter(({ id }) => isOurs(id)), ...wakeUps];
+    return context.announce(due, { dead: dead.filter(({ messageId }) => isOurs(messageId)) });
   });
 }
 
@@ -79,7 +82,7 @@ export function dueOf({ messageId, cycle, attempt, kind }: Message, lanes: Pick<
 }
 
 /** Returns the tickets that trigger waiting messages when they are due. Messages in the scheduler need none. */
-export const ticketsOf = (messages: readonly KeptMessage[], { lanes }: { lanes: Lanes }, now = Date.now()): Due[] =>
+export const ticketsOf = (messages: readonly KeptMessage[], { lanes }: { lanes: Lanes }, now = Date.now()) =>
   messages.flatMap((one) =>
     one.state === 'waiting' && !one.placement ? { ...dueOf(one, lanes), dueIn: one.dueAt.getTime() - now } : [],
   );
