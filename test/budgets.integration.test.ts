@@ -103,7 +103,7 @@ test('a web process keeps to the smallest budget while it serves pages and runs 
   const answers = await Promise.all(
     kinds.flatMap(({ name: kind }) => [
       call(web, 'POST', '/v0/dead-letters/redrive', { selection: { filter: { kind } } }, token),
-      ...['balance', 'status', 'dead-letters'].map((path) => call(web, 'GET', `/v0/${path}`, undefined, token)),
+      ...['balance', 'overview', 'dead-letters'].map((path) => call(web, 'GET', `/v0/${path}`, undefined, token)),
     ]),
   );
   expect(answers.filter(({ status }) => status >= 300)).toEqual([]);

@@ -7,13 +7,14 @@ import { reasonOf } from '../../runtime/errors.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { isProgrammingError } from '../../runtime/programming-errors.ts';
-import { createTasks } from '../../runtime/tasks.ts';
+import { createTasks, type Task } from '../../runtime/tasks.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import type { InFlight } from '../pipeline/in-flight.ts';
 import { watchQuarantine } from '../quarantine/watch.ts';
 import { workerOf } from '../quarantine/worker.ts';
 import { type Carrier, type CarrierContext, isFatal } from '../session.ts';
 import { createAnnouncer } from './announcer.ts';
+import type { Broker } from './broker.ts';
 import { messagesOf, openConnections } from './connections.ts';
 import { queueFeed } from './feed.ts';
 import { createLink } from './link.ts';
@@ -49,6 +50,7 @@ async function joinBroker(
   const outlet = brokerOutlet(broker.publisherFor(context.cutOff), broker.transport, context);
   const tasks = createTasks(logger);
   closers.push('quarantines', tasks.stop);
+  const quarantines: Quarantine[] = [];
   const feeds: { lane: { name: string }; subscription: ReturnType<typeof link.subscriptionOf>; inFlight: InFlight }[] =
     [];
   /** The number of disconnects since the last acknowledgment. */
@@ -58,10 +60,7 @@ async function joinBroker(
     const { lane } = ofLane;
     const worker = workerOf(lane.name, { ...context, ...outlet }, queuedSuspects(broker, configuration.rabbitmq));
     const { start, onMoved, close } = watchQuarantine(ofLane, worker);
-    const runOnce = async (stop: AbortSignal) => {
-      if (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane.name)), stop)) start();
-    };
-    tasks.start({ name: 'quarantine', interval: configuration.sweepInterval, runOnce, close });
+    quarantines.push({ lane: lane.name, start, close });
     const all = link.subscriptionOf(lane.name, () => (losses = 0));
     feeds.push({ lane, subscription: all, inFlight: pipeline.inFlight });
     const isExplained = () => hold(() => claims.explainsRedeliveries(lane.name));
@@ -77,6 +76,7 @@ async function joinBroker(
   };
   const isEnding = () => ending.aborted;
   async function stayConnected(): Promise<void> {
+    tasks.start(quarantinesTask(quarantines, broker, configuration.sweepInterval));
     for (;;) {
       for (const [lane, subscription] of connections.subscriptions) context.onSubscription(lane, subscription);
       const { transport, publishing, url } = broker;
@@ -125,5 +125,25 @@ async function joinBroker(
         );
       else if (errors[0] instanceof BrokerUnavailableError) claims.onDisconnect(names);
     },
+  };
+}
+
+type Quarantine = { lane: string } & Pick<ReturnType<typeof watchQuarantine>, 'start' | 'close'>;
+const QUARANTINES_PER_RUN = 5;
+
+/** Finds suspects that another consumer has left behind. Once checked, the lanes take turns, so that the cost does not grow with their number. */
+function quarantinesTask(all: readonly Quarantine[], broker: Broker, interval: number): Task {
+  let [known, next] = [0, 0];
+  return {
+    name: 'quarantine',
+    interval,
+    async runOnce(stop) {
+      if (next >= all.length) next = 0;
+      const due = known < all.length ? all.slice(known) : all.slice(next, (next += QUARANTINES_PER_RUN));
+      known = all.length;
+      for (const { lane, start } of due)
+        if (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane)), stop)) start();
+    },
+    close: () => Promise.all(all.map(({ close }) => close())),
   };
 }

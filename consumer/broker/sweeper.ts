@@ -1,6 +1,6 @@
 import { readLanes } from '../../db/destination/lanes.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import { sweepOverdue } from '../../db/destination/messages/messages.ts';
+import { hasOverdue, sweepOverdue } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
@@ -35,6 +35,8 @@ export const sweeperTask = (context: SweeperContext): Task => ({
   waitsFirst: true,
   warning: 'the search for overdue messages failed and will be repeated',
   async runOnce() {
+    // Asking the broker takes two requests for each lane.
+    if (!(await hasOverdue(context.pool, context.overdue))) return undefined;
     const late = await findLateKinds(context);
     if (late === undefined) return undefined;
     let swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);

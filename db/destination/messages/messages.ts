@@ -7,7 +7,7 @@ import type { DeadLetterReason, KeptMessage, Message, MessageState } from '../..
 import type { Progress } from '../../../messages/steps.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 import { bulkOf } from '../../bulk.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
+import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
 import { selectionOf } from '../../selection.ts';
 import { runTogether, type Statement } from '../../together.ts';
 import { insertAllWaiting } from './accept.ts';
@@ -221,6 +221,14 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
   if (fresh.length > 0) await insertAllWaiting(pool, fresh);
   await change(pool, postpone(delay), messages);
 }
+
+/** A cheap check of whether `sweepOverdue` could find anything. */
+export const hasOverdue = (pool: Pool, overdue: number): Promise<boolean> =>
+  hasRow(
+    pool,
+    `select from ingestion.messages where due_at < now() - $1 * interval '1 ms' and lane is null order by due_at limit 1`,
+    [overdue],
+  );
 
 /**
  * Passes overdue messages to `publishAgain`, then resets their due time so that the next sweep skips them. `overdue` is the minimum
