@@ -36,7 +36,9 @@ test('programs that need the broker say so', async () => {
   await expect(api.runKafkaRelay(env, config)).rejects.toThrow('Kafka relay needs RabbitMQ');
   await expect(api.runSource(env, config)).rejects.toThrow('source needs RabbitMQ');
   for (const run of [api.importQueue, api.previewImport])
-    await expect(run(env, config, { queue: 'theirs', kind: 'job' })).rejects.toThrow('import-queue needs RabbitMQ');
+    await expect(run(env, config, { queue: 'theirs', kind: 'job', as: 'dead' })).rejects.toThrow(
+      'import-queue needs RabbitMQ',
+    );
   for (const url of ['', undefined]) expect(() => api.createPublisher(url as never)).toThrow('broker: false');
 });
 
