@@ -10,12 +10,11 @@ import {
   SHORTEST_PAUSE,
   writeClaims,
 } from '../db/destination/messages/claims.ts';
-import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import { inTime, shareReading } from '../runtime/abort.ts';
 import { isInspectorOpen } from '../runtime/debugger.ts';
-import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
+import type { Needs } from './context.ts';
 
 /** The renewal interval for claims, and the cache TTL when reading them, in milliseconds. */
 export const CLAIM_INTERVAL = 500;
@@ -28,10 +27,8 @@ const LONGEST_PAUSE = 60 * 60_000;
 /** After a breakpoint, they wait for this many more renewals, so that it can claim its attempts and renew its leases first. */
 const RENEWALS_TO_RESUME = 6;
 
-interface ClaimsContext {
-  pool: Pool;
+interface ClaimsContext extends Needs<'pool' | 'logger'> {
   configuration: { leaseTime: number; rabbitmq: { heartbeat: number } };
-  logger: Logger;
 }
 
 /** Call this once per process. */

@@ -1,14 +1,14 @@
 import { checkBrokerSettings, withAttemptLog } from '../config/broker.ts';
-import { userOf } from '../rabbitmq/connection.ts';
-import { brokerOf } from '../rabbitmq/declare.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
-import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { type Lane, lanesOf } from '../messages/lanes.ts';
 import type { Listener } from '../messages/listener.ts';
+import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { checkForBroker } from '../messages/plugin.ts';
 import { checkRetention } from '../messages/retention.ts';
 import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import { checkRuns } from '../messages/runs.ts';
+import { userOf } from '../rabbitmq/connection.ts';
+import { brokerOf } from '../rabbitmq/declare.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
 import { PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';

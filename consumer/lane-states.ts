@@ -1,15 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { type LaneState, readLanes, reportBacklogs, reportCheckpoint, reportHolds } from '../db/destination/lanes.ts';
-import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { inTime } from '../runtime/abort.ts';
-import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
+import type { Needs } from './context.ts';
 import type { Limiter, Hold } from './pipeline/limiter.ts';
-import type { WakeUps } from './scheduler/wake-ups.ts';
-import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
-import type { ConsumerMetrics } from './observers/metrics.ts';
+import { POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { Tables } from './tables/tables.ts';
 
 /** How often to renew reported holds so that they don't expire, in milliseconds. */
@@ -27,14 +24,9 @@ interface Checkpoint {
   isReached?: (() => boolean) | undefined;
 }
 
-interface LaneStatesContext {
+interface LaneStatesContext extends Needs<'pool' | 'wakeUps' | 'keeper' | 'metrics' | 'logger'> {
   consumerId: string;
-  pool: Pool;
   tables: Pick<Tables, 'holds'>;
-  wakeUps: WakeUps;
-  keeper: LeaseKeeper;
-  metrics: ConsumerMetrics;
-  logger: Logger;
 }
 
 /**

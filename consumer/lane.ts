@@ -1,60 +1,62 @@
 import type { ConsumerShares } from '../db/destination/budgets.ts';
 import { poolFor } from '../db/shared-pool.ts';
-import type { Pool } from '../db/pool.ts';
 import type { Around } from '../messages/around.ts';
 import { sendingOf } from '../messages/follow-ups.ts';
 import type { Services } from '../messages/services.ts';
+import { messagingAttributes } from '../rabbitmq/spans.ts';
 import { type OwnName, realName } from '../rabbitmq/topology.ts';
 import type { Closers } from '../runtime/lifecycle.ts';
-import type { Logger } from '../runtime/logger.ts';
 import type { Tracing } from '../runtime/tracing.ts';
+import { createClaims } from './claims.ts';
+import type { ConsumerSetup } from './configuration.ts';
+import type { Needs } from './context.ts';
+import type { Events } from './observers/events.ts';
+import { createOtherKinds, type OtherKinds, passOnOtherKinds } from './other-kinds.ts';
+import type { OutageHold } from './outage/hold.ts';
+import type { Outlet } from './pipeline/after-settling.ts';
 import { createWrap } from './pipeline/around.ts';
 import { type Attempts, type AttemptsContext, createAttempts } from './pipeline/attempt.ts';
-import type { Claims } from './claims.ts';
-import type { ConsumerSetup } from './configuration.ts';
-import type { Outlet } from './pipeline/after-settling.ts';
-import { repeatAfterLateAttempts, type Strays } from './tables/late-attempts.ts';
-import type { WakeUps } from './scheduler/wake-ups.ts';
-import type { LeaseKeeper } from './scheduler/keeper.ts';
-import type { Events } from './observers/events.ts';
-import type { OutageHold } from './outage/hold.ts';
-import { openQueries } from './pipeline/queries.ts';
-import { openStores } from './pipeline/stores.ts';
-import type { Tables } from './tables/tables.ts';
-import { createTraces } from './pipeline/traces.ts';
-import { messagingAttributes } from '../rabbitmq/spans.ts';
-import type { ConsumerMetrics } from './observers/metrics.ts';
-import { createOtherKinds, type OtherKinds, passOnOtherKinds } from './other-kinds.ts';
 import type { Extension } from './pipeline/extension.ts';
 import type { Feed } from './pipeline/feed.ts';
 import { readLargeBodies } from './pipeline/large-bodies.ts';
 import { type Pipeline, runPipeline } from './pipeline/pipeline.ts';
+import { openQueries } from './pipeline/queries.ts';
+import { openStores } from './pipeline/stores.ts';
+import { createTraces } from './pipeline/traces.ts';
 import { createAccept, isForScheduler } from './scheduler/accept.ts';
 import { replaceCanceledMessages } from './scheduler/canceled.ts';
 import { createJobs, type JobsContext } from './scheduler/jobs.ts';
+import { createLeaseKeeper } from './scheduler/keeper.ts';
 import { holdGroups, type Leases } from './scheduler/leases.ts';
 import { countCrashesOfLongJobs } from './scheduler/long-jobs.ts';
 import { createOverruns } from './scheduler/overruns.ts';
 import { createPump, type Pump, type PumpContext } from './scheduler/pump.ts';
+import { createWakeUps } from './scheduler/wake-ups.ts';
+import { createStrays, repeatAfterLateAttempts } from './tables/late-attempts.ts';
 import { recordReplacedVersions } from './tables/supersede.ts';
+import { createTables } from './tables/tables.ts';
+
+/** Creates the state that outlives a session. */
+export const createState = (context: Parameters<typeof createTables>[0] & Needs<'configuration'>) => ({
+  tables: createTables({ ...context, migrates: context.configuration.migrates }),
+  strays: createStrays(),
+  claims: createClaims(context),
+  wakeUps: createWakeUps(),
+  keeper: createLeaseKeeper(context.configuration),
+});
 
 /** Dependencies shared by all lanes in a process. */
-export interface SharedContext extends Omit<ConsumerSetup, 'listeners'>, Outlet {
-  pool: Pool;
+export interface SharedContext
+  extends
+    Omit<ConsumerSetup, 'listeners'>,
+    Outlet,
+    ReturnType<typeof createState>,
+    Needs<'pool' | 'metrics' | 'logger' | 'cutOff'> {
   shares: ConsumerShares;
-  metrics: ConsumerMetrics;
-  tables: Tables;
-  strays: Strays;
-  claims: Claims;
-  wakeUps: WakeUps;
-  keeper: LeaseKeeper;
   events: Events;
   services: Services;
   around: Around | undefined;
   tracing?: Tracing | undefined;
-  logger: Logger;
-  /** Aborts handlers and any pending server calls. */
-  cutOff: AbortSignal;
 }
 
 /** What the attempts of a lane or of its quarantine need. */

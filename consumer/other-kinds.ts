@@ -4,30 +4,24 @@ import type { ConsumeMessage } from 'amqplib';
 import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
 import { insertAllWaiting } from '../db/destination/messages/accept.ts';
 import { postponeMessages, withLargeBody } from '../db/destination/messages/messages.ts';
-import type { Pool } from '../db/pool.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
 import { contentOf, mayNeedOtherKind } from '../messages/content.ts';
 import { timeIn } from '../messages/later.ts';
-import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import type { Message, Placement } from '../messages/message.ts';
+import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
-import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
+import type { Needs } from './context.ts';
 import type { PublishContext } from './pipeline/after-settling.ts';
 import type { Extension } from './pipeline/extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
-import type { OutageHold } from './outage/hold.ts';
 import type { Schedules } from './tasks/schedules.ts';
 
 /** How long to delay a message whose kind we don't know, in ms. The shorter delay applies if another running consumer knows the kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
-interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'announce'> {
-  pool: Pool;
-  hold: OutageHold;
-  logger: Logger;
-}
+type Context = Pick<PublishContext, 'kinds' | 'lanes' | 'announce'> & Needs<'pool' | 'hold' | 'logger'>;
 
 /** Forwards messages whose kind only other consumers support. `ownLane` is the lane that the messages came from, if any. */
 export function createOtherKinds(context: Context, ownLane?: string) {

@@ -6,8 +6,8 @@ import { NO_SERVICES, type Services, type StartServices } from '../messages/serv
 import { unlessAborted } from '../runtime/abort.ts';
 import { sharedByCopies } from '../runtime/copies.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
-import { createClosers, type Host } from '../runtime/lifecycle.ts';
 import { reasonOf } from '../runtime/errors.ts';
+import { createClosers, type Host } from '../runtime/lifecycle.ts';
 
 /** The options that connect a consumer to an application. */
 export interface Application {

@@ -2,9 +2,8 @@ import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import { announcements, logPublications, readRecords, textsByOutcome } from '../../rabbitmq/attempt-records.ts';
 import { type Publication, RefusedError, UnroutableError } from '../../rabbitmq/publisher.ts';
 import { inTime } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import type { Needs } from '../context.ts';
 import type { RecordListener } from './outlet.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
 
 /** How long to stop publishing an outcome's attempt events, in ms: `SILENCE` if nobody subscribes, `LONG_SILENCE` if a subscriber's queue hangs. */
 const SILENCE = 500;
@@ -19,7 +18,7 @@ const CONFIRM_TIMEOUT = 2_000;
  * retention in milliseconds. Outcomes with no bound queue are skipped, which halves the broker's work per attempt. A full or hung queue
  * misses attempts rather than blocking the consumer. The listener only rejects if the broker itself fails.
  */
-export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
+export function createAnnouncer(options: Needs<'ttl' | 'logger' | 'metrics'>): RecordListener {
   const { logger, metrics } = options;
   /** Outcomes that we have briefly stopped publishing, because no queue is bound to them or a bound queue hangs. `isMissed` marks the latter case. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();

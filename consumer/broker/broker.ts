@@ -4,8 +4,7 @@ import { createPublisher, PROBE, type Publish } from '../../rabbitmq/publisher.t
 import { chooseRetryTransport, type RetryTransport } from '../../rabbitmq/tickets.ts';
 import { consumerTopology, intakeTopology, withIntake } from '../../rabbitmq/topology.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { ConsumerSetup } from '../configuration.ts';
+import type { Needs } from '../context.ts';
 
 /** Timeout for the broker to confirm each probe message, in milliseconds. */
 const PROBE_TIMEOUT = 5_000;
@@ -19,12 +18,10 @@ export interface Broker {
   publisherFor(cutOff: AbortSignal): Publish;
 }
 
-interface BrokerContext extends Pick<ConsumerSetup, 'configuration' | 'delays' | 'lanes'> {
+interface BrokerContext extends Needs<'configuration' | 'delays' | 'lanes' | 'stop' | 'logger'> {
   onBlocked: (reason: string | undefined) => void;
   /** Runs before anything is declared, and may refuse the broker. */
   approve?: (connection: BrokerConnection) => Promise<unknown>;
-  stop: AbortSignal;
-  logger: Logger;
 }
 
 /**

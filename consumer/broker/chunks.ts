@@ -1,11 +1,11 @@
-import { forgetChunks, joinChunks, keepChunk } from '../../tables/copy/chunks.ts';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import type { Message } from '../../messages/message.ts';
+import { forgetChunks, joinChunks, keepChunk } from '../../tables/copy/chunks.ts';
 import type { LaneContext } from '../lane.ts';
-import { type Delivery, readJoined } from './deliveries.ts';
 import { isSameVersion } from '../pipeline/judge.ts';
 import { supersede } from '../tables/supersede.ts';
+import { type Delivery, readJoined } from './deliveries.ts';
 
 /**
  * Stores the chunk of a large row that a delivery carries, if any. After the last chunk, the reassembled row is stored as a waiting

@@ -9,6 +9,9 @@ import {
   parseBody,
 } from '../../messages/body.ts';
 import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../../messages/content.ts';
+import { storableText, textOf } from '../../messages/failure.ts';
+import { writeJson } from '../../messages/json.ts';
+import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
 import {
   type Arrived,
   type Chunk,
@@ -17,9 +20,6 @@ import {
   newMessage,
   type Version,
 } from '../../messages/message.ts';
-import { storableText, textOf } from '../../messages/failure.ts';
-import { writeJson } from '../../messages/json.ts';
-import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
 import { CHUNK_TYPE, readChunk } from '../../rabbitmq/chunks.ts';
 import { COMMAND_TYPE } from '../../rabbitmq/commands.ts';
 import { descriptionIn, type SentDescription } from '../../rabbitmq/descriptions.ts';

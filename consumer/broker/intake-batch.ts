@@ -8,30 +8,27 @@ import { MAX_IN_LIST, parsedOf } from '../../messages/body.ts';
 import { contentOf } from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
 import { laneOf, PRIMARY_LANE } from '../../messages/lanes.ts';
-import { isScheduled, placementOf } from '../../messages/placement.ts';
 import type { Message } from '../../messages/message.ts';
+import { placementOf } from '../../messages/placement.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { heartbeatIn } from '../../rabbitmq/heartbeats.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
-import { readDelivery } from './deliveries.ts';
-import type { SharedContext } from '../lane.ts';
-import { sendTimesOf, timestampOf } from './intake-lag.ts';
-import { wakeUpsFor } from '../pipeline/after-settling.ts';
+import { orderedKey } from '../../rabbitmq/topology.ts';
+import type { Needs } from '../context.ts';
+import type { LaneContext } from '../lane.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
-import type { OutageHold } from '../outage/hold.ts';
+import { wakeUpsFor } from '../pipeline/after-settling.ts';
+import { readDelivery } from './deliveries.ts';
+import { sendTimesOf, timestampOf } from './intake-lag.ts';
 import { copyInLane } from './suspects.ts';
 import { isFromSource, lacksTrust, setAsideUntrusted } from './untrusted.ts';
 
-export interface IntakeContext extends Pick<
-  SharedContext,
-  'kinds' | 'lanes' | 'trust' | 'pool' | 'wakeUps' | 'logger' | 'announce'
-> {
-  hold: OutageHold;
+export interface IntakeContext
+  extends Pick<LaneContext, 'kinds' | 'lanes' | 'trust' | 'announce'>, Needs<'pool' | 'wakeUps' | 'logger' | 'hold'> {
   publish: Publish;
   otherKinds: OtherKinds;
-  /** Called with the message's kind whenever a readable message is forwarded with no ordering guarantee. */
-  onUnordered: (kind: string) => void;
+  mayWarn: (kind: string) => boolean;
 }
 
 /**
@@ -86,12 +83,11 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
       return left ? copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust }) : [];
     }),
   );
-  const inScheduler = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
-  for (const { placement } of inScheduler)
-    if (placement && !isScheduled(placement)) context.wakeUps.wakeUp(placement.lane);
+  const wakeUps = wakeUpsFor([...accepted].filter(({ kind }) => !otherKinds.has(kind)));
+  for (const { lane } of wakeUps) context.wakeUps.wakeUp(lane);
   // Wake the other consumers too, in case this one is full. Don't wait: a broker memory alarm blocks publishing, and we must keep draining
   // the intake queue. A lost wake-up only costs a second.
-  context.announce(wakeUpsFor(inScheduler)).catch(() => undefined);
+  context.announce(wakeUps).catch(() => undefined);
 }
 
 /** Splits a list of mixed kinds into one delivery per message. */
@@ -123,7 +119,7 @@ const isType = (type: unknown): type is string =>
 function place(
   message: Message,
   sentAt: number | undefined,
-  { kinds, lanes, otherKinds, onUnordered }: IntakeContext,
+  { kinds, lanes, otherKinds, mayWarn, logger }: IntakeContext,
 ): boolean {
   if (otherKinds.has(message.kind) && !message.version) {
     message.placement = placeUnread(message);
@@ -133,7 +129,11 @@ function place(
   if (!('message' in content)) return false;
   message.placement = message.version ? undefined : placementOf(content, lanes, content.sendAt);
   if (message.placement) message.placement.sentAt = sentAt;
-  else onUnordered(message.kind);
+  else if (mayWarn(message.kind))
+    logger.warn(
+      `messages of kind "${message.kind}" arrive through an intake queue, but continue without an order, because this config has none for them. ` +
+        `If the kind is no longer ordered, restart its senders and remove the binding ${orderedKey(message.kind)}`,
+    );
   return message.placement !== undefined;
 }
 

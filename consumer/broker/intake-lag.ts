@@ -6,7 +6,6 @@
 import { randomUUID } from 'node:crypto';
 import type { ConsumeMessage } from 'amqplib';
 import { reportIntakeLag } from '../../db/destination/scheduler/pending.ts';
-import type { Pool } from '../../db/pool.ts';
 import { parsedOf } from '../../messages/body.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { NO_MESSAGE } from '../../rabbitmq/descriptions.ts';
@@ -14,7 +13,7 @@ import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { orderedKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
-import type { OutageHold } from '../outage/hold.ts';
+import type { Needs } from '../context.ts';
 
 /** A queue counts as lagging once its messages are older than this many milliseconds. */
 const TOLERATED_LAG = 1_000;
@@ -40,9 +39,7 @@ export const timestampOf = ({ properties: { timestamp } }: ConsumeMessage): numb
 const pastTimeOf = (time: unknown): number | undefined =>
   typeof time === 'number' && time > 0 ? Math.min(Math.floor(time), Date.now()) : undefined;
 
-interface LagContext {
-  pool: Pool;
-  hold: OutageHold;
+interface LagContext extends Needs<'pool' | 'hold'> {
   lanes: Pick<Lanes, 'orderedIn'>;
   publish: Publish;
 }

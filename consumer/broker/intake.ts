@@ -8,15 +8,16 @@ import { declareTopology } from '../../rabbitmq/declare.ts';
 import { readQueueDepth } from '../../rabbitmq/management.ts';
 import type { ConnectionFor } from '../../rabbitmq/shared-connections.ts';
 import { type OrderedSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
-import { intakeQueue, intakeTopology, orderedKey, orderedLanesOf, realName } from '../../rabbitmq/topology.ts';
+import { intakeQueue, intakeTopology, orderedLanesOf, realName } from '../../rabbitmq/topology.ts';
 import { follow, pause } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { createOtherKinds } from '../other-kinds.ts';
-import { type IntakeContext, partsOf } from './intake-batch.ts';
-import { trackIntakeLag } from './intake-lag.ts';
-import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
+import { createWarningLimit } from '../scheduler/warnings.ts';
 import type { CarrierContext } from '../session.ts';
 import type { Broker } from './broker.ts';
+import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
+import { partsOf } from './intake-batch.ts';
+import { trackIntakeLag } from './intake-lag.ts';
 import { brokerOutlet, type OutletContext } from './outlet.ts';
 
 /** How often to check whether a subscription has stalled, in milliseconds. */
@@ -87,7 +88,7 @@ async function openIntake(
     ...publishing,
     lane: name,
     otherKinds: createOtherKinds(publishing),
-    onUnordered: createWarning(context),
+    mayWarn: createWarningLimit(),
   };
   const accept = (batch: readonly ConsumeMessage[]) => {
     const run = () => acceptWithCommands(batch, accepting);
@@ -150,17 +151,4 @@ async function consumeUntilStalled(
   } finally {
     done.abort();
   }
-}
-
-/** Returns a function that warns once for each kind. */
-function createWarning({ logger }: Context): IntakeContext['onUnordered'] {
-  const warned = new Set<string>();
-  return (kind) => {
-    if (warned.has(kind)) return;
-    warned.add(kind);
-    logger.warn(
-      `messages of kind "${kind}" arrive through an intake queue, but continue without an order, because this config has none for them. ` +
-        `If the kind is no longer ordered, restart its senders and remove the binding ${orderedKey(kind)}`,
-    );
-  };
 }

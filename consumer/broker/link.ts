@@ -5,8 +5,8 @@ import type { ConsumeMessage } from 'amqplib';
 import { BrokerUnavailableError } from '../../rabbitmq/connection.ts';
 import type { Subscription } from '../../rabbitmq/subscription.ts';
 import { follow, pause } from '../../runtime/abort.ts';
-import type { Broker } from './broker.ts';
 import { type Claims, TIME_TO_CLAIM } from '../claims.ts';
+import type { Broker } from './broker.ts';
 
 /** A set of connections that are opened and closed together. */
 export interface Connections {

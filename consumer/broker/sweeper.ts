@@ -1,28 +1,21 @@
 import { readLanes } from '../../db/destination/lanes.ts';
-import type { Task } from '../../runtime/tasks.ts';
 import { hasOverdue, sweepOverdue } from '../../db/destination/messages/messages.ts';
-import type { Pool } from '../../db/pool.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
 import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import type { Needs } from '../context.ts';
 import { type PublishContext, ticketsOf } from '../pipeline/after-settling.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
 
-interface SweeperContext extends PublishContext {
-  pool: Pool;
+interface SweeperContext extends PublishContext, Needs<'pool' | 'ttl' | 'logger' | 'metrics'> {
   publishing: BrokerConnection;
   interval: number;
   overdue: number;
   /** Used instead of `overdue` for lanes with a backlog inside a consumer, which queue depth does not reflect. */
   overdueInBacklog: number;
-  /** How long the attempt log keeps a record, in milliseconds. */
-  ttl: number;
-  logger: Logger;
-  metrics: ConsumerMetrics;
 }
 
 /**

@@ -9,7 +9,6 @@ import {
   type UntrustedLetter,
 } from '../../db/destination/dead-letters/untrusted.ts';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
-import type { Pool } from '../../db/pool.ts';
 import { claimedMessageId, claimedSource, fieldsOf, idOfName, MAX_BODY_BYTES, parsedOf } from '../../messages/body.ts';
 import { contentOf } from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
@@ -20,12 +19,10 @@ import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { intakeQueue, laneQueue } from '../../rabbitmq/topology.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import type { ConsumerSetup } from '../configuration.ts';
+import type { Needs } from '../context.ts';
 import type { Member } from '../pipeline/feed.ts';
 import type { Delivery, Properties, Trust } from './deliveries.ts';
-import type { OutageHold } from '../outage/hold.ts';
 
 /** The field of a dead letter that holds its `Original`. It is also the kind of those that contain no message. */
 const UNTRUSTED = 'ingestion:untrusted';
@@ -37,7 +34,7 @@ const RELEASE_INTERVAL = 15_000;
 
 /** A message keeps its fields in the dead letter, where `hide` and erasures find them. Anything else is kept as `bytes`, in Base64. */
 type Original = { type: string; headers: Record<string, number> } & ({ message_id: string } | { bytes: string });
-type Context = Pick<ConsumerSetup, 'kinds' | 'trust'> & { pool: Pool; hold: OutageHold };
+type Context = Needs<'kinds' | 'trust' | 'pool' | 'hold'>;
 
 const versionIn = ({ properties }: ConsumeMessage) => readCount(properties.headers, HEADERS.version);
 
@@ -104,7 +101,7 @@ function letterOf(kind: string, fields: Record<string, unknown>, original: Origi
   return { messageId, kind, source: claimedSource(fields) ?? 'unknown', body: Buffer.from(writeJson(fields)) };
 }
 
-type ReleaseContext = Pick<ConsumerSetup, 'lanes' | 'trust'> & { publish: Publish; pool: Pool; logger: Logger };
+type ReleaseContext = Needs<'lanes' | 'trust' | 'pool' | 'logger'> & { publish: Publish };
 
 function publicationOf({ kind, body }: UntrustedLetter, { lanes, trust }: ReleaseContext): Publication {
   const fields = fieldsOf(parsedOf(body, Infinity));

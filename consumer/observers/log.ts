@@ -3,13 +3,13 @@ import { fieldsOf, parsedOfKept } from '../../messages/body.ts';
 import { latestCauseOf } from '../../messages/cause.ts';
 import type { Failure } from '../../messages/failure.ts';
 import { jsonIn, type Mask, maskOfValues, maskUnknown, valuesOfText } from '../../messages/hide.ts';
+import type { Listener } from '../../messages/listener.ts';
 import type { Message } from '../../messages/message.ts';
 import { receivedOf } from '../../messages/received.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { type Logger, ON_TERMINAL_VARIABLE } from '../../runtime/logger.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
-import type { Listener } from '../../messages/listener.ts';
 
 /** In milliseconds. */
 const SUMMARY_INTERVAL = 1_000;

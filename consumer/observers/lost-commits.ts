@@ -1,13 +1,12 @@
 // Notices when the destination comes back without commits that we have acknowledged. A failover or a restore loses the latest commits, so it
 // is enough to remember one message of each recent batch.
 import { noteLoss } from '../../db/destination/recovery/losses.ts';
-import { type Pool, rowsOf } from '../../db/pool.ts';
+import { rowsOf } from '../../db/pool.ts';
 import { RUNNING_DATABASE_ID } from '../../db/same-database.ts';
 import type { Listener } from '../../messages/listener.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
 import { shortestRetentionOf } from '../../messages/retention.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
+import type { Needs } from '../context.ts';
 
 const INTERVAL = 5_000;
 
@@ -19,7 +18,7 @@ const CHECK = `
     select from json_to_recordset($1) as s (id uuid, cycle integer, attempt integer)
      where (select (m.cycle, m.attempt) > (s.cycle, s.attempt) from ingestion.messages m where message_id = s.id) is not true) as "isMissing"`;
 
-export function watchForLostCommits({ pool, kinds, logger }: { pool: Pool; kinds: Kinds; logger: Logger }): {
+export function watchForLostCommits({ pool, kinds, logger }: Needs<'pool' | 'kinds' | 'logger'>): {
   listener: Listener;
   task: Task;
 } {

@@ -1,9 +1,9 @@
 import { type AttemptOutcome } from '../../messages/attempt-record.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
-import { outcomeOf } from '../../messages/record.ts';
-import type { DeadLetterReason } from '../../messages/message.ts';
-import { createMeters, createMetricsRegistry, UNKNOWN_KIND } from '../../runtime/meters.ts';
 import type { Listener } from '../../messages/listener.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
+import type { DeadLetterReason } from '../../messages/message.ts';
+import { outcomeOf } from '../../messages/record.ts';
+import { createMeters, createMetricsRegistry, UNKNOWN_KIND } from '../../runtime/meters.ts';
 
 const OUTCOMES: readonly AttemptOutcome[] = ['succeeded', 'advanced', 'retrying', 'dead'];
 const REASONS: readonly DeadLetterReason[] = [

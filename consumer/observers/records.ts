@@ -1,12 +1,9 @@
 import type { AttemptLog } from '../../db/attempt-log/attempt-log.ts';
 import { type AttemptRecord, withoutContent } from '../../messages/attempt-record.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { ConsumerMetrics } from './metrics.ts';
+import type { Needs } from '../context.ts';
 
-export interface RecordsContext {
+export interface RecordsContext extends Needs<'logger' | 'metrics'> {
   attemptLog: AttemptLog;
-  logger: Logger;
-  metrics: ConsumerMetrics;
 }
 
 /** Writes records to the attempt log, which is idempotent. `texts` is their JSON, if the caller has it already. */

@@ -3,21 +3,16 @@ import { probeDestination } from '../../db/destination/probes.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createTasks } from '../../runtime/tasks.ts';
-import { createClaims } from '../claims.ts';
-import { createStrays } from '../tables/late-attempts.ts';
-import { createWakeUps } from '../scheduler/wake-ups.ts';
-import { createLeaseKeeper } from '../scheduler/keeper.ts';
+import { createState } from '../lane.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
 import { isFatal, runSession, type SessionContext } from '../session.ts';
-import { createTables } from '../tables/tables.ts';
 import { createSchedules } from '../tasks/schedules.ts';
 
 /** The initial batch size at startup. After an outage, batches start smaller. */
 const FIRST_BATCH = 300;
 
 /** The `SessionContext` fields that the circuit breaker provides. */
-type Provided =
-  'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims' | 'schedules';
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | keyof ReturnType<typeof createState>;
 
 /**
  * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between
@@ -35,16 +30,13 @@ export function consumeWhilePossible(
   const { migrates } = configuration;
   let outage: string | undefined = 'starting';
   const onChange = () => onState(outage, tables.notReady());
-  const tables = createTables({ pool, kinds, lanes, logger, migrates, served: configuration.lanes, onChange });
+  const state = createState({ ...context, served: configuration.lanes, onChange });
+  const { tables, keeper, claims, wakeUps } = state;
   const served = [...kinds.values()].filter(
     ({ name }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(name)),
   );
-  const keeper = createLeaseKeeper(configuration);
   const rules = createRuleKeeper(context);
-  const claims = createClaims(context);
-  const wakeUps = createWakeUps();
   const schedules = createSchedules(served, { ...context, wakeUps });
-  const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps, schedules };
   // These tasks also run during a broker outage. Otherwise, our scheduling rules would expire, and a consumer with another config could loosen them.
   const tasks = createTasks(logger);
   tasks.start(rules.task, claims.task);
@@ -72,7 +64,7 @@ export function consumeWhilePossible(
       await rules.register();
       prefix = '';
       // Only reset the backoff once messages settle, because a session may open successfully and then always fail on its first messages.
-      await runSession({ ...context, ...acrossSessions, firstBatch, onSettled: works, onOutage: report });
+      await runSession({ ...context, ...state, schedules, firstBatch, onSettled: works, onOutage: report });
     },
     {
       stop,

@@ -1,6 +1,6 @@
 import { classifyDestinationError, TableError } from '../../db/errors.ts';
-import { retry } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/errors.ts';
+import { retry } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
 /** Thrown when the destination stays unavailable for longer than we can wait. The batch is requeued without using up an attempt. */

@@ -1,8 +1,8 @@
-import { isRecorded, type RecordContext, recordLastAttempts, recordOfAttempt } from '../../messages/record.ts';
 import { followUpsOf } from '../../messages/follow-ups.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { type Attempt, type KeptMessage, type Message, messageAfter } from '../../messages/message.ts';
 import { isScheduled } from '../../messages/placement.ts';
+import { isRecorded, type RecordContext, recordLastAttempts, recordOfAttempt } from '../../messages/record.ts';
 import type { Position } from '../../messages/steps.ts';
 
 /** Says that a lane has work. For a message outside the scheduler, this is its ticket. Otherwise, it is a wake-up. */

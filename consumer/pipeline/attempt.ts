@@ -1,30 +1,28 @@
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
+import type { Claims } from '../claims.ts';
+import type { Needs } from '../context.ts';
+import type { Events } from '../observers/events.ts';
+import type { Strays } from '../tables/late-attempts.ts';
+import type { Tables } from '../tables/tables.ts';
 import { type PublishContext, recordAttempts } from './after-settling.ts';
 import type { Extension, RunHandler } from './extension.ts';
-import { LARGEST_READ_AHEAD } from './large-bodies.ts';
-import type { Claims } from '../claims.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { judge, probablyHasRow, type Verdicts } from './judge.ts';
-import type { Strays } from '../tables/late-attempts.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
-import type { Events } from '../observers/events.ts';
+import { LARGEST_READ_AHEAD } from './large-bodies.ts';
 import type { SettleContext } from './settle.ts';
-import type { Tables } from '../tables/tables.ts';
 import type { Traces } from './traces.ts';
 
-export interface AttemptsContext extends PublishContext, HandlerOptions, Omit<SettleContext, 'kinds'> {
+export interface AttemptsContext
+  extends PublishContext, HandlerOptions, Omit<SettleContext, 'kinds'>, Needs<'metrics' | 'ttl'> {
   lane: { name: string };
   tables: Tables;
-  metrics: ConsumerMetrics;
   events: Events;
   claims?: Claims;
   strays?: Strays;
   traces?: Traces | undefined;
-  /** How long the attempt log keeps a record, in milliseconds. */
-  ttl: number;
 }
 
 /** What only some messages need. */

@@ -11,22 +11,21 @@ import {
   sendingOf,
   withFollowUps,
 } from '../../messages/follow-ups.ts';
-import type { Send } from '../../messages/send.ts';
 import { type GroupHold, groupHoldOf } from '../../messages/group-hold.ts';
 import { timeoutOf } from '../../messages/job-options.ts';
-import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { type Log, MessageLog } from '../../messages/log.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import type { Attempt, Content, Deletion, Message, Outcome } from '../../messages/message.ts';
+import type { Send } from '../../messages/send.ts';
 import { NO_SERVICES, type Services } from '../../messages/services.ts';
 import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../../messages/steps.ts';
 import { follow } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
+import type { Needs } from '../context.ts';
+import { DestinationOutageError } from '../outage/hold.ts';
 import { createDeadlines, type Deadline, grantOvertime } from './deadlines.ts';
 import { createNumberWarnings } from './number-warnings.ts';
-import { DestinationOutageError } from '../outage/hold.ts';
-import type { Decide } from './outcome.ts';
 
 /** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
 export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | undefined;
@@ -38,16 +37,12 @@ export interface Job {
   onProgress: (fraction: number) => void;
 }
 
-export interface HandlerOptions {
-  kinds: Kinds;
+export interface HandlerOptions extends Needs<'kinds' | 'cutOff' | 'decide' | 'logger'> {
   /** Handler timeout in milliseconds, for kinds without their own. A timeout counts as a transient error. */
   timeout: number;
-  /** Aborts running handlers. Aborted attempts are not counted. */
-  cutOff: AbortSignal;
   /** Called when a handler starts. If it returns a signal, that aborts the handler like `cutOff`. */
   onStart?: (message: Message, timeout?: number) => AbortSignal | undefined;
   jobOf?: (messageId: string) => Job | undefined;
-  decide: Decide;
   /** Opens a database session for one attempt. When `signal` aborts, queries that are still waiting for a connection are canceled. */
   openSession: (signal: AbortSignal) => UserSession;
   /** Checks whether the destination database is responding. */
@@ -60,7 +55,6 @@ export interface HandlerOptions {
   sending?: Sending;
   services?: Services | undefined;
   wrap?: Wrap | undefined;
-  logger: Logger;
 }
 
 /**
@@ -104,11 +98,11 @@ export function createHandlers(options: HandlerOptions) {
   const expiryOf = (run: Run) =>
     new Promise<never>((_, reject) => {
       void run.deadline.aborted.catch(async (error: unknown) => {
-        const { deadline, session, lost, message } = run;
+        const { deadline, session, message } = run;
         if (session?.waiting && !run.hasEnded) {
           run.overtime = new AbortController();
           // Otherwise, the lease would be given back while its handler is still running.
-          const onExtension = () => void (lost && options.startLease?.(message.messageId, deadline.timeout));
+          const onExtension = () => void options.onStart?.(message, deadline.timeout);
           run.isStarved = await grantOvertime(deadline, session.waiting, { ended: run.overtime.signal, onExtension });
         }
         if (run.hasEnded) return;

@@ -9,9 +9,9 @@ import type { Pool } from '../../db/pool.ts';
 import { InvalidResultError } from '../../messages/failure.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import type { Needs } from '../context.ts';
+import { DestinationOutageError } from '../outage/hold.ts';
 import type { HandlerOptions } from './handlers.ts';
-import { DestinationOutageError, type OutageHold } from '../outage/hold.ts';
 
 /** The destination counts as unavailable if it does not respond within this many milliseconds. */
 const PING_TIMEOUT = 2_000;
@@ -23,7 +23,7 @@ const PING_TIMEOUT = 2_000;
 export function openQueries(
   url: string,
   name: string,
-  { pool, hold, logger, share }: { pool: Pool; hold: OutageHold; logger: Logger; share?: Share },
+  { pool, hold, logger, share }: Needs<'pool' | 'hold' | 'logger'> & { share?: Share },
 ): Pick<HandlerOptions, 'openSession' | 'isAnswering'> & { close: () => Promise<void> } {
   const sessions = createUserSessions(url, { name, logger, share });
   const recover: NonNullable<SessionOptions['recover']> = async (error, again) => {

@@ -1,26 +1,22 @@
-import { dependsOnOthers, InvalidValueError, isDatabaseError, lacksCharacter, refusalOf } from '../../db/errors.ts';
-import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
-import { changesCopy } from '../../tables/copy/parts.ts';
-import { ALL_SINKS, rejectsKey } from '../../tables/copy/write.ts';
 import { escapeAttempt, writeOrEscape } from '../../db/destination/messages/encoding.ts';
 import { settle } from '../../db/destination/messages/settle.ts';
+import { dependsOnOthers, InvalidValueError, isDatabaseError, lacksCharacter, refusalOf } from '../../db/errors.ts';
 import { isolateRefused, type Pool, withClient } from '../../db/pool.ts';
 import { storableText } from '../../messages/failure.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
-import type { OutageHold } from '../outage/hold.ts';
-import type { Decide } from './outcome.ts';
-import { needsStore, type Stores } from './stores.ts';
+import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
+import { changesCopy } from '../../tables/copy/parts.ts';
+import { ALL_SINKS, rejectsKey } from '../../tables/copy/write.ts';
+import type { Needs } from '../context.ts';
 import type { CopyProgress } from '../tasks/waiting-copies.ts';
+import { needsStore, type Stores } from './stores.ts';
 
-export interface SettleContext {
-  pool: Pool;
+export interface SettleContext extends Needs<'pool' | 'hold' | 'decide'> {
   /** The lane's share of `pool`, for statements that a locked table of its kinds can block. */
   lanePool?: Pool;
   /** Used to identify copied tables, which foreign key actions must not modify. */
   kinds?: Kinds;
-  hold: OutageHold;
-  decide: Decide;
   stores: Stores;
   /** If omitted, a copied row gets no extra attempts while it waits for other rows. */
   copies?: CopyProgress;

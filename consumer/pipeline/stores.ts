@@ -7,8 +7,8 @@ import { failureOf, LONGEST_MESSAGE, LONGEST_STACK, requestedDelay, storableErro
 import { hasStore } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
+import type { Needs } from '../context.ts';
 import { holdOf } from './handlers.ts';
-import type { OutageHold } from '../outage/hold.ts';
 import type { Decide } from './outcome.ts';
 
 /** Maximum connections per lane for running `store`. Connections are opened on demand. */
@@ -49,12 +49,8 @@ export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Deci
 export function openStores(
   url: string,
   name: string,
-  context: Omit<StoreOptions, 'onFailure' | 'sinks'> & {
-    hold: OutageHold;
-    decide: Decide;
-    concurrency: number;
-    share?: Share;
-  },
+  context: Omit<StoreOptions, 'onFailure' | 'sinks'> &
+    Needs<'hold' | 'decide'> & { concurrency: number; share?: Share },
 ) {
   const { hold, decide, cutOff, timeout, logger, share } = context;
   const max = Math.min(STORE_CONNECTIONS, context.concurrency);

@@ -1,35 +1,30 @@
+import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import { consumerShares, isLogInDestination, QUARANTINE } from '../../db/destination/budgets.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Listener } from '../../messages/listener.ts';
+import { hasBroker } from '../../messages/message-kind.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import { logPublications } from '../../rabbitmq/attempt-records.ts';
+import { follow } from '../../runtime/abort.ts';
 import { type Closers, createClosers } from '../../runtime/lifecycle.ts';
 import { createLogger } from '../../runtime/logger.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import { createAnnouncer } from '../broker/announcer.ts';
 import { openBroker } from '../broker/broker.ts';
-import { createClaims } from '../claims.ts';
+import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
+import { queuedSuspects } from '../broker/suspects.ts';
 import type { ConsumerSetup } from '../configuration.ts';
-import { createStrays } from '../tables/late-attempts.ts';
-import { createWakeUps } from '../scheduler/wake-ups.ts';
-import { createLeaseKeeper } from '../scheduler/keeper.ts';
+import { createState, type SharedContext } from '../lane.ts';
 import { createEvents } from '../observers/events.ts';
 import { createAttemptsLog } from '../observers/log.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
-import { EXIT_FAILED, HEARTBEAT_INTERVAL, LEASES_VARIABLE, type Report } from './fork.ts';
-import { runWorker } from './worker.ts';
-import { type Application, openServices } from '../services.ts';
-import { createTables } from '../tables/tables.ts';
-import { follow } from '../../runtime/abort.ts';
-import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
-import { queuedSuspects } from '../broker/suspects.ts';
-import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
-import { openAttemptLog } from '../../db/attempt-log/open.ts';
-import { hasBroker } from '../../messages/message-kind.ts';
-import type { SharedContext } from '../lane.ts';
 import { createOutageHold } from '../outage/hold.ts';
 import { destinationOutlet } from '../scheduler/alone.ts';
+import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
+import { type Application, openServices } from '../services.ts';
+import { EXIT_FAILED, HEARTBEAT_INTERVAL, LEASES_VARIABLE, type Report } from './fork.ts';
+import { runWorker } from './worker.ts';
 
 /** After this many milliseconds, the process takes no more suspects, so that other lanes get their turn. */
 const LONGEST_TURN = 5 * 60_000;
@@ -80,11 +75,7 @@ export async function runQuarantineProcess(
       around: config.around,
       events: createEvents([log, reporter, ...setup.listeners], logger),
       tracing,
-      tables: createTables({ ...setup, pool, logger, migrates: configuration.migrates, served: [lane] }),
-      strays: createStrays(),
-      claims: createClaims({ configuration, pool, logger }),
-      wakeUps: createWakeUps(),
-      keeper: createLeaseKeeper(configuration),
+      ...createState({ ...base, served: [lane] }),
       stop: follow(stop.signal, AbortSignal.timeout(LONGEST_TURN)).signal,
       onHandler: () => report({ isHandling: true }),
     };

@@ -6,8 +6,7 @@ import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { isInspectorOpen } from '../../runtime/debugger.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
+import type { Needs } from '../context.ts';
 import type { StartWorker } from './watch.ts';
 
 /** The environment variable that marks a quarantine child process. Its value is the lane name. */
@@ -38,7 +37,7 @@ const STOP_TIMEOUT = 1_500;
 
 /** Runs suspects in a child process, so that they can't crash the consumer. The child reruns the current program, which calls `runConsumer` again. */
 export const forkedWorker =
-  (lane: string, { metrics, logger }: { metrics: ConsumerMetrics; logger: Logger }, leased?: object): StartWorker =>
+  (lane: string, { metrics, logger }: Needs<'metrics' | 'logger'>, leased?: object): StartWorker =>
   ({ onProgress, onEnd }) => {
     let child: ChildProcess | undefined;
     let isStopped = false;

@@ -1,13 +1,12 @@
 import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
 import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { contentOf } from '../../messages/content.ts';
-import { afterFailedStore } from '../pipeline/stores.ts';
-import type { Pool } from '../../db/pool.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
-import { attemptOf, type End, type HandlerOptions } from '../pipeline/handlers.ts';
-import type { OutageHold } from '../outage/hold.ts';
-import type { Member } from '../pipeline/feed.ts';
 import { retry } from '../../runtime/keep-running.ts';
+import type { Needs } from '../context.ts';
+import type { Member } from '../pipeline/feed.ts';
+import { attemptOf, type End, type HandlerOptions } from '../pipeline/handlers.ts';
+import { afterFailedStore } from '../pipeline/stores.ts';
 
 /** A message is a suspect once this many consumers have vanished while they had it. */
 const SUSPICIOUS_LOSSES = 2;
@@ -34,7 +33,7 @@ export interface Suspects {
   done(rest: readonly Member[]): Promise<void>;
 }
 
-export type CrashContext = Pick<HandlerOptions, 'decide' | 'kinds' | 'cutOff'> & { pool: Pool; hold: OutageHold };
+export type CrashContext = Pick<HandlerOptions, 'decide' | 'kinds' | 'cutOff'> & Needs<'pool' | 'hold'>;
 
 /**
  * Counts a crash in the message's row before it runs, and takes that back unless `run` yields an attempt, whose commit resets the count.

@@ -1,6 +1,5 @@
 import { backoffDelay } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
+import type { Needs } from '../context.ts';
 
 /** Starts a worker for a feed's suspects. Returns a stop function, or undefined if there is nothing to do. */
 export type StartWorker = (listeners: {
@@ -13,10 +12,8 @@ export type StartWorker = (listeners: {
 /** Restart delay for a failed worker, in milliseconds. Each new process loads the whole program, which costs about a second of CPU time. */
 const BACKOFF = { shortest: 1_000, longest: 60_000 };
 
-export interface WatchContext {
+export interface WatchContext extends Needs<'metrics' | 'logger'> {
   lane: { name: string };
-  metrics: ConsumerMetrics;
-  logger: Logger;
 }
 
 /**

@@ -1,27 +1,21 @@
 // Messages meant for the scheduler can also arrive on a lane's queue. The consumer adds them to the scheduler instead of running them right away.
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { adoptMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
-import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
-import { NO_GROUP, placeInScheduler, placementOf, usesScheduler } from '../../messages/placement.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Message, Placement } from '../../messages/message.ts';
+import { NO_GROUP, placeInScheduler, placementOf, usesScheduler } from '../../messages/placement.ts';
 import { orderedKey } from '../../rabbitmq/topology.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { PublishContext } from '../pipeline/after-settling.ts';
-import type { ConsumerMetrics } from '../observers/metrics.ts';
-import type { OutageHold } from '../outage/hold.ts';
-import type { WakeUps } from './wake-ups.ts';
+import type { Needs } from '../context.ts';
+import { type PublishContext, wakeUpsFor } from '../pipeline/after-settling.ts';
 import { createWarningLimit } from './warnings.ts';
 
-export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'announce'> {
+export interface AcceptContext
+  extends
+    Pick<PublishContext, 'kinds' | 'lanes' | 'announce'>,
+    Needs<'pool' | 'hold' | 'wakeUps' | 'logger' | 'metrics'> {
   lane: { name: string };
-  pool: Pool;
-  hold: OutageHold;
-  wakeUps: WakeUps;
-  logger: Logger;
-  metrics: ConsumerMetrics;
 }
 
 /** Whether the message must be moved into the scheduler before it can run. */
@@ -78,20 +72,15 @@ export function createAccept(context: AcceptContext) {
       ...(known.length > 0 ? await hold(() => adoptMessages(pool, known)) : []),
       ...(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []),
     ]);
-    /** The first accepted message per lane, used to build that lane's wake-up. */
-    const firsts = new Map<string, Message>();
-    for (const message of placed) {
-      const { lane, group, at, debounce } = message.placement;
-      if (!accepted.has(message.messageId)) continue;
-      if (!firsts.has(lane)) firsts.set(lane, message);
+    const added = placed.filter(({ messageId }) => accepted.has(messageId));
+    for (const message of added) {
+      const { group, at, debounce } = message.placement;
       // Ordering does not apply to a scheduled message until it is due.
       const needsOrder = debounce ? message.state === 'new' : kinds.get(message.kind)?.ordered && group !== NO_GROUP;
       if (needsOrder && !at) reportUnordered(message);
     }
-    for (const lane of firsts.keys()) wakeUps.wakeUp(lane);
-    firsts.delete(context.lane.name);
-    const due = [...firsts].map(([lane, { messageId: id, cycle, attempt }]) => ({ id, cycle, attempt, lane }));
-    await context.announce(due);
+    for (const { placement } of added) wakeUps.wakeUp(placement.lane);
+    await context.announce(wakeUpsFor(added).filter(({ lane }) => lane !== context.lane.name));
     return messages.flatMap(({ messageId }) => (accepted.has(messageId) ? [] : messageId));
   };
 }

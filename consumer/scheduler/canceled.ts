@@ -1,24 +1,14 @@
 // A publisher reschedules a message by canceling it and sending another one with the same key, and therefore with the same ID.
-import { findCanceled, replaceCanceled } from '../../db/destination/scheduler/later.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
-import type { Pool } from '../../db/pool.ts';
+import { findCanceled, replaceCanceled } from '../../db/destination/scheduler/later.ts';
 import { contentOf } from '../../messages/content.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
-import type { Lanes } from '../../messages/lanes.ts';
 import { placeInScheduler } from '../../messages/placement.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import type { Member } from '../pipeline/feed.ts';
-import type { Extension } from '../pipeline/extension.ts';
+import type { Needs } from '../context.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
-import type { OutageHold } from '../outage/hold.ts';
+import type { Extension } from '../pipeline/extension.ts';
+import type { Member } from '../pipeline/feed.ts';
 
-interface CanceledContext {
-  kinds: Kinds;
-  lanes: Lanes;
-  pool: Pool;
-  logger: Logger;
-  hold: OutageHold;
-}
+type CanceledContext = Needs<'kinds' | 'lanes' | 'pool' | 'logger' | 'hold'>;
 
 export const replaceCanceledMessages = (context: CanceledContext, others: OtherKinds): Extension => ({
   async beforeJudging(messages, rows) {

@@ -1,11 +1,10 @@
 import pLimit from 'p-limit';
 import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
-import type { Pool } from '../../db/pool.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
 import type { Message } from '../../messages/message.ts';
 import { isInspectorOpen } from '../../runtime/debugger.ts';
+import type { Needs } from '../context.ts';
 import type { Extension } from '../pipeline/extension.ts';
-import type { LeaseKeeper } from './keeper.ts';
 
 /**
  * Lease timing, in timer ticks. Ticks stop while the process is stalled, so afterward it tries to renew its leases before giving them up. A
@@ -27,10 +26,8 @@ export interface Held extends GrantedLease {
   hold: GroupHold | undefined;
 }
 
-interface LeasesOptions {
+interface LeasesOptions extends Needs<'pool' | 'keeper'> {
   lane: string;
-  pool: Pool;
-  keeper: LeaseKeeper;
   /** Called from the timer when a poll is due. */
   onDue: () => void;
 }

@@ -2,10 +2,10 @@ import { type Share, withRoom } from '../../db/budget.ts';
 import { Client } from '../../db/client.ts';
 import { TIMEOUTS } from '../../db/pool.ts';
 import { applySettings } from '../../db/server-settings.ts';
+import { withFormat } from '../../rabbitmq/formats.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import { withFormat } from '../../rabbitmq/formats.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import type { WakeUps } from './wake-ups.ts';
 

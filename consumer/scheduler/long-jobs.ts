@@ -7,8 +7,8 @@ import type { Message } from '../../messages/message.ts';
 import { follow, unlessAborted } from '../../runtime/abort.ts';
 import type { Extension, RunHandler } from '../pipeline/extension.ts';
 import type { End } from '../pipeline/handlers.ts';
-import type { Held, Leases } from './leases.ts';
 import { type CrashContext, countingCrash, isSuspect } from '../quarantine/suspicion.ts';
+import type { Held, Leases } from './leases.ts';
 
 /** Kinds whose `timeout` is at most this many milliseconds use the quarantine. */
 const LONGEST_IN_QUARANTINE = 30_000;

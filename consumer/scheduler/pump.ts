@@ -1,5 +1,6 @@
 import type { Message } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
+import type { Needs } from '../context.ts';
 import type { OtherKinds } from '../other-kinds.ts';
 import type { Extension } from '../pipeline/extension.ts';
 import { type Feed, idOf, type Member, type Work } from '../pipeline/feed.ts';
@@ -7,16 +8,12 @@ import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { RunnerContext } from '../pipeline/runner.ts';
 import { isSuspect } from '../quarantine/suspicion.ts';
 import { replaceCanceledJobs } from './canceled.ts';
-import { type LeaseKeeper, POLL_INTERVAL } from './keeper.ts';
+import { POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
 import { withoutLongJobs } from './long-jobs.ts';
 import { createHandOver, type HandOverContext } from './suspects.ts';
-import type { WakeUps } from './wake-ups.ts';
 
-export interface PumpContext extends RunnerContext, Pick<HandOverContext, 'workerFor'> {
-  wakeUps: WakeUps;
-  keeper: LeaseKeeper;
-}
+export type PumpContext = RunnerContext, Pick<HandOverContext, 'workerFor'> & Needs<'wakeUps' | 'keeper'>;
 
 /** Maximum number of leased batches waiting to be handled or released. */
 const BATCHES_AHEAD = 5;

@@ -11,14 +11,12 @@ import {
   registerRules,
   type StoredRules,
 } from '../../db/destination/scheduler/rules.ts';
-import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
-import { type Lane, laneOf, type Lanes } from '../../messages/lanes.ts';
+import { type Lane, laneOf } from '../../messages/lanes.ts';
 import type { Listener } from '../../messages/listener.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
+import type { Needs } from '../context.ts';
 import { createWarningLimit } from './warnings.ts';
 
 /** How often, in ms, a consumer marks the lane rules stored in the destination as still in use. It only marks rules that match its own config. */
@@ -26,13 +24,7 @@ const INTERVAL = 3_000;
 /** Stored rules may be replaced after this many checks in which no consumer confirmed them. A timeout would wrongly expire during an outage. */
 export const SILENT_ROUNDS = 4;
 
-interface Context {
-  pool: Pool;
-  kinds: Kinds;
-  lanes: Lanes;
-  logger: Logger;
-  stop: AbortSignal;
-}
+type Context = Needs<'pool' | 'kinds' | 'lanes' | 'logger' | 'stop'>;
 
 /** Create one per process, and call `register` before each session. */
 export function createRuleKeeper(context: Context) {

@@ -1,13 +1,10 @@
 // A suspect stays leased while it is in the quarantine, so it keeps its position and its group waits. The lane renews the lease until the
 // quarantine's worker has ended. The worker renews it too, to learn whether it is still valid, and releases it.
 import type { Lease } from '../../db/destination/scheduler/poll.ts';
-import type { Pool } from '../../db/pool.ts';
-import type { OutageHold } from '../outage/hold.ts';
+import type { Needs } from '../context.ts';
 import { isSuspect, type Suspects } from '../quarantine/suspicion.ts';
 import { type StartWorker, watchQuarantine, type WatchContext } from '../quarantine/watch.ts';
-import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
-import type { WakeUps } from './wake-ups.ts';
 
 /** A child process gets its leases in an environment variable, whose size is limited. */
 const LEASES_PER_WORKER = 300;
@@ -55,12 +52,7 @@ export function createHandOver(context: HandOverContext, giveBack: (lease: Held)
   };
 }
 
-type WorkerContext = Pick<WatchContext, 'lane'> & {
-  pool: Pool;
-  hold: OutageHold;
-  wakeUps: WakeUps;
-  keeper: LeaseKeeper;
-};
+type WorkerContext = Pick<WatchContext, 'lane'> & Needs<'pool' | 'hold' | 'wakeUps' | 'keeper'>;
 
 export function createSuspectLeases({ lane, pool, keeper }: WorkerContext): Leases {
   const leases: Leases = createLeases({

@@ -1,6 +1,14 @@
 import { setTimeout } from 'node:timers/promises';
 import pLimit from 'p-limit';
+import { registerLanes } from '../../db/destination/lanes.ts';
 import { readOrigin } from '../../db/destination/messages/bodies.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+import { contentOf, contentOfOrigin } from '../../messages/content.ts';
+import { hasTable, type TableKind } from '../../messages/message-kind.ts';
+import type { Message } from '../../messages/message.ts';
+import type { SentDescription } from '../../rabbitmq/descriptions.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { reasonOf } from '../../runtime/errors.ts';
 import {
   applyKept,
   creatorOf,
@@ -11,18 +19,8 @@ import {
   learnFrom,
   listDescriptions,
 } from '../../tables/schema/descriptions.ts';
-import { registerLanes } from '../../db/destination/lanes.ts';
 import { refusalOfOwnSource } from '../../tables/schema/own-source.ts';
-import { tableOf } from '../../db/destination/sinks/table.ts';
-import type { Pool } from '../../db/pool.ts';
-import { contentOf, contentOfOrigin } from '../../messages/content.ts';
-import { hasTable, type Kinds, type TableKind } from '../../messages/message-kind.ts';
-import type { Lanes } from '../../messages/lanes.ts';
-import type { Message } from '../../messages/message.ts';
-import type { SentDescription } from '../../rabbitmq/descriptions.ts';
-import { inTime } from '../../runtime/abort.ts';
-import { reasonOf } from '../../runtime/errors.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import type { Needs } from '../context.ts';
 import { PROBES } from '../pipeline/limiter.ts';
 
 /** In milliseconds. */
@@ -41,11 +39,7 @@ const TIMES = {
 /** Limits concurrent DDL, which can take minutes, so that pool connections remain free for attempts. */
 const APPLIED_AT_ONCE = 2;
 
-export interface DescriptionsOptions {
-  pool: Pool;
-  kinds: Kinds;
-  lanes: Lanes;
-  logger: Logger;
+export interface DescriptionsOptions extends Needs<'pool' | 'kinds' | 'lanes' | 'logger'> {
   /** False when `MIGRATE=off`. */
   migrates?: boolean;
   /** The lanes that this consumer serves. If omitted or empty, all lanes are served. */

@@ -4,26 +4,19 @@
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { beginRepeats, reportLateAttempts } from '../../db/destination/messages/repeats.ts';
-import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage, Message } from '../../messages/message.ts';
 import { heartbeatIntervalOf, retentionOf } from '../../messages/retention.ts';
 import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
-import type { Member } from '../pipeline/feed.ts';
+import type { Needs } from '../context.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
 import type { Extension, RunHandler } from '../pipeline/extension.ts';
+import type { Member } from '../pipeline/feed.ts';
 import type { Named } from '../pipeline/in-flight.ts';
-import type { OutageHold } from '../outage/hold.ts';
 import { announceNewCycles, recordBeforeNewCycle } from './supersede.ts';
 
-interface RepeatContext extends PublishContext {
-  pool: Pool;
-  hold: OutageHold;
-  ttl: number;
-  logger: Logger;
-}
+type RepeatContext = PublishContext & Needs<'pool' | 'hold' | 'ttl' | 'logger'>;
 
 /** Whether this is a table row whose kind mirrors it to an external service (it has `onDelete`). Only these are rerun after a stale attempt. */
 const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>

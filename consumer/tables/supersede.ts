@@ -1,15 +1,13 @@
 import { beginVersions, raiseVersions } from '../../db/destination/messages/versions.ts';
-import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
-import type { Lanes } from '../../messages/lanes.ts';
-import { groupOfContent, placeInScheduler } from '../../messages/placement.ts';
 import type { KeptMessage, Message } from '../../messages/message.ts';
+import { groupOfContent, placeInScheduler } from '../../messages/placement.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
+import type { Needs } from '../context.ts';
 import { dueOf, type PublishContext } from '../pipeline/after-settling.ts';
 import type { Extension } from '../pipeline/extension.ts';
 import type { Named } from '../pipeline/in-flight.ts';
 import { isSameVersion, type NewerVersion } from '../pipeline/judge.ts';
-import type { OutageHold } from '../outage/hold.ts';
 
 /** Upper bound on how long a record takes to reach the attempt log, even after a consumer crash, in milliseconds. */
 const MAX_RECORD_DELAY = 10 * 60_000;
@@ -22,7 +20,7 @@ type CycleContext = Pick<PublishContext, 'kinds' | 'maxAttemptsOf' | 'recordAgai
  */
 export async function supersede(
   newer: readonly NewerVersion[],
-  context: CycleContext & { pool: Pool; hold: OutageHold; lanes: Lanes },
+  context: CycleContext & Needs<'pool' | 'hold' | 'lanes'>,
 ): Promise<Named[]> {
   const { pool, hold, kinds, lanes } = context;
   /** For a message in the scheduler, recomputes its lane and group from the new content. Other messages get theirs when they are judged again. */

@@ -15,10 +15,10 @@ import type { Attempt, Message } from '../../messages/message.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
-import { createDescriptions, type DescriptionsOptions } from './descriptions.ts';
-import { type Hold, PROBES } from '../pipeline/limiter.ts';
 import type { OutageHold } from '../outage/hold.ts';
+import { type Hold, PROBES } from '../pipeline/limiter.ts';
 import { settleAttempts } from '../pipeline/settle.ts';
+import { createDescriptions, type DescriptionsOptions } from './descriptions.ts';
 
 /** A kind whose table currently rejects all rows. */
 interface Blocked {

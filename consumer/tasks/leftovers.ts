@@ -1,8 +1,8 @@
+import { forgetUntrusted } from '../../db/destination/dead-letters/untrusted.ts';
 import { forgetBodies } from '../../db/destination/messages/bodies.ts';
+import type { Pool } from '../../db/pool.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { forgetChunks } from '../../tables/copy/chunks.ts';
-import { forgetUntrusted } from '../../db/destination/dead-letters/untrusted.ts';
-import type { Pool } from '../../db/pool.ts';
 
 /** Maximum time to keep a stored message's body in case its consumer crashed before publishing, in milliseconds. */
 const LONGEST_KEPT = 60 * 60_000;

@@ -1,5 +1,3 @@
-import type { Task } from '../../runtime/tasks.ts';
-import { learnTables } from '../../tables/schema/descriptions.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { advanceHorizons, type Passage } from '../../db/destination/retention/horizons.ts';
 import { PARTS, type Rules } from '../../db/destination/retention/parts.ts';
@@ -7,8 +5,8 @@ import { type Pass, resumePass, takeStep } from '../../db/destination/retention/
 import { grantFor } from '../../db/grants.ts';
 import { type Pool, withClient } from '../../db/pool.ts';
 import { idOfName } from '../../messages/body.ts';
-import { type AnyKind, type AttachedTable, hasTable, type Kinds, namesOf } from '../../messages/message-kind.ts';
 import { lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
+import { type AnyKind, type AttachedTable, hasTable, type Kinds, namesOf } from '../../messages/message-kind.ts';
 import {
   auditRetentionOf,
   hasRetention,
@@ -19,7 +17,9 @@ import {
 import { BrokerUnavailableError, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { intakeQueue, laneQueue, type Name, quarantineQueue } from '../../rabbitmq/topology.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import { learnTables } from '../../tables/schema/descriptions.ts';
+import type { Needs } from '../context.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
@@ -30,15 +30,12 @@ const WARNING_INTERVAL = 600_000;
 /** Run ten passes per retention period (using the shortest period), and at least one a day. */
 const PASSES = { perRetention: 10, longestInterval: 24 * 3_600_000 };
 
-interface RetentionContext {
-  pool: Pool;
-  kinds: Kinds;
+interface RetentionContext extends Needs<'pool' | 'kinds' | 'logger'> {
   attached: readonly AttachedTable[];
   /** The names of the sources with attached databases. */
   sources: readonly string[];
   readQueue: (queue: Name) => Promise<{ ready: number; consumers: number }>;
   metrics: Pick<ConsumerMetrics, 'retentionDeleted' | 'retentionEnded'>;
-  logger: Logger;
 }
 
 /** Deletes data that has outlived its retention period (the `keep` setting). Consumers take turns doing the work. */

@@ -1,26 +1,19 @@
 // Creates the runs of schedules. In a rolling deploy, the expression of the most recently started consumer is stored, and only consumers
 // that have it create runs. If none of them is left, the others restore their own.
 import { type LockedSchedule, saveSchedule, startRun, withSchedule } from '../../db/destination/scheduler/schedules.ts';
-import type { Pool, PoolClient } from '../../db/pool.ts';
+import type { PoolClient } from '../../db/pool.ts';
 import { latestTime, nextTime, timesOf } from '../../messages/cron.ts';
-import type { Lanes } from '../../messages/lanes.ts';
 import { type AnyKind, namesOf } from '../../messages/message-kind.ts';
 import { isRecurring, type RecurringKind } from '../../messages/runs.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
+import type { Needs } from '../context.ts';
 import { SILENT_ROUNDS } from '../scheduler/rules.ts';
-import type { WakeUps } from '../scheduler/wake-ups.ts';
 
 /** The longest pause of a task, in milliseconds. It only runs statements when a time is due or its schedule was not confirmed. */
 const INTERVAL = 1_000;
 
-interface Context {
-  pool: Pool;
-  lanes: Lanes;
-  wakeUps: WakeUps;
-  logger: Logger;
-}
+type Context = Needs<'pool' | 'lanes' | 'wakeUps' | 'logger'>;
 
 /** Call this once per process, with the kinds whose lanes it consumes. */
 export const createSchedules = (kinds: readonly AnyKind[], context: Context) =>

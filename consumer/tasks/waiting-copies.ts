@@ -1,15 +1,16 @@
-import type { Task } from '../../runtime/tasks.ts';
-import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
-import { copiesAmong, usesCopySink } from '../../tables/copy/parts.ts';
-import { hasUnfinished, readWaiting, retryRefused, SELECTIONS, writeAhead } from '../../tables/copy/waiting.ts';
-import { ALL_SINKS, probeCopy } from '../../tables/copy/write.ts';
-import { withSessionLock } from '../../db/destination/pool.ts';
 import { retireOutdatedLetters } from '../../db/destination/messages/replaced-keys.ts';
+import { withSessionLock } from '../../db/destination/pool.ts';
 import { isTableError, refusalOf } from '../../db/errors.ts';
 import { inTransaction, isolateRefused, type Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import { type Kinds, namesOf, type Row } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
+import { copiesAmong, usesCopySink } from '../../tables/copy/parts.ts';
+import { hasUnfinished, readWaiting, retryRefused, SELECTIONS, writeAhead } from '../../tables/copy/waiting.ts';
+import { ALL_SINKS, probeCopy } from '../../tables/copy/write.ts';
+import type { Needs } from '../context.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
 import { attemptOf } from '../pipeline/handlers.ts';
 import { announceNewCycles, recordBeforeNewCycle } from '../tables/supersede.ts';
@@ -42,12 +43,7 @@ export type CopyProgress = ReturnType<typeof createCopyProgress>;
 
 const MAX_ATTEMPTS = 100;
 
-interface WaitingCopiesContext extends PublishContext {
-  pool: Pool;
-  /** How long the attempt log keeps a record, in milliseconds. */
-  ttl: number;
-  stop: AbortSignal;
-}
+type WaitingCopiesContext = PublishContext & Needs<'pool' | 'ttl' | 'stop'>;
 
 /** Milliseconds between searches: `INTERVAL` while copies are active, `LONGEST_INTERVAL` while they are idle. */
 const INTERVAL = 1_000;
