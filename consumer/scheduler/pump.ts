@@ -13,7 +13,7 @@ import { createLeases, type Held } from './leases.ts';
 import { withoutLongJobs } from './long-jobs.ts';
 import { createHandOver, type HandOverContext } from './suspects.ts';
 
-export type PumpContext = RunnerContext, Pick<HandOverContext, 'workerFor'> & Needs<'wakeUps' | 'keeper'>;
+export type PumpContext = RunnerContext & Pick<HandOverContext, 'workerFor'> & Needs<'wakeUps' | 'keeper'>;
 
 /** Maximum number of leased batches waiting to be handled or released. */
 const BATCHES_AHEAD = 5;
