@@ -12,7 +12,7 @@ import type { ConsumerSetup } from './configuration.ts';
 import type { Needs } from './context.ts';
 import type { Events } from './observers/events.ts';
 import { createOtherKinds, type OtherKinds, passOnOtherKinds } from './other-kinds.ts';
-import type { OutageHold } from './outage/hold.ts';
+import { createOutageHold, type OutageHold } from './outage/hold.ts';
 import type { Outlet } from './pipeline/after-settling.ts';
 import { createWrap } from './pipeline/around.ts';
 import { type Attempts, type AttemptsContext, createAttempts } from './pipeline/attempt.ts';
@@ -35,6 +35,7 @@ import { createWakeUps } from './scheduler/wake-ups.ts';
 import { createStrays, repeatAfterLateAttempts } from './tables/late-attempts.ts';
 import { recordReplacedVersions } from './tables/supersede.ts';
 import { createTables } from './tables/tables.ts';
+import { unlessFrozen } from './tasks/retention.ts';
 
 /** Creates the state that outlives a session. */
 export const createState = (context: Parameters<typeof createTables>[0] & Needs<'configuration'>) => ({
@@ -44,14 +45,10 @@ export const createState = (context: Parameters<typeof createTables>[0] & Needs<
   wakeUps: createWakeUps(),
   keeper: createLeaseKeeper(context.configuration),
 });
+export type State = ReturnType<typeof createState>;
 
 /** Dependencies shared by all lanes in a process. */
-export interface SharedContext
-  extends
-    Omit<ConsumerSetup, 'listeners'>,
-    Outlet,
-    ReturnType<typeof createState>,
-    Needs<'pool' | 'metrics' | 'logger' | 'cutOff'> {
+export interface SharedContext extends ConsumerSetup, Outlet, State, Needs<'pool' | 'metrics' | 'logger' | 'cutOff'> {
   shares: ConsumerShares;
   events: Events;
   services: Services;
@@ -61,17 +58,12 @@ export interface SharedContext
 
 /** What the attempts of a lane or of its quarantine need. */
 export type LaneContext = AttemptsContext & Pick<SharedContext, 'keeper' | 'wakeUps' | 'trust'>;
-export type PipelineContext = LaneContext &
-  PumpContext & {
-    ending?: AbortSignal;
-    /** Receives the lane's limiter, so that the caller can pause the lane. */
-    onLimiter: (limiter: Pipeline['limiter']) => void;
-  };
-export type OpenFeed = (
-  pipeline: Pipeline,
-  context: PipelineContext & { otherKinds: OtherKinds },
-  scheduler: Pump,
-) => Feed;
+export interface PipelineContext extends LaneContext, PumpContext {
+  lane: PumpContext['lane'];
+  /** Receives the lane's limiter, so that the caller can pause the lane. */
+  onLimiter: (limiter: Pipeline['limiter']) => void;
+}
+export type OpenFeed = (pipeline: Pipeline, context: PipelineContext & { otherKinds: OtherKinds }, pump: Pump) => Feed;
 
 /** Runs a lane's pipeline with the scheduler as a feed, and with a second feed if there is one. */
 export const runLane = (given: PipelineContext, openFeed?: OpenFeed): Promise<void> =>
@@ -117,13 +109,22 @@ export function assembleAttempts(
   });
 }
 
+export function openHold(
+  context: Needs<'configuration' | 'kinds' | 'logger' | 'cutOff'>,
+  closers: Closers,
+  onOutage: (reason: string | undefined) => void = () => undefined,
+): OutageHold {
+  const hold = createOutageHold({ ...context, limit: context.configuration.outageHold, onOutage });
+  return unlessFrozen(hold, context.kinds, closers);
+}
+
 /** Opens the handler and store connection pools for a lane or its quarantine, and returns the context for running attempts. */
 export function openLane(
   shared: SharedContext,
   { name, queue, concurrency, hold }: { name: string; queue: OwnName; concurrency: number; hold: OutageHold },
   closers: Closers,
 ): Omit<LaneContext, 'lane'> {
-  const { configuration, pool, decide, logger, cutOff } = shared;
+  const { configuration, pool } = shared;
   const { destinationUrl, storeTimeout, handlerTimeout, rabbitmq } = configuration;
   const describe = (kind: string) => ({
     ...messagingAttributes('process', kind, realName(rabbitmq, queue), rabbitmq.url),
@@ -132,17 +133,13 @@ export function openLane(
   const traces = shared.tracing && createTraces(shared.tracing, describe);
   const wrap = createWrap(shared.around, traces?.inSpan);
   const sending = sendingOf(shared.kinds, shared.lanes.of, traces?.parentOfFollowUp);
-  const common = { pool, hold, decide, sending, logger, cutOff, wrap, services: shared.services };
+  const common = { ...shared, hold, sending, wrap };
   const shares = shared.shares.lane();
   const { close, ...queries } = openQueries(destinationUrl, 'consumer: query', { ...common, share: shares.query });
   closers.push(`query pool of ${name}`, close);
-  const stores = openStores(destinationUrl, 'consumer: store', {
-    ...common,
-    share: shares.store,
-    timeout: storeTimeout,
-    concurrency,
-  });
+  const forStores = { ...common, share: shares.store, timeout: storeTimeout, concurrency };
+  const stores = openStores(destinationUrl, 'consumer: store', forStores);
   closers.push(`store pool of ${name}`, stores.close);
   const lanePool = poolFor(pool, shares.settling);
-  return { ...shared, ...common, ...queries, stores, lanePool, traces, timeout: handlerTimeout };
+  return { ...common, ...queries, stores, lanePool, traces, timeout: handlerTimeout };
 }

@@ -3,7 +3,7 @@ import { probeDestination } from '../../db/destination/probes.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createTasks } from '../../runtime/tasks.ts';
-import { createState } from '../lane.ts';
+import { createState, type State } from '../lane.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
 import { isFatal, runSession, type SessionContext } from '../session.ts';
 import { createSchedules } from '../tasks/schedules.ts';
@@ -12,7 +12,7 @@ import { createSchedules } from '../tasks/schedules.ts';
 const FIRST_BATCH = 300;
 
 /** The `SessionContext` fields that the circuit breaker provides. */
-type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | keyof ReturnType<typeof createState>;
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | keyof State;
 
 /**
  * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between

@@ -30,7 +30,7 @@ export interface Pipeline extends Pick<NextSteps, 'done'> {
  * Processes the work of a lane's feeds until one of them ends, or `ending` is aborted. Messages are judged in batches, and handlers start as
  * soon as the limiter allows. On failure, finishes as much work as possible, and rejects with the first error.
  */
-export async function runPipeline<Context extends RunnerContext & { ending?: AbortSignal }>(
+export async function runPipeline<Context extends RunnerContext>(
   given: Context,
   assemble: (pipeline: Pipeline, context: Context) => { attempts: Attempts; feeds: Feed[] },
 ): Promise<void> {
@@ -52,13 +52,11 @@ export async function runPipeline<Context extends RunnerContext & { ending?: Abo
   const judge = (messages: readonly Named[]): Promise<void> => dispatch(messages);
   const again = (messageIds: readonly string[]) => judge(inFlight.again(messageIds));
   const take: Pipeline['take'] = (work, feed) => judge(inFlight.take(work, feed));
-  const runner = createRunner(context, { inFlight, activities, done, again, attempts: (): Attempts => attempts });
-  const { limiter, ready, dropReturned } = runner;
+  const parts = { inFlight, activities, done, again };
+  const runner = createRunner(context, parts, (): Attempts => attempts);
+  const { limiter } = runner;
   const load = () => inFlight.size() - deferred.length - (limiter.running() < lane.concurrency ? limiter.running() : 0);
-  const { attempts, feeds } = assemble(
-    { limiter, activities, inFlight, take, done, again, ready, load, dropReturned },
-    context,
-  );
+  const { attempts, feeds } = assemble({ ...parts, ...runner, take, load }, context);
   const dispatch = createDispatch(context, attempts, { run, done, judge, again, defer, inBackground: activities.run });
 
   function run(messages: readonly Message[]): void {

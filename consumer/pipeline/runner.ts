@@ -16,6 +16,7 @@ import type { NextSteps } from './verdicts.ts';
 export interface RunnerContext extends AttemptsContext {
   lane: Lane;
   batchSize: BatchSize;
+  ending?: AbortSignal;
   /** Why `announce` would have to wait now, if it would. */
   blockage: () => 'alarm' | 'disconnected' | undefined;
   onHold: (hold: Hold | undefined) => void;
@@ -23,14 +24,11 @@ export interface RunnerContext extends AttemptsContext {
   onSettled: () => void;
 }
 
-type Parts = Pick<NextSteps, 'done' | 'again'> & {
-  inFlight: InFlight;
-  activities: Activities;
-  attempts: () => Attempts;
-};
+type Parts = Pick<NextSteps, 'done' | 'again'> & { inFlight: InFlight; activities: Activities };
 
 /** Runs the messages in a lane's limiter, and settles their attempts in batches as they finish, so a slow handler only delays its own message. */
-export function createRunner(context: RunnerContext, { inFlight, activities, attempts, done, again }: Parts) {
+export function createRunner(context: RunnerContext, parts: Parts, attempts: () => Attempts) {
+  const { inFlight, activities, done, again } = parts;
   const { lane, lanes, kinds, batchSize, blockage, metrics, onHold } = context;
   const { feedOf, isReturned } = inFlight;
   const hasTimeouts = [...lanes.all.values()].some((one) => one.hasTimeouts);

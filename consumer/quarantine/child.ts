@@ -15,11 +15,10 @@ import { openBroker } from '../broker/broker.ts';
 import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
 import { queuedSuspects } from '../broker/suspects.ts';
 import type { ConsumerSetup } from '../configuration.ts';
-import { createState, type SharedContext } from '../lane.ts';
+import { createState, openHold, type SharedContext } from '../lane.ts';
 import { createEvents } from '../observers/events.ts';
 import { createAttemptsLog } from '../observers/log.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
-import { createOutageHold } from '../outage/hold.ts';
 import { destinationOutlet } from '../scheduler/alone.ts';
 import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
 import { type Application, openServices } from '../services.ts';
@@ -86,11 +85,8 @@ export async function runQuarantineProcess(
     });
     tasks.start(shared.claims.task, shared.strays.task(shared));
     const leased = process.env[LEASES_VARIABLE];
-    await runWorker(
-      lane,
-      shared,
-      leased ? (worker) => leasedSuspects(JSON.parse(leased) as HandedOver, worker) : queued,
-    );
+    const given = leased ? (JSON.parse(leased) as HandedOver) : undefined;
+    await runWorker(lane, shared, given ? (worker) => leasedSuspects(given, worker) : queued);
     report({ isFinished: true });
   } catch (error) {
     logger.warn({ err: error }, 'the quarantine could not be emptied, the consumer tries again');
@@ -118,6 +114,5 @@ async function withoutBroker(base: Base, closers: Closers) {
   const share = isLogInDestination(configuration) ? base.shares.attemptLog : undefined;
   const attemptLog = await openAttemptLog(configuration.attemptLogUrl, ttl, logger, false, share);
   closers.push('attempt log', () => attemptLog.close());
-  const hold = createOutageHold({ ...base, limit: configuration.outageHold, onOutage: () => undefined });
-  return { outlet: destinationOutlet({ ...base, attemptLog, hold }), queued: () => [] };
+  return { outlet: destinationOutlet({ ...base, attemptLog, hold: openHold(base, closers) }), queued: () => [] };
 }

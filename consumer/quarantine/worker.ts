@@ -1,10 +1,8 @@
 import { quarantineQueue } from '../../rabbitmq/topology.ts';
 import { follow } from '../../runtime/abort.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
-import { openLane, type SharedContext } from '../lane.ts';
-import { createOutageHold } from '../outage/hold.ts';
+import { openLane, openHold, type SharedContext } from '../lane.ts';
 import type { HandedOver } from '../scheduler/suspects.ts';
-import { unlessFrozen } from '../tasks/retention.ts';
 import { forkedWorker } from './fork.ts';
 import { isolate } from './isolation.ts';
 import { emptyQuarantine, type OpenSuspects, type QuarantineHooks } from './quarantine.ts';
@@ -16,11 +14,9 @@ export async function runWorker(
   shared: SharedContext & QuarantineHooks,
   open: OpenSuspects,
 ): Promise<void> {
-  const { configuration, kinds, logger, cutOff } = shared;
-  const closers = createClosers(logger);
+  const closers = createClosers(shared.logger);
   try {
-    const outageHold = createOutageHold({ limit: configuration.outageHold, cutOff, logger, onOutage: () => undefined });
-    const hold = unlessFrozen(outageHold, kinds, closers);
+    const hold = openHold(shared, closers);
     const options = { name: `quarantine: ${lane}`, queue: quarantineQueue(lane), concurrency: 1, hold };
     await emptyQuarantine({ ...shared, ...openLane(shared, options, closers), lane: { name: lane } }, open);
   } finally {
