@@ -1,5 +1,4 @@
 // Checks that a broker holds nothing that its destination still needs, and closes it to publishers.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { inTime } from '../runtime/abort.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { counted } from '../runtime/progress.ts';
@@ -10,8 +9,6 @@ import { listQueues, readQueue } from './management.ts';
 import { markersOf } from './markers.ts';
 import * as names from './topology.ts';
 
-/** In seconds. The management API can still show deliveries this long after they were acknowledged. */
-const STATISTICS_LAG = 12;
 /** In milliseconds. */
 const TIMEOUT = 30_000;
 
@@ -43,24 +40,17 @@ export function formerBroker(rabbitmq: BrokerSettings, isPrivate = false) {
     async function findBusy(): Promise<string | undefined> {
       for (const queue of own) {
         const { ready = 0, consumers = 0 } = (await read(queue)) ?? {};
+        // A quorum queue counts every client that holds a delivery as a consumer, even without a subscription.
         if (ready + consumers > 0)
-          return `queue ${queue} in RabbitMQ has ${ready > 0 ? counted(ready, 'message') : 'a consumer'}. ${DRAIN}`;
+          return `queue ${queue} in RabbitMQ has ${ready > 0 ? counted(ready, 'message') : 'a consumer or unacknowledged messages'}. ${DRAIN}`;
       }
       return undefined;
     }
-    for (let waited = 0; ; waited += 1) {
-      // A source may have filled a lane that no consumer has registered, and a client may hold deliveries without a subscription.
-      const pattern = `^\\Q${prefix}\\E(primary_queue|quarantine|attempt_log|(lane|intake|quarantine)_.+)$`;
-      const listed = closes ? [] : await listQueues(rabbitmq.replication.management, pattern);
-      for (const { name } of listed) own.add(name);
-      const busy = await findBusy();
-      if (busy) return busy;
-      const held = listed.find(({ unacknowledged }) => unacknowledged > 0);
-      if (!held) break;
-      if (waited >= STATISTICS_LAG) return `queue ${held.name} in RabbitMQ has unacknowledged messages. ${DRAIN}`;
-      await sleep(1_000);
-    }
-    if (!closes) return undefined;
+    // A source may have filled a lane that no consumer has registered.
+    for (const { name } of await listQueues(rabbitmq.replication.management, `^\\Q${prefix}\\E(lane|intake)_`))
+      own.add(name);
+    const busy = await findBusy();
+    if (busy !== undefined || !closes) return busy;
 
     // Publishers fail without the exchange. If a message has just slipped in, the consumer that drains it declares the exchange again.
     await onChannel(connection, (channel) => channel.deleteExchange(real(names.ORDERS_EXCHANGE)));

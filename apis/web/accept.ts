@@ -327,7 +327,6 @@ export function createTickets(announce: Transport['announce'], lanes: Lanes, log
     close: async (): Promise<void> => sending,
   };
 }
-export type Tickets = ReturnType<typeof createTickets>;
 
 function refuse(why: string, isTooLarge: boolean): ApiError {
   // Strip the `data` prefix from the error, since the client is unaware of the message envelope.

@@ -120,7 +120,7 @@ export async function feedTotalsTask(options: {
   feed: Feed;
   metrics: WebMetrics;
   logger: Logger;
-  /** Registers the broker prefix and creates the first operator. Called at startup and after each database outage. */
+  /** Checks the broker and creates the first operator. Called at startup and after each database outage. */
   prepare: () => Promise<void>;
   /** Called after each read of the totals, with the failure reason, or undefined on success. */
   onState: (reason: string | undefined) => void;

@@ -59,7 +59,10 @@ export function postgresTransport(context: Context): Transport {
       async function readAttempts(): Promise<void> {
         const read = await attemptLog.readSince?.(cursor, RECORDS_AT_ONCE);
         cursor = read?.cursor;
-        if (read?.count) showAttempts(read.records, audience, read.count);
+        // The log also records cancellations, which would look like dead letters.
+        const records = read?.records.filter(({ error }) => error?.kind !== 'canceled') ?? [];
+        if (read && records.length > 0)
+          showAttempts(records, audience, read.count - read.records.length + records.length);
       }
       async function readBacklog(): Promise<void> {
         if (isIdle()) return;
