@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { sendIn } from 'order-ingestion';
 import { expect, onTestFailed, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
+import { watchBudget } from './features/budget.ts';
 import { FAULTS } from './features/faults.ts';
 import { startOperator } from './features/operator.ts';
 import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
@@ -15,6 +16,7 @@ import {
   keepTransactionOpen,
   outlastLeases,
   runLongJob,
+  untilIsolated,
 } from './features/scenes.ts';
 import { createSenders } from './features/senders.ts';
 import { startStage } from './features/stage.ts';
@@ -35,11 +37,13 @@ for (const { title, broker, transport } of groundsHere()) {
     if (!broker) return;
     const plan = drawPlan(seed);
     onTestFailed(() => void process.stderr.write(`TEST_SEED=${seed} has drawn this plan:\n${describePlan(plan)}\n`));
+    if (seed === FIXED_SEED) expect(plan.surroundings.beginsWithBroker).toBe(false);
     const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
     const senders = createSenders(stage, plan.kinds);
     const verdict = createVerdict(stage, plan.kinds, senders.sent, startOperator(stage, senders.sent));
     const standstills = watchStandstills(stage);
+    const expectWithinBudget = watchBudget(stage, plan.surroundings.connections);
 
     const play = ({ series, rows, faults }: Round) => [
       ...series.map(senders.sendSeries),
@@ -54,14 +58,25 @@ for (const { title, broker, transport } of groundsHere()) {
     await verdict.checkAfter([
       runLongJob(stage, senders, plan.long),
       ...plan.aborted.map((job) => abortJob(stage, senders, job)),
-      ...plan.uncommitted.map((series) => keepTransactionOpen(stage, senders, series)),
+      keepTransactionOpen(stage, senders, plan.uncommitted),
       ...play(plan.calm),
-      keepChangingRows(stage),
-      deleteRowsOfOfflineTenant(stage),
     ]);
     await verdict.checkAfter([outlastLeases(stage, senders, plan.interrupted)]);
-    for (const round of plan.rounds) await verdict.checkAfter(play(round));
-    await verdict.checkAfter([senders.correctRows(), endSchedule(stage)]);
+    await senders.sendSeries({ after: 0, messages: [plan.crashing[0]] });
+    for (const round of plan.earlyRounds) await verdict.checkAfter(play(round));
+    await verdict.checkAfter([
+      stage.addBroker(),
+      senders.sendSeries({ after: 0, messages: [plan.crashing[1]] }),
+      ...plan.duringSwitch.map(senders.sendSeries),
+    ]);
+    for (const round of plan.lateRounds) await verdict.checkAfter(play(round));
+    await verdict.checkAfter([senders.correctRows(), untilIsolated(stage, plan.crashing)]);
+    await verdict.checkAfter([
+      keepChangingRows(stage),
+      deleteRowsOfOfflineTenant(stage),
+      keepTransactionOpen(stage, senders, plan.uncommittedAtSource),
+      endSchedule(stage),
+    ]);
     await verdict.untilDrained();
 
     // A message that has waited behind a dead letter all along proves nothing.
@@ -86,5 +101,6 @@ for (const { title, broker, transport } of groundsHere()) {
       }),
     );
     standstills.expectReported();
+    expectWithinBudget();
   });
 }

@@ -37,3 +37,9 @@ export const FAULTS = {
   },
 } satisfies Record<string, (stage: Stage, lane: string) => Promise<unknown>>;
 export type Fault = keyof typeof FAULTS;
+
+export const FAULTS_OF_BROKER: readonly Fault[] = [
+  'kill the source',
+  'kill the broker',
+  'rotate the user of the broker',
+];

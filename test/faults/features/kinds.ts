@@ -27,7 +27,7 @@ export interface Job {
   /** Milliseconds that the handler takes. */
   takes: number;
   /** What happens until the test allows the message to succeed, or edits it. */
-  untilAllowed?: 'waits' | 'fails' | 'is invalid' | 'is invalid in store';
+  untilAllowed?: 'waits' | 'crashes' | 'fails' | 'is invalid' | 'is invalid in store';
   /** Its first run reports an unavailable service, or holds its group for a day. */
   holds?: 'briefly' | 'for a day';
   /** Its handler succeeds as soon as its signal aborts, which must commit nothing. */
@@ -54,8 +54,9 @@ export const secretOf = (name: string): string => `zq${createHash('sha256').upda
 export const contentOf = ({ secret, isEdited }: Job): string => (isEdited ? `${secret}, edited` : secret);
 export const queueOf = (kind: string): string => `theirs.${kind}`;
 
-export function kindOf(plan: KindPlan) {
-  const { name, inlet } = plan;
+export function kindOf(plan: KindPlan, broker = true) {
+  const { name } = plan;
+  const inlet = plan.inlet === 'queue' && !broker ? undefined : plan.inlet;
   const { onDead, total, perGroup } = rulesOf(plan);
   const { handle, steps, store } = handlersOf(plan);
   /** If a message fails, the writes and follow-ups of those before it have to be rolled back, too. */
@@ -85,7 +86,7 @@ export function kindOf(plan: KindPlan) {
     ...(inlet === 'http' && { http: { path: `/${name}` } }),
     ...(inlet === 'webhook' && { http: { path: `/${name}`, webhook: github({ secret: WEBHOOK_SECRET }) } }),
     ...(inlet === 'queue' && { from: { queue: queueOf(name) } }),
-    ...(inlet !== 'http' && { later: ({ at }: Job) => (at === undefined ? undefined : { at }) }),
+    ...(inlet && inlet !== 'http' && { later: ({ at }: Job) => (at === undefined ? undefined : { at }) }),
   });
 }
 
@@ -147,6 +148,7 @@ const still = (job: Job, behavior: Job['untilAllowed']) =>
 /** Resolves with the number of the attempt. */
 async function work(job: Job, { attempt, signal, log, progress }: JobContext): Promise<number> {
   progress(PROGRESS);
+  if (still(job, 'crashes')) process.kill(process.pid, 'SIGKILL');
   if (job.awaitsAbort) return sleep(TIMES.timeout, attempt, { signal }).catch(() => attempt);
   // A handler that ignored its signal could outlive its lease, and would count against the limits.
   await sleep(job.takes, undefined, { signal });

@@ -2,7 +2,7 @@
 import type { SentMessage } from '../checker/stored.ts';
 import { isWhole } from '../form.ts';
 import { createRandom, type Random } from '../random.ts';
-import { type Fault, FAULTS } from './faults.ts';
+import { type Fault, FAULTS, FAULTS_OF_BROKER } from './faults.ts';
 import { contentOf, type Job, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
 import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES } from './options.ts';
@@ -97,7 +97,9 @@ export function drawPlan(seed: number) {
   const random = createRandom(seed);
   const kinds = drawKinds(random);
   const lanes = [...new Map(kinds.map((kind) => [kind.lane, kind])).values()];
-  const { mixed, uniform, edits, backlog, single } = createSeriesPlanner(random, kinds);
+  const surroundings = drawSurroundings(seed);
+  let hasBroker = surroundings.beginsWithBroker;
+  const { mixed, uniform, edits, backlog, single } = createSeriesPlanner(random, kinds, () => hasBroker);
   const debounced = kinds.filter(({ debounce }) => debounce !== 'none');
   const round = (faults: Fault[]): Round => ({
     series: [
@@ -105,7 +107,7 @@ export function drawPlan(seed: number) {
       ...debounced.flatMap((kind) => times(3, () => edits(kind))),
       ...kinds.filter(({ priority }) => priority).map(backlog),
     ],
-    rows: times(40, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
+    rows: times(hasBroker ? 40 : 0, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
     faults: faults.map((fault) => ({
       after: Math.round(random.between(0.2, 0.6) * ROUND),
       fault,
@@ -136,21 +138,38 @@ export function drawPlan(seed: number) {
   for (const kind of debounced) calm.series.push({ after: 0, messages: edits(kind, 'sendIn').messages });
   const withTimeout = kinds.filter(({ timeout }) => timeout);
   const keptForever = kinds.filter(({ keep }) => !keep);
-  const faults = times(isWhole ? 2 : 1, () => random.shuffle(Object.keys(FAULTS) as Fault[])).flat();
-  return {
-    kinds,
-    surroundings: drawSurroundings(seed),
+  const all = random.shuffle(Object.keys(FAULTS) as Fault[]);
+  // The short form divides the faults between its halves. The whole form has all that are possible in both.
+  const early = all
+    .filter((fault) => hasBroker || !FAULTS_OF_BROKER.includes(fault))
+    .slice(0, isWhole ? undefined : FAULTS_PER_ROUND);
+  const late = random.shuffle(all.filter((fault) => isWhole || !early.includes(fault)));
+  const roundsOf = (faults: Fault[]) =>
+    times(Math.ceil(faults.length / FAULTS_PER_ROUND), () => round(faults.splice(0, FAULTS_PER_ROUND)));
+  const crash = (fate: Fate) => single(pick(random, keptForever), fate, { untilAllowed: 'crashes', failures: 0 });
+  const firstHalf = {
     calm,
     long: single(pick(random, withTimeout), 'stored', { untilAllowed: 'waits' }),
     aborted: (['canceled while running', 'erased while running'] as const).map((fate) =>
       single(pick(random, withTimeout), fate),
     ),
-    uncommitted: SEND_IN.map((way) => uniform(pick(random, keptForever), [{}, {}], way)),
+    uncommitted: uniform(pick(random, keptForever), [{}, {}], 'sendIn'),
     /** The first handler of each series waits until it is allowed to end. */
     interrupted: lanes
       .filter(({ order, limit }) => order !== 'none' && limit !== 'total.rate')
       .flatMap((kind) => times(2, () => uniform(kind, [{ untilAllowed: 'waits' }, {}]))),
-    rounds: times(Math.ceil(faults.length / FAULTS_PER_ROUND), () => round(faults.splice(0, FAULTS_PER_ROUND))),
+    /** These kill each process that runs them. One is sent before the switch, and one during it. */
+    crashing: [crash('dead'), crash('redriven')] as const,
+    earlyRounds: roundsOf(early),
+    duringSwitch: lanes.map(({ lane }) => mixed(lane)),
+  };
+  hasBroker = true;
+  return {
+    ...firstHalf,
+    kinds,
+    surroundings,
+    lateRounds: roundsOf(late),
+    uncommittedAtSource: uniform(pick(random, keptForever), [{}, {}], 'sendIn at the source'),
   };
 }
 export type Plan = ReturnType<typeof drawPlan>;
@@ -172,7 +191,8 @@ function drawRowChange(random: Random): RowChange {
   return { after: random.between(0, ROUND), tenant: `tenant${n % 3}`, name: `row${n}`, behavior };
 }
 
-function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
+function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBroker: () => boolean) {
+  const available = (way: Way): Way => (hasBroker() || way === 'http' || way === 'webhook' ? way : 'sendIn');
   let [messages, groups] = [0, 0];
   const uses = new Map<Fate, number>();
   const usesOf = (fate: Fate) => uses.get(fate) ?? 0;
@@ -180,6 +200,7 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
   function drawFate(way: Way, kind: KindPlan): Fate {
     const possible = Object.entries<FateRule>(FATES)
       .filter(([, { due, needs }]) => !(due && way === 'follow-up') && (needs?.(way, kind) ?? true))
+      .filter(([, { needs }]) => hasBroker() || needs !== byPublisher)
       .map(([fate]) => fate as Fate);
     if (way !== 'follow-up' && random.chance(0.1)) return 'delayed';
     if (random.chance(0.7)) return 'stored';
@@ -253,7 +274,7 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       const group = `g${(groups += 1)}`;
       const ofLane = kinds.filter((kind) => kind.lane === lane);
       const { inlet, name } = pick(random, ofLane);
-      const way = random.oneOf<Way>([...COMMON_WAYS, inlet, inlet, inlet]);
+      const way = available(random.oneOf<Way>([...COMMON_WAYS, inlet, inlet, inlet]));
       const accepting = ofLane.filter((kind) => way !== inlet || kind.name === name);
       const next = pick(random, kinds);
       const messages = times(random.oneOf([1, 2, 4, 6]), () => {
@@ -265,13 +286,13 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
       return { after: random.between(0, ROUND), messages };
     },
     /** Messages of one kind that succeed at their first attempt. */
-    uniform: (kind: KindPlan, jobs: Partial<Job>[], way: Way = 'outbox'): Series => {
+    uniform: (kind: KindPlan, jobs: Partial<Job>[], way = available('outbox')): Series => {
       const group = `g${(groups += 1)}`;
       return { after: 0, messages: jobs.map((job) => plan(kind, group, way, 'stored', { failures: 0, ...job })) };
     },
     single: (kind: KindPlan, fate: Fate, job?: Partial<Job>) => plan(kind, `g${(groups += 1)}`, 'sendIn', fate, job),
     /** Messages with one debounce key, which spans two groups. */
-    edits: (kind: KindPlan, way = random.oneOf<Way>([...COMMON_WAYS, kind.inlet])): Series => {
+    edits: (kind: KindPlan, way = available(random.oneOf<Way>([...COMMON_WAYS, kind.inlet]))): Series => {
       const debounceKey = `g${(groups += 1)}`;
       const fates: Fate[] = ['stored', 'stored', 'stored', 'stored', 'dead', 'erased'];
       if (kind.timeout) fates.push('canceled while running');
@@ -309,7 +330,8 @@ export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): 
   );
 }
 
-export function describePlan({ kinds, rounds, surroundings }: Plan): string {
+export function describePlan({ kinds, earlyRounds, lateRounds, surroundings }: Plan): string {
+  const rounds = [...earlyRounds, ...lateRounds];
   const describeRound = ({ series, faults }: Round, n: number) => {
     const names = series.flatMap(({ messages }) => messages.map(({ name }) => name));
     const events = faults.map(({ fault, after, lane }) => `${fault.replace('a lane', lane)} at ${after} ms`);

@@ -100,6 +100,12 @@ export async function abortJob(stage: Stage, senders: Senders, job: Planned): Pr
   await until(() => expect(runsOf(stage, job).at(-1)?.end, `when ${job.name} was aborted`).toBeDefined());
 }
 
+/** Waits until these messages have become dead letters by crashing, and can kill no more processes. */
+export async function untilIsolated(stage: Stage, messages: readonly Planned[]): Promise<void> {
+  const text = `select from ingestion.messages where message_id = $1 and (reason = 'consumer_crashed' or cycle > 0)`;
+  for (const { id = '', name } of messages) await untilFound(stage, `deaths of ${name} by crashing`, text, id);
+}
+
 /** While a transaction with two messages is open, another sender sends the first one, too. Only that one may run before the commit. */
 export async function keepTransactionOpen(stage: Stage, senders: Senders, { messages }: Series): Promise<void> {
   const [first, second] = messages as [Planned, Planned];

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import pLimit from 'p-limit';
 import pg from 'pg';
-import { inject, onTestFinished } from 'vitest';
+import { expect, inject, onTestFinished } from 'vitest';
 import { nodeProgram } from '../../../local/services/node-program.ts';
+import { freePort } from '../../../local/services/ports.ts';
 import { createDatabase } from '../../harness/databases.ts';
 import { logIn } from '../../harness/desk-login.ts';
 import { callManagement } from '../../harness/management.ts';
@@ -20,6 +21,7 @@ import { startTcpProxy, through } from '../../harness/tcp-proxy.ts';
 import { type RunningBroker, withChannel } from '../../harness/vhosts.ts';
 import type { Pause } from '../checker/history.ts';
 import { isWhole } from '../form.ts';
+import { despiteOutage } from '../outage.ts';
 import { queueOf } from './kinds.ts';
 import { type KindPlan, TIMES } from './options.ts';
 import { arrange, type Surroundings } from './surroundings.ts';
@@ -68,13 +70,20 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
   };
   const system = createSystem(
     given,
-    { ...SETTINGS, REPORTS: reports, DRAWN_KINDS: JSON.stringify(kinds) },
+    {
+      ...SETTINGS,
+      DESTINATION_CONNECTIONS: String(surroundings.connections),
+      REPORTS: reports,
+      DRAWN_KINDS: JSON.stringify(kinds),
+    },
     'test/faults/features',
   );
   /** Includes those that have ended. */
   const processes: OurProcess[] = [];
   const logs = () => processes.flatMap(({ logLines }) => logLines()).join('\n');
+  let isOver = false;
   onTestFinished(async () => {
+    isOver = true;
     await writeFile(join(reports, 'processes.log'), logs());
     await system.stop();
     await Promise.all([...Object.values(pools).map((pool) => pool.end()), ...proxies.map((proxy) => proxy.close())]);
@@ -102,30 +111,51 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
       await channel.assertQueue(queueOf(name), { arguments: { 'x-queue-type': 'quorum' } });
   });
 
-  /** `start` gets the port of the first process when it replaces that one. */
-  async function run(start: (port: string) => Promise<OurProcess>) {
-    const startOn = async (port: string) => {
-      const started = await start(port);
-      processes.push(started);
-      return started;
-    };
-    const first = await startOn('');
-    return { url: first.url, ...breakable(first, () => startOn(String(first.port))) };
+  let hasBroker = surroundings.beginsWithBroker;
+  const earlyDeaths = new Set<string>();
+
+  /** Restarts a process that a handler has killed, as a supervisor would. */
+  async function run(start: () => Promise<OurProcess>) {
+    async function supervised(): Promise<OurProcess> {
+      const hadBroker = hasBroker;
+      try {
+        const started = await start();
+        processes.push(started);
+        void started.exited.then(async (how) => {
+          if (how.includes('SIGKILL'))
+            await handle.replace(async (current) => (current === started && !isOver ? supervised() : current));
+        });
+        return started;
+      } catch (error) {
+        // A process with the previous config is refused once another one uses the broker.
+        if (String(error).includes('SIGKILL') || hadBroker !== hasBroker) return supervised();
+        throw error;
+      }
+    }
+    const first = await supervised();
+    const handle = breakable(first, supervised);
+    return { url: first.url, ...handle };
   }
+  const [sourcePort, webPort, closedPort] = await Promise.all([freePort(), freePort(), freePort()]);
   const brokerUrl = new URL(urls.rabbitmq);
-  const direct = () => ({ RABBITMQ_URL: brokerUrl.href });
+  const brokerAt = (url: string) => ({
+    DRAWN_BROKER: String(hasBroker),
+    RABBITMQ_URL: hasBroker ? url : `amqp://127.0.0.1:${closedPort}`,
+  });
+  const direct = () => brokerAt(brokerUrl.href);
   const proxied = () => ({
-    RABBITMQ_URL: through(proxies[0], brokerUrl.href),
+    ...brokerAt(through(proxies[0], brokerUrl.href)),
     DESTINATION_DATABASE_URL: through(proxies[1], given.endput),
   });
-  const [source, ...consumers] = await Promise.all([
-    run((port) => system.startSource(0, { ...direct(), SYSTEM: 'shop', HTTP_PORT: port })),
+  const startSource = () =>
+    run(() => system.startSource(0, { ...direct(), SYSTEM: 'shop', HTTP_PORT: String(sourcePort) }));
+  const sourceApis = () => (hasBroker ? `shop=http://127.0.0.1:${sourcePort}` : '');
+  const [web, ...consumers] = await Promise.all([
+    run(() => system.startStorefront({ ...direct(), SOURCE_API_URLS: sourceApis(), WEB_HTTP_PORT: String(webPort) })),
     run(() => system.startConsumer(proxied())),
     run(() => system.startConsumer(direct())),
   ]);
-  const web = await run((port) =>
-    system.startStorefront({ ...direct(), SOURCE_API_URLS: `shop=${source.url}`, WEB_HTTP_PORT: port }),
-  );
+  let source = hasBroker ? await startSource() : undefined;
   const { token } = await logIn(web);
   const primary = breakable(destination.primary(), () => destination.primary().start().then(destination.primary));
 
@@ -136,7 +166,21 @@ export async function startStage({ serverDir }: RunningBroker, kinds: readonly K
     proxies,
     processes,
     logs,
-    source,
+    get source() {
+      return source ?? expect.unreachable('the source needs the broker');
+    },
+    /** The messages that may have died in a consumer without a broker. */
+    earlyDeaths,
+    /** Deploys the config with a broker to one process after the other. */
+    async addBroker(): Promise<void> {
+      if (hasBroker) return;
+      hasBroker = true;
+      for (const one of [consumers[0], web, consumers[1]]) await one.restart('stop');
+      const dead = `select message_id as id from ingestion.messages where state in ('dead', 'discarded')`;
+      for (const { id } of (await despiteOutage(() => pools.destination.query<{ id: string }>(dead))).rows)
+        earlyDeaths.add(id);
+      source = await startSource();
+    },
     consumers,
     web,
     destination: primary,
@@ -181,7 +225,7 @@ function breakable<Target extends Pick<PrivateServer, 'kill' | 'stop' | 'pause' 
         await meanwhile?.();
         return (target = await start());
       }),
-    replace: (next: () => Promise<Target>) => inTurn(async () => (target = await next())),
+    replace: (next: (current: Target) => Promise<Target>) => inTurn(async () => (target = await next(target))),
     freeze: (meanwhile: () => Promise<unknown>) =>
       inTurn(async () => {
         target.pause();

@@ -12,6 +12,9 @@ export function drawSurroundings(seed: number) {
     destination: database(random.chance(0.7)),
     source: database(random.chance(0.7)),
     attemptLog: database(false),
+    connections: random.oneOf([20, 12, 8, 5, 5]),
+    /** If false, the run begins with `broker: false`, and gets its broker in the middle. */
+    beginsWithBroker: random.chance(0.25),
   };
 }
 export type Surroundings = ReturnType<typeof drawSurroundings>;

@@ -106,6 +106,8 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   async function judgeRows(): Promise<Violation[]> {
     const source = await read<RowWrite>(pools.source, 'table items');
     const stored = await read<RowWrite>(pools.destination, 'table row_writes order by n');
+    // The copy does not exist until the source has run.
+    if (source.length + stored.length === 0) return [];
     return [
       ...compareRows(source, 'the copy', await read(pools.destination, 'table items')),
       ...compareRows(source, 'the index', readIndex(reports)),
@@ -123,6 +125,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       const { keep = Infinity, isErased = false } = plannedAs(names.get(about)) ?? {};
       // Retention deletes a message, its history and its copies in `dlq_queue` at different times, and leaves the attempt log.
       if (keep < Infinity || runs.some(({ lane, messageId }) => lane === 'tick' && messageId === about)) return true;
+      if (kind === 'dead_letter_not_in_queue' && stage.earlyDeaths.has(about)) return true;
       // An erased message has no body, and a record that a fault has delayed is no longer written.
       return isErased && (kind === 'wrong_content' || kind === 'attempt_missing');
     };
