@@ -63,13 +63,13 @@ test('a consumer with many kinds keeps to the smallest budget, and lanes that ha
     defineKind({
       ...{ name: `job_${n}`, data },
       ...(n % 2 === 1 && { group: () => 'all', ordered: true }),
-      handle: (_, { query }) => query('select 1'),
+      handle: (_, { query }) => query('select 1', []),
       store: (_, { client }) => client.query({ name: 'same', text: `insert into done values ('job_${n}')` }),
     }),
   );
   await consume([
     ...healthy,
-    defineKind({ name: 'reads', data, handle: (_, { query }) => query('select from locked') }),
+    defineKind({ name: 'reads', data, handle: (_, { query }) => query('select from locked', []) }),
     defineKind({ name: 'stores', data, handle: () => 1, store: (_, { client }) => client.query('select from locked') }),
     defineKind({ name: 'settles', data, handle: () => ({ n: 1 }), table: 'locked', columns: ['n'] }),
   ]);
