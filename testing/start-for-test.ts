@@ -258,7 +258,7 @@ async function sendToDestination(pool: Pool, kinds: Kinds, ...[given, data, opti
   if (!kind) throw new TypeError(`the config has no kind "${given}"`);
   return send(kind).catch((error: unknown) => {
     if (!(error instanceof InvalidMessageError)) throw error;
-    return send({ name: kind.name, handle: kind.handle, read: (body: unknown) => body });
+    return send({ name: kind.name, handle: () => undefined, read: (body: unknown) => body });
   });
 }
 

@@ -15,11 +15,10 @@ export function createDeadlines(timeout: number, interruptions: readonly AbortSi
     const late = new AbortController();
     const timer = setDeadline(() => late.abort(), timeout);
     const { signal, release } = follow(late.signal, ...interruptions);
-    const aborted = new Promise<never>((_, reject) => {
-      const abort = () => reject(new TransientError(`no result after ${timeout} ms`));
+    const aborted = new Promise<Error>((resolve) => {
+      const abort = () => resolve(new TransientError(`no result after ${timeout} ms`));
       signal.addEventListener('abort', abort, { once: true });
     });
-    aborted.catch(() => undefined);
     // Reference count: one for the current event loop iteration, plus one per handler.
     let users = 1;
     const leave = () => {

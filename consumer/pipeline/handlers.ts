@@ -97,7 +97,7 @@ export function createHandlers(options: HandlerOptions) {
   /** Rejects when the handler times out or is interrupted, and then aborts its signal. */
   const expiryOf = (run: Run) =>
     new Promise<never>((_, reject) => {
-      void run.deadline.aborted.catch(async (error: unknown) => {
+      void run.deadline.aborted.then(async (error) => {
         const { deadline, session, message } = run;
         if (session?.waiting && !run.hasEnded) {
           run.overtime = new AbortController();
@@ -106,7 +106,7 @@ export function createHandlers(options: HandlerOptions) {
           run.isStarved = await grantOvertime(deadline, session.waiting, { ended: run.overtime.signal, onExtension });
         }
         if (run.hasEnded) return;
-        reject(error as Error);
+        reject(error);
         (run.expired ??= new AbortController()).abort(deadline.signal.reason);
       });
     });
