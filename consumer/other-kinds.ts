@@ -15,7 +15,7 @@ import type { Task } from '../runtime/tasks.ts';
 import type { Needs } from './context.ts';
 import type { PublishContext } from './pipeline/after-settling.ts';
 import type { Extension } from './pipeline/extension.ts';
-import { createWarningLimit } from './scheduler/warnings.ts';
+import { createWarningLimit } from './observers/warnings.ts';
 import type { Schedules } from './tasks/schedules.ts';
 
 /** How long to delay a message whose kind we don't know, in ms. The shorter delay applies if another running consumer knows the kind. */

@@ -12,7 +12,7 @@ import { intakeQueue, intakeTopology, orderedLanesOf, realName } from '../../rab
 import { follow, pause } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { createOtherKinds } from '../other-kinds.ts';
-import { createWarningLimit } from '../scheduler/warnings.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 import type { CarrierContext } from '../session.ts';
 import type { Broker } from './broker.ts';
 import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';

@@ -9,7 +9,7 @@ import { NO_GROUP, placeInScheduler, placementOf, usesScheduler } from '../../me
 import { orderedKey } from '../../rabbitmq/topology.ts';
 import type { Needs } from '../context.ts';
 import { type PublishContext, wakeUpsFor } from '../pipeline/after-settling.ts';
-import { createWarningLimit } from './warnings.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 
 export interface AcceptContext
   extends

@@ -17,7 +17,7 @@ import type { Attempt } from '../../messages/message.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
-import { createWarningLimit } from './warnings.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 
 /** How often, in ms, a consumer marks the lane rules stored in the destination as still in use. It only marks rules that match its own config. */
 const INTERVAL = 3_000;
