@@ -91,7 +91,7 @@ export function assembleAttempts(
       jobs.extension,
       readLargeBodies(context),
       countCrashesOfLongJobs(context, leases),
-      replaceCanceledMessages(context, otherKinds),
+      replaceCanceledMessages(context),
       holdGroups(leases),
       repeatAfterLateAttempts(context),
       passOnOtherKinds(context, otherKinds),

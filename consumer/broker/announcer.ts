@@ -3,6 +3,7 @@ import { announcements, logPublications, readRecords, textsByOutcome } from '../
 import { type Publication, RefusedError, UnroutableError } from '../../rabbitmq/publisher.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Needs } from '../context.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 import type { RecordListener } from './outlet.ts';
 
 /** How long to stop publishing an outcome's attempt events, in ms: `SILENCE` if nobody subscribes, `LONG_SILENCE` if a subscriber's queue hangs. */
@@ -22,7 +23,7 @@ export function createAnnouncer(options: Needs<'ttl' | 'logger' | 'metrics'>): R
   const { logger, metrics } = options;
   /** Outcomes that we have briefly stopped publishing, because no queue is bound to them or a bound queue hangs. `isMissed` marks the latter case. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();
-  let warnedAt = -Infinity;
+  const mayWarn = createWarningLimit(WARNING_INTERVAL);
 
   /** Whether this outcome should be announced now. If not, adds any missed attempts to the metric. */
   const isAnnounced = (outcome: string, attempts: number): boolean => {
@@ -36,8 +37,7 @@ export function createAnnouncer(options: Needs<'ttl' | 'logger' | 'metrics'>): R
     const announce = async (outcome: AttemptOutcome, announcement: Publication): Promise<void> => {
       const miss = (why: string) => {
         metrics.missed.inc(readRecords(announcement.body).length);
-        if (Date.now() - warnedAt < WARNING_INTERVAL) return;
-        warnedAt = Date.now();
+        if (!mayWarn()) return;
         logger.warn(
           { outcome },
           `a queue that is bound to our exchange for attempts ${why}, so its listener misses attempts`,

@@ -17,8 +17,8 @@ import { createAnnouncer } from './announcer.ts';
 import type { Broker } from './broker.ts';
 import { messagesOf, openConnections } from './connections.ts';
 import { queueFeed } from './feed.ts';
-import { createLink } from './link.ts';
-import { brokerOutlet, type OutletContext } from './outlet.ts';
+import { createLink, type LaneSubscription } from './link.ts';
+import { brokerOutlet } from './outlet.ts';
 import { createRecorder } from './recorder.ts';
 import { queuedSuspects, spareFromSuspicion, withoutSuspects } from './suspects.ts';
 
@@ -36,10 +36,7 @@ export function attachBroker(options: Parameters<typeof createRecorder>[0], stop
 }
 
 /** Connects a session to the broker, and reconnects as needed. Closing the connections requeues all unacknowledged deliveries. */
-async function joinBroker(
-  context: CarrierContext & OutletContext & { onPaired: () => void },
-  closers: Closers,
-): Promise<Carrier> {
+async function joinBroker(context: Parameters<typeof openConnections>[0], closers: Closers): Promise<Carrier> {
   const { configuration, claims, trust, hold, logger, ending, onBlocked } = context;
   const names = context.served.map(({ name }) => name);
   const connect = () => openConnections(context);
@@ -50,9 +47,7 @@ async function joinBroker(
   const outlet = brokerOutlet(broker.publisherFor(context.cutOff), broker.transport, context);
   const tasks = createTasks(logger);
   closers.push('quarantines', tasks.stop);
-  const quarantines: Quarantine[] = [];
-  const feeds: { lane: { name: string }; subscription: ReturnType<typeof link.subscriptionOf>; inFlight: InFlight }[] =
-    [];
+  const feeds: OpenQueue[] = [];
   /** The number of disconnects since the last acknowledgment. */
   let losses = 0;
 
@@ -60,9 +55,8 @@ async function joinBroker(
     const { lane } = ofLane;
     const worker = workerOf(lane.name, { ...context, ...outlet }, queuedSuspects(broker, configuration.rabbitmq));
     const { start, onMoved, close } = watchQuarantine(ofLane, worker);
-    quarantines.push({ lane: lane.name, start, close });
     const all = link.subscriptionOf(lane.name, () => (losses = 0));
-    feeds.push({ lane, subscription: all, inFlight: pipeline.inFlight });
+    feeds.push({ lane, subscription: all, inFlight: pipeline.inFlight, start, close });
     const isExplained = () => hold(() => claims.explainsRedeliveries(lane.name));
     const subscription = withoutSuspects(all, outlet.publish, onMoved, { lane, trust, isExplained });
     return queueFeed({ subscription, link, batchWait: configuration.batchWait })(pipeline, ofLane, scheduler);
@@ -76,7 +70,7 @@ async function joinBroker(
   };
   const isEnding = () => ending.aborted;
   async function stayConnected(): Promise<void> {
-    tasks.start(quarantinesTask(quarantines, broker, configuration.sweepInterval));
+    tasks.start(quarantinesTask(feeds, broker, configuration.sweepInterval));
     for (;;) {
       for (const [lane, subscription] of connections.subscriptions) context.onSubscription(lane, subscription);
       const { transport, publishing, url } = broker;
@@ -128,11 +122,15 @@ async function joinBroker(
   };
 }
 
-type Quarantine = { lane: string } & Pick<ReturnType<typeof watchQuarantine>, 'start' | 'close'>;
+interface OpenQueue extends Pick<ReturnType<typeof watchQuarantine>, 'start' | 'close'> {
+  lane: { name: string };
+  subscription: LaneSubscription;
+  inFlight: InFlight;
+}
 const QUARANTINES_PER_RUN = 5;
 
 /** Finds suspects that another consumer has left behind. Once checked, the lanes take turns, so that the cost does not grow with their number. */
-function quarantinesTask(all: readonly Quarantine[], broker: Broker, interval: number): Task {
+function quarantinesTask(all: readonly OpenQueue[], broker: Broker, interval: number): Task {
   let [known, next] = [0, 0];
   return {
     name: 'quarantine',
@@ -142,7 +140,7 @@ function quarantinesTask(all: readonly Quarantine[], broker: Broker, interval: n
       const due = known < all.length ? all.slice(known) : all.slice(next, (next += QUARANTINES_PER_RUN));
       known = all.length;
       for (const { lane, start } of due)
-        if (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane)), stop)) start();
+        if (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane.name)), stop)) start();
     },
     close: () => Promise.all(all.map(({ close }) => close())),
   };

@@ -48,11 +48,8 @@ async function acceptMessages(raws: readonly ConsumeMessage[], context: Commands
     if (!canceled?.has(ids[n])) continue;
     if (n > next) await acceptDeliveries(raws.slice(next, n), context);
     const { members } = readDelivery(raw, kinds, trust.sources, otherKinds.has);
-    await replaceIfNewer(
-      members.filter(({ messageId }) => messageId === ids[n]),
-      context,
-      otherKinds,
-    );
+    const successors = members.filter(({ messageId }) => messageId === ids[n]);
+    await replaceIfNewer(successors, context);
     next = n;
   }
   if (next < raws.length) await acceptDeliveries(raws.slice(next), context);

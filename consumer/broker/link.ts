@@ -17,6 +17,8 @@ export interface Connections {
   lost: AbortController;
 }
 
+export type LaneSubscription = Pick<Subscription, 'next' | 'acknowledge' | 'fail' | 'cancel' | 'held'>;
+
 /** Aborting `stop` cancels any wait for a reconnect. */
 export function createLink(first: Connections, claims: Claims, stop: AbortSignal) {
   let current = first;
@@ -73,10 +75,7 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
     },
   };
 
-  function subscriptionOf(
-    lane: string,
-    onProgress: () => void,
-  ): Pick<Subscription, 'next' | 'acknowledge' | 'fail' | 'cancel' | 'held'> {
+  function subscriptionOf(lane: string, onProgress: () => void): LaneSubscription {
     const failed = new AbortController();
     const open = () => (isLost() ? undefined : current.subscriptions.get(lane));
     const held = () => open()?.held() ?? [];

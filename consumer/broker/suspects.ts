@@ -1,6 +1,5 @@
 import type { ConsumeMessage } from 'amqplib';
 import { claimedMessageId, parsedOf } from '../../messages/body.ts';
-import type { Lane } from '../../messages/lanes.ts';
 import { openConnection } from '../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
 import { HEADERS, readCount, readTraceparent } from '../../rabbitmq/headers.ts';
@@ -9,6 +8,7 @@ import { createSubscription, type Subscription } from '../../rabbitmq/subscripti
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
+import type { LaneContext } from '../lane.ts';
 import { dueOf } from '../pipeline/after-settling.ts';
 import type { Member } from '../pipeline/feed.ts';
 import type { OpenSuspects } from '../quarantine/quarantine.ts';
@@ -19,10 +19,7 @@ import { openDeliveries } from './feed.ts';
 import { lacksTrust } from './untrusted.ts';
 
 /** `lane` selects the quarantine queue for suspects. `trust` lists the trusted RabbitMQ users. */
-interface Quarantine {
-  lane: Pick<Lane, 'name'>;
-  trust: Trust;
-}
+type Quarantine = Pick<LaneContext, 'lane' | 'trust'>;
 
 /** A worker exits after this many milliseconds without a message. */
 const IDLE_TIMEOUT = 3_000;
@@ -82,6 +79,7 @@ export function withoutSuspects(
   quarantine: Quarantine & { isExplained?: () => Promise<boolean> },
 ): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
   return {
+    ...subscription,
     async next(...wanted) {
       for (;;) {
         const deliveries = await subscription.next(...wanted);
@@ -95,8 +93,6 @@ export function withoutSuspects(
         if (others.length > 0) return others;
       }
     },
-    acknowledge: (deliveries) => subscription.acknowledge(deliveries),
-    fail: (error) => subscription.fail(error),
   };
 }
 

@@ -1,6 +1,7 @@
 import type { DeadAttempt, Listener } from '../../messages/listener.ts';
 import type { Attempt } from '../../messages/message.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { createWarningLimit } from './warnings.ts';
 
 /** Error logs are throttled to this interval per listener and event, in milliseconds. */
 const ERROR_INTERVAL = 10_000;
@@ -32,11 +33,9 @@ export function createEvents(listeners: readonly Listener[], logger: Logger) {
 export type Events = ReturnType<typeof createEvents>;
 
 function guarded<Subject>(listen: (subject: Subject) => unknown, report: (error: unknown) => void) {
-  let reportedAt = -Infinity;
+  const mayReport = createWarningLimit(ERROR_INTERVAL);
   const onError = (error: unknown) => {
-    if (performance.now() - reportedAt < ERROR_INTERVAL) return;
-    reportedAt = performance.now();
-    report(error);
+    if (mayReport()) report(error);
   };
   return (subject: Subject): void => {
     try {

@@ -1,12 +1,9 @@
-/** Minimum interval between warnings for the same kind, in milliseconds. */
-const WARNING_INTERVAL = 60_000;
-
-/** Creates a per-kind warning throttle, which returns true when the caller should log the warning. */
-export function createWarningLimit(): (kind: string) => boolean {
+/** Creates a throttle, which returns true if a subject has had no warning for `interval` milliseconds. */
+export function createWarningLimit(interval = 60_000): (subject?: string) => boolean {
   const warnedAt = new Map<string, number>();
-  return (kind) => {
-    if (performance.now() - (warnedAt.get(kind) ?? -Infinity) < WARNING_INTERVAL) return false;
-    warnedAt.set(kind, performance.now());
+  return (subject = '') => {
+    if (performance.now() - (warnedAt.get(subject) ?? -Infinity) < interval) return false;
+    warnedAt.set(subject, performance.now());
     return true;
   };
 }

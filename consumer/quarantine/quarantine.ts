@@ -35,12 +35,9 @@ export type OpenSuspects = (
 /** Runs a feed's suspects one at a time, to find which message crashes the process. Resolves when the feed has no more. */
 export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open: OpenSuspects): Promise<void> {
   const { pool, hold, lanes, events, cutOff, stop, guard } = given;
-  const context = {
-    ...given,
-    leases: createSuspectLeases(given),
-    otherKinds: createOtherKinds(given, given.lane.name),
-  };
-  const attempts = assembleAttempts(context, context.leases);
+  const leases = createSuspectLeases(given);
+  const context = { ...given, leases, otherKinds: createOtherKinds(given, given.lane.name) };
+  const attempts = assembleAttempts(context, leases);
   /** The number of consecutive handlers that hit an unavailable service. */
   let refusals = 0;
   /** Messages in the current batch whose handlers have started. */
@@ -141,6 +138,6 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
   } finally {
     stopClaiming?.();
     attempts.close();
-    context.leases.close();
+    leases.close();
   }
 }

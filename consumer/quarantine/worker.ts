@@ -15,13 +15,9 @@ export async function runWorker(
   open: OpenSuspects,
 ): Promise<void> {
   const closers = createClosers(shared.logger);
-  try {
-    const hold = openHold(shared, closers);
-    const options = { name: `quarantine: ${lane}`, queue: quarantineQueue(lane), concurrency: 1, hold };
-    await emptyQuarantine({ ...shared, ...openLane(shared, options, closers), lane: { name: lane } }, open);
-  } finally {
-    await closers.closeAll();
-  }
+  const hold = openHold(shared, closers);
+  const opened = openLane(shared, { name: lane, queue: quarantineQueue(lane), concurrency: 1, hold }, closers);
+  await emptyQuarantine({ ...shared, ...opened, lane: { name: lane } }, open).finally(() => closers.closeAll());
 }
 
 /**

@@ -6,42 +6,30 @@ import { placeInScheduler } from '../../messages/placement.ts';
 import type { Needs } from '../context.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { Extension } from '../pipeline/extension.ts';
-import type { Member } from '../pipeline/feed.ts';
+import { idOf, type Member } from '../pipeline/feed.ts';
 
-type CanceledContext = Needs<'kinds' | 'lanes' | 'pool' | 'logger' | 'hold'>;
+type CanceledContext = Needs<'kinds' | 'lanes' | 'pool' | 'logger' | 'hold'> & { otherKinds: OtherKinds };
 
-export const replaceCanceledMessages = (context: CanceledContext, others: OtherKinds): Extension => ({
+export const replaceCanceledMessages = (context: CanceledContext): Extension => ({
   async beforeJudging(messages, rows) {
     for (const { messageId, members } of messages)
-      if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context, others);
+      if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context);
   },
 });
 
 /** Takes messages whose IDs have a lease in this lane. They are duplicates, unless the lease is that of a canceled job. */
-export async function replaceCanceledJobs(
-  members: readonly Member[],
-  context: CanceledContext,
-  others: OtherKinds,
-): Promise<void> {
-  const messageIds = members.map(({ messageId }) => messageId);
-  const canceled = await context.hold(() => findCanceled(context.pool, messageIds));
-  await replaceIfNewer(
-    members.filter(({ messageId }) => canceled.has(messageId)),
-    context,
-    others,
-  );
+export async function replaceCanceledJobs(members: readonly Member[], context: CanceledContext): Promise<void> {
+  const canceled = await context.hold(() => findCanceled(context.pool, members.map(idOf)));
+  const successors = members.filter(({ messageId }) => canceled.has(messageId));
+  await replaceIfNewer(successors, context);
 }
 
 /**
  * Handles incoming messages that reuse a canceled message's ID. A message issued after the cancellation replaces the canceled one. Anything
  * older is a duplicate, so a redelivery never revives a canceled message.
  */
-export async function replaceIfNewer(
-  members: readonly Member[],
-  context: CanceledContext,
-  others: OtherKinds,
-): Promise<void> {
-  const { kinds, lanes, pool, hold, logger } = context;
+export async function replaceIfNewer(members: readonly Member[], context: CanceledContext): Promise<void> {
+  const { kinds, lanes, pool, hold, logger, otherKinds: others } = context;
   for (const { message, issued = 0, mayHaveRun } of members) {
     const content = message && !message.version ? contentOf(message, kinds) : undefined;
     if (!message || !content || !('message' in content || others.has(message.kind))) continue;

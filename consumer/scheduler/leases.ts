@@ -145,11 +145,6 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       return lease.lost.signal;
     },
     isLost: (messageId: string): boolean => held.get(messageId)?.lost.signal.aborted !== false,
-    /** Puts the message's group on hold once the lease is released. */
-    holdGroup(messageId: string, hold: GroupHold): void {
-      const lease = held.get(messageId);
-      if (lease) lease.hold = hold;
-    },
     /** Adopts leases granted to another process. The next poll renews them and drops any that were lost. */
     takeOver(leases: readonly Lease[]): void {
       for (const lease of leases)
@@ -172,12 +167,16 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
 export type Leases = ReturnType<typeof createLeases>;
 
 /** Puts a message's group on hold when the handler or `store` requests it. */
-export const holdGroups = (leases: Pick<Leases, 'holdGroup'>): Extension => ({
-  afterInterruption(message, end) {
-    if (end?.holdsGroup) leases.holdGroup(message.messageId, { service: end.unavailable });
-  },
-  afterSettling(settled) {
-    for (const { message, hold } of settled) if (hold) leases.holdGroup(message.messageId, hold);
-    return undefined;
-  },
-});
+export function holdGroups(leases: Pick<Leases, 'get'>): Extension {
+  function holdGroup({ messageId }: Message, hold: GroupHold | undefined): void {
+    const lease = hold && leases.get(messageId);
+    if (lease) lease.hold = hold;
+  }
+  return {
+    afterInterruption: (message, end) => holdGroup(message, end?.holdsGroup ? { service: end.unavailable } : undefined),
+    afterSettling(settled) {
+      for (const { message, hold } of settled) holdGroup(message, hold);
+      return undefined;
+    },
+  };
+}

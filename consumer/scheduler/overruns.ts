@@ -5,10 +5,7 @@ import { follow, unlessAborted } from '../../runtime/abort.ts';
 import type { HandlerOptions } from '../pipeline/handlers.ts';
 import type { Leases } from './leases.ts';
 
-export function createOverruns(
-  { timeout, cutOff, logger }: Pick<HandlerOptions, 'timeout' | 'cutOff' | 'logger'>,
-  leases: Pick<Leases, 'get'>,
-) {
+export function createOverruns({ timeout, cutOff, logger }: HandlerOptions, leases: Pick<Leases, 'get'>) {
   const overruns = new WeakMap<Message, Promise<void>>();
 
   async function wait({ messageId, kind }: Message, working: Promise<unknown>): Promise<void> {

@@ -185,7 +185,7 @@ export function createPump(
     // Poll anyway, because a wake-up may cover more messages than it lists.
     wakeUp();
     const withBodies = removed.filter(({ message }) => message);
-    if (withBodies.length > 0) await replaceCanceledJobs(withBodies, context, otherKinds);
+    if (withBodies.length > 0) await replaceCanceledJobs(withBodies, context);
   }
 
   return { feed, leases, extension, removeLeased, size: (): number => open };

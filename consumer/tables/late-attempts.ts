@@ -12,7 +12,7 @@ import type { Task } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
 import type { PublishContext } from '../pipeline/after-settling.ts';
 import type { Extension, RunHandler } from '../pipeline/extension.ts';
-import type { Member } from '../pipeline/feed.ts';
+import { idOf, type Member } from '../pipeline/feed.ts';
 import type { Named } from '../pipeline/in-flight.ts';
 import { announceNewCycles, recordBeforeNewCycle } from './supersede.ts';
 
@@ -139,10 +139,8 @@ async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Pro
   await repeat(moved, context);
 }
 
-function read(messages: readonly Message[], { pool, hold }: RepeatContext): Promise<Map<string, KeptMessage>> {
-  const messageIds = messages.map(({ messageId }) => messageId);
-  return hold(() => readMessages(pool, messageIds));
-}
+const read = (messages: readonly Message[], { pool, hold }: RepeatContext) =>
+  hold(() => readMessages(pool, messages.map(idOf)));
 
 const someOf = (messageIds: readonly string[]) => ({
   messages: messageIds.length,
@@ -167,8 +165,7 @@ export function createStrays() {
     if (running.size === 0) return;
     const [now, interval] = [Date.now(), heartbeatIntervalOf(kinds)];
     const due = [...running.values()].filter(({ reportedAt }) => now - reportedAt >= interval);
-    const messageIds = due.map(({ messageId }) => messageId);
-    if (due.length > 0) await reportLateAttempts(pool, messageIds);
+    if (due.length > 0) await reportLateAttempts(pool, due.map(idOf));
     for (const one of due) one.reportedAt = now;
   }
 
