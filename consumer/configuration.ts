@@ -10,11 +10,11 @@ import { checkRuns } from '../messages/runs.ts';
 import { userOf } from '../rabbitmq/connection.ts';
 import { brokerOf } from '../rabbitmq/declare.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
+import { BUDGETS } from '../runtime/budgets.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
 import { PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import {
   attemptLogSettings,
-  BUDGETS,
   consumerSettings,
   databaseSettings,
   destinationSettings,

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { SOURCE_CONNECTIONS } from '../tables/capture/pool.ts';
-import { isLogInDestination, mostConnections } from '../db/destination/budgets.ts';
+import { isLogInDestination } from '../db/destination/budgets.ts';
 import { CONNECTIONS } from '../db/pool.ts';
 import { exposureOfSource } from '../apis/http/exposure.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
@@ -34,6 +34,7 @@ import { checkProcess, isHere } from './processes.ts';
 import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
 import { checkBroker, checkExpiry, checkLosses, checkPrefix, checkTables, checkWayBack } from './tables.ts';
+import { mostConnections } from '../runtime/budgets.ts';
 
 /** @internal */
 declare module '../messages/plugin.ts' {

@@ -1,6 +1,4 @@
 import { join } from 'node:path';
-import { mostConnections } from '../db/destination/budgets.ts';
-import { BUDGETS } from '../runtime/settings.ts';
 import { LOG_IN_POSTGRES, MANAGEMENT, ownUrlOf, type Project, RABBITMQ, servicesOf } from './layout.ts';
 import type { Launch } from './running.ts';
 import type { Database, ServerOptions, Service } from './service.ts';
@@ -8,6 +6,7 @@ import { queryStopped, startPostgres } from './services/postgres.ts';
 import { findRabbitmq, startMongodb, startRabbitmq } from './services/servers.ts';
 import { STORE_QUERY } from './store-check.ts';
 import type { Part, Runner } from './supervise.ts';
+import { BUDGETS, mostConnections } from '../runtime/budgets.ts';
 
 /**
  * Returns PostgreSQL's `max_connections`: the budgets of our processes, and 62 for everything else, which makes 100 by default. Keep the limit

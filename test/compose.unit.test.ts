@@ -4,7 +4,6 @@ import type { TProperties } from 'typebox';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { listSourceApis } from '../apis/web/configuration.ts';
-import { mostConnections } from '../db/destination/budgets.ts';
 import demonstration from '../ingestion.config.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { KNOWN_SETTINGS } from '../config/settings.ts';
@@ -29,6 +28,7 @@ import {
   sourceSettings,
   webSettings,
 } from '../runtime/settings.ts';
+import { mostConnections } from '../runtime/budgets.ts';
 
 interface Service {
   image?: string;

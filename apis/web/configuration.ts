@@ -2,11 +2,11 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { brokerOf } from '../../rabbitmq/declare.ts';
 import { listOrigins } from '../../runtime/allowed-origins.ts';
+import { BUDGETS } from '../../runtime/budgets.ts';
 import { parseDuration, readConfiguration } from '../../runtime/configuration.ts';
 import { deskFolder } from '../../runtime/data-folder.ts';
 import {
   attemptLogSettings,
-  BUDGETS,
   databaseSettings,
   destinationSettings,
   processSettings,

@@ -1,5 +1,5 @@
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
-import { consumerShares, isLogInDestination, QUARANTINE } from '../../db/destination/budgets.ts';
+import { consumerShares, isLogInDestination } from '../../db/destination/budgets.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { hasBroker } from '../../messages/message-kind.ts';
@@ -24,6 +24,7 @@ import { type HandedOver, leasedSuspects } from '../scheduler/suspects.ts';
 import { type Application, openServices } from '../services.ts';
 import { EXIT_FAILED, HEARTBEAT_INTERVAL, LEASES_VARIABLE, type Report } from './fork.ts';
 import { runWorker } from './worker.ts';
+import { QUARANTINE } from '../../runtime/budgets.ts';
 
 /** After this many milliseconds, the process takes no more suspects, so that other lanes get their turn. */
 const LONGEST_TURN = 5 * 60_000;

@@ -1,13 +1,13 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import pLimit from 'p-limit';
-import { QUARANTINE } from '../../db/destination/budgets.ts';
 import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { isInspectorOpen } from '../../runtime/debugger.ts';
 import type { Needs } from '../context.ts';
 import type { StartWorker } from './watch.ts';
+import { QUARANTINE } from '../../runtime/budgets.ts';
 
 /** The environment variable that marks a quarantine child process. Its value is the lane name. */
 export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';

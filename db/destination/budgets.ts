@@ -1,20 +1,6 @@
-// Divides `DESTINATION_CONNECTIONS` among the parts of a process. `doctor` and the tests of the manual take their numbers from here.
-import { BUDGETS } from '../../runtime/settings.ts';
+// Divides `DESTINATION_CONNECTIONS` among the parts of a process.
 import { createBudget, type Limit, limitOf, type Share } from '../budget.ts';
 import { CONNECTIONS } from '../pool.ts';
-
-/** A consumer runs up to `processes` child processes for its quarantine. Each has its own budget. */
-export const QUARANTINE = { processes: 2, connections: 3 };
-
-/** Returns the most connections that these processes open to the destination. */
-export const mostConnections = (
-  consumers: number,
-  webProcesses: number,
-  { consumer, web }: Record<'consumer' | 'web', number> = BUDGETS,
-) => ({
-  connections: consumers * consumer + webProcesses * web,
-  inQuarantine: consumers * QUARANTINE.processes * QUARANTINE.connections,
-});
 
 const databaseOf = (url: string) => /^postgres(?:ql)?:\/\/[^/?#]*\/?([^?#]*)/.exec(url)?.[1];
 

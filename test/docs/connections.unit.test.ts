@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { consumerShares, QUARANTINE } from '../../db/destination/budgets.ts';
+import { consumerShares } from '../../db/destination/budgets.ts';
 import { CONNECTIONS } from '../../db/pool.ts';
-import { BUDGETS } from '../../runtime/settings.ts';
 import { SOURCE_CONNECTIONS } from '../../tables/capture/pool.ts';
 import { read } from './documents.ts';
+import { BUDGETS, QUARANTINE } from '../../runtime/budgets.ts';
 
 /** Lets one lane after another take all it can get. Resolves with the number of those before the last that got anything. */
 async function lanesThatMayHang(size: number): Promise<number> {
