@@ -103,6 +103,11 @@ const RULES: Rule[] = [
   // Errors from outdated, overloaded or unreachable servers
   [/wire version/, ({ address }) => `the MongoDB at ${address} is too old: upgrade it to version 4.4 or later`],
   [
+    /too many connections for (role|database)/i,
+    ({ user, name }) =>
+      `user ${user} or database ${name} has reached its connection limit: raise it with alter role or alter database, and leave a few connections for commands`,
+  ],
+  [
     /53300|too many (clients|connections)/i,
     ({ address }) =>
       `${address} has no free connection: raise max_connections, or stop programs that hold many (select * from pg_stat_activity)`,

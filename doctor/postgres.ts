@@ -8,6 +8,7 @@ import { applySettings, findUnsuitable, readServerSettings } from '../db/server-
 import { CodedError, reasonOf } from '../runtime/errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { faultOfAddress } from '../runtime/url-login.ts';
+import { BUDGETS } from '../runtime/budgets.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
@@ -132,7 +133,7 @@ function checkConnections(report: Report, { limit, used }: Facts, opened: Databa
     report.warning(
       'connections',
       `only ${limit} connections are allowed, but ${need}: raise max_connections, or the limit of the user or ` +
-        `database${hasBudget ? ', or lower DESTINATION_CONNECTIONS' : ''}`,
+        `database${hasBudget ? `, or lower DESTINATION_CONNECTIONS if it is above ${BUDGETS.smallest}` : ''}`,
     );
   else if (used > limit * ALMOST_ALL)
     report.warning(
