@@ -13,6 +13,7 @@ test.each([
   [failure('DEPTH_ZERO_SELF_SIGNED_CERT'), 'set NODE_EXTRA_CA_CERTS'],
   [failure('28000', 'no pg_hba.conf entry for host "10.0.0.1", user "clerk"'), 'add a line to its pg_hba.conf'],
   [failure('53300', 'sorry, too many clients already'), 'raise max_connections'],
+  [failure('53300', 'too many connections for role "clerk"'), 'alter role'],
   [failure('57P03', 'the database system is starting up'), 'is starting or stopping'],
   [new Error('timeout expired'), 'a firewall lets connections from here pass'],
   [new AggregateError([failure('ECONNREFUSED')]), 'nothing listens on db.example:5432'],
