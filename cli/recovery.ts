@@ -17,7 +17,7 @@ recovery
   .action(async () => {
     const { pair } = await import('../db/destination/recovery/pairing.ts');
     const { withMarkers } = await import('../rabbitmq/markers.ts');
-    const { pool, broker, logger } = await openDestination();
+    const { pool, broker, logger } = await openDestination('recovery take-over');
     const hasReplaced = await withMarkers(broker, (markers) =>
       pair(pool, markers, { logger, takesOver: true }),
     ).finally(() => pool.end());
@@ -51,8 +51,10 @@ recovery
     if (losses.length === 0) print('No loss is reported.');
   });
 
-async function openDestination() {
+/** `needsBroker` names the command if it cannot work without a broker. */
+async function openDestination(needsBroker?: string) {
   const { env, config } = await openProject();
+  if (needsBroker) (await import('../config/broker.ts')).requireBroker(config.kinds, needsBroker);
   const { prepareDestination } = await import('../db/destination/prepare.ts');
   const { createPool } = await import('../db/pool.ts');
   const { brokerOf } = await import('../rabbitmq/declare.ts');

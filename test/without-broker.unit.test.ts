@@ -34,6 +34,7 @@ test.each([
 
 test('programs that need the broker say so', async () => {
   await expect(api.runKafkaRelay(env, config)).rejects.toThrow('Kafka relay needs RabbitMQ');
+  await expect(api.republish(env, config, { table: 'items' })).rejects.toThrow('republish needs RabbitMQ');
   await expect(api.runSource(env, config)).rejects.toThrow('source needs RabbitMQ');
   for (const run of [api.importQueue, api.previewImport])
     await expect(run(env, config, { queue: 'theirs', kind: 'job', as: 'dead' })).rejects.toThrow(

@@ -1,3 +1,4 @@
+import { requireBroker } from '../../config/broker.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/errors.ts';
 import type { Target } from '../../tables/verify/comparison.ts';
@@ -52,6 +53,7 @@ export function runRepublish(
 ): Promise<RepublishReport> {
   const { kind, from = [], to = [], rerun = false, wait = false } = options;
   return withSources(env, project, async (opened) => {
+    requireBroker(project.kinds, 'republish');
     // Waiting needs the destination. Connect before storing the request, so that a connection error does not leave the request behind.
     const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), timeout });
     const targets = await chooseTargets(opened.sources, project, options);
