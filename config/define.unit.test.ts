@@ -57,7 +57,7 @@ test.each<[string, object, string]>([
   [
     'an unknown option',
     { kinds: [order], database: '' },
-    'Use kinds, sources, services, around, listeners, notify, keep, settings, programs, compose',
+    'Use kinds, broker, sources, services, around, listeners, notify, keep, settings, programs, compose',
   ],
   [
     'two kinds with one path',
