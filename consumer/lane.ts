@@ -124,7 +124,7 @@ export function openLane(
   { name, queue, concurrency, hold }: { name: string; queue: OwnName; concurrency: number; hold: OutageHold },
   closers: Closers,
 ): Omit<LaneContext, 'lane'> {
-  const { configuration, pool } = shared;
+  const { configuration, pool, decide, logger, cutOff, services } = shared;
   const { destinationUrl, storeTimeout, handlerTimeout, rabbitmq } = configuration;
   const describe = (kind: string) => ({
     ...messagingAttributes('process', kind, realName(rabbitmq, queue), rabbitmq.url),
@@ -133,7 +133,7 @@ export function openLane(
   const traces = shared.tracing && createTraces(shared.tracing, describe);
   const wrap = createWrap(shared.around, traces?.inSpan);
   const sending = sendingOf(shared.kinds, shared.lanes.of, traces?.parentOfFollowUp);
-  const common = { ...shared, hold, sending, wrap };
+  const common = { pool, hold, decide, sending, logger, cutOff, wrap, services };
   const shares = shared.shares.lane();
   const { close, ...queries } = openQueries(destinationUrl, 'consumer: query', { ...common, share: shares.query });
   closers.push(`query pool of ${name}`, close);
@@ -141,5 +141,5 @@ export function openLane(
   const stores = openStores(destinationUrl, 'consumer: store', forStores);
   closers.push(`store pool of ${name}`, stores.close);
   const lanePool = poolFor(pool, shares.settling);
-  return { ...common, ...queries, stores, lanePool, traces, timeout: handlerTimeout };
+  return { ...shared, ...common, ...queries, stores, lanePool, traces, timeout: handlerTimeout };
 }

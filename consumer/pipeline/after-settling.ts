@@ -83,9 +83,10 @@ export function dueOf({ messageId, cycle, attempt, kind }: Message, lanes: Pick<
 
 /** Returns the tickets that trigger waiting messages when they are due. Messages in the scheduler need none. */
 export const ticketsOf = (messages: readonly KeptMessage[], { lanes }: { lanes: Lanes }, now = Date.now()) =>
-  messages.flatMap((one) =>
-    one.state === 'waiting' && !one.placement ? { ...dueOf(one, lanes), dueIn: one.dueAt.getTime() - now } : [],
-  );
+  messages
+    .filter((message) => message.state === 'waiting')
+    .filter(({ placement }) => !placement)
+    .map((message) => Object.assign(dueOf(message, lanes), { dueIn: message.dueAt.getTime() - now }));
 
 /** Returns one wake-up per lane, ignoring messages that are not due yet. */
 export function wakeUpsFor(messages: Iterable<Pick<Message, 'messageId' | 'placement'>>): Due[] {
