@@ -163,13 +163,11 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   );
   const tickets = positions.map((position) => ({ body: [position], type: TICKET_TYPE }));
   await publish([...originals, { body: originals.map(({ body }) => body), type: 'order' }, ...tickets]);
-  // The depth leaves out unacknowledged deliveries. A consumer that stops finishes them or returns them to the queue.
-  for (let consumer = first, stops = 1; ; consumer = await system.startConsumer(), stops += 1) {
-    await eventually(async () => expect(await depthOf('primary_queue')).toBe(0));
-    await consumer.stop();
-    if ((await depthOf('primary_queue')) === 0) break;
-    expect(stops, 'every consumer returns deliveries to the queue').toBeLessThan(10);
-  }
+  // Deliveries are judged in order, so the warning about this ticket comes last. A consumer that stops finishes what it has judged.
+  await publish([{ body: [{ id: randomUUID(), cycle: 0, attempt: 0 }], type: TICKET_TYPE }]);
+  await eventually(() => expect(system.logs()).toContain('ignoring tickets for messages'));
+  await first.stop();
+  expect(await depthOf('primary_queue')).toBe(0);
   await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
   expect(await depthOf('dlq_queue')).toBe(20);
   // If the log was slow, records are still in the queue `attempt_log`, which only a consumer empties.
