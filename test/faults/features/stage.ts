@@ -37,6 +37,8 @@ const SETTINGS = {
   SWEEP_INTERVAL: '1s',
   SWEEP_OVERDUE: '5s',
   DESK_SESSION_TTL: '1h',
+  // The test run may name a Kafka server, which processes without a broker refuse.
+  KAFKA_URL: '',
   // With this, the broker drops a frozen consumer. On a busy machine, it would also drop the others.
   ...(isWhole && { RABBITMQ_HEARTBEAT: '3' }),
 };
