@@ -1,4 +1,4 @@
-import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
+import { expectCrash, SUSPICIOUS_LOSSES, takeCrashBack } from '../../db/destination/messages/crashes.ts';
 import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
@@ -8,8 +8,6 @@ import type { Member } from '../pipeline/feed.ts';
 import { attemptOf, type End, type HandlerOptions } from '../pipeline/handlers.ts';
 import { afterFailedStore } from '../pipeline/stores.ts';
 
-/** A message is a suspect once this many consumers have vanished while they had it. */
-const SUSPICIOUS_LOSSES = 2;
 /** A message is dead-lettered once it has crashed the process this many times while running alone. */
 const CRASHES_ALLOWED = 3;
 

@@ -5,6 +5,9 @@ import { change } from './change.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { countCrash, uncountCrash } from './transitions.ts';
 
+/** A message is a suspect once this many consumers have vanished while they had it. */
+export const SUSPICIOUS_LOSSES = 2;
+
 /**
  * Increments the crash counter before a quarantined message runs. Settling the message resets the counter. Resolves with the number of
  * previous crashes, or undefined if the message has advanced in the meantime.

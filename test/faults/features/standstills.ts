@@ -10,9 +10,10 @@ const INTERVAL = 2_000;
 /** The run plans these, so they would satisfy the rule at all times. */
 const PLANNED = ['dead_letters', 'failing'];
 
-/** The lanes with due messages, and the last time that any of their messages has changed. */
+/** The lanes with due messages, and the last time that any of their messages has changed. An expired lease is a step toward isolating a crash. */
 const DUE = `
-  select k.lane, array_agg(distinct kind) as kinds, max(changed_at)::text as progress
+  select k.lane, array_agg(distinct kind) as kinds,
+         concat_ws(' ', max(changed_at), (select nullif(sum(lapses), 0) from ingestion.line where lane = k.lane collate "C")) as progress
     from ingestion.messages m join ingestion.kinds k on k.name = m.kind group by k.lane having bool_or(due_at < now())`;
 
 type Judged = { problems: { code: string }[] };
