@@ -126,7 +126,7 @@ export const noteOnDigits = (value: unknown): string =>
     ? ` (JavaScript would round ${value}, so it arrives as a string: send fewer digits, or allow strings in the schema)`
     : '';
 
-/** Replaces numbers that would lose precision. Strings are skipped with `endOfString`, because a regex overflows on millions of escapes. */
+/** Replaces numbers that would lose precision. */
 function replaceRounded(json: string, replace: (number: string) => string): string {
   if (!LONG_NUMBER.test(json)) return json;
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
@@ -143,8 +143,11 @@ function replaceRounded(json: string, replace: (number: string) => string): stri
   return replaced + json.slice(copied);
 }
 
-/** Returns the index just past the string literal that opens at `start`. Assumes valid JSON. */
-function endOfString(json: string, start: number): number {
+/**
+ * Returns the index just past the string literal that opens at `start`. Assumes valid JSON. A regex would overflow its stack on millions of
+ * escapes, and even on plain text once a process has compiled so many regexes that V8 stops optimizing them.
+ */
+export function endOfString(json: string, start: number): number {
   for (let quote = json.indexOf('"', start + 1); quote >= 0; quote = json.indexOf('"', quote + 1)) {
     let backslashes = 0;
     while (json[quote - backslashes - 1] === '\\') backslashes += 1;

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { TextDecoder } from 'node:util';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
-import { parseJson } from '../../messages/json.ts';
+import { endOfString, parseJson } from '../../messages/json.ts';
 import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
 declare module 'fastify' {
@@ -86,10 +86,16 @@ function faultOf(text: string): string {
 /** Returns an error message if an object has a duplicate key. `JSON.parse` would silently drop the first value. */
 function repeatedField(json: string): string | undefined {
   const objects: Set<string>[] = [];
-  for (const [token, text, colon] of json.matchAll(/("(?:[^"\\]+|\\.)*")(\s*:)?|[{}]/g)) {
-    if (token === '{') objects.push(new Set());
-    else if (token === '}') objects.pop();
-    else if (text !== undefined && colon !== undefined) {
+  const marks = /[{}":]/g;
+  let text = '';
+  for (let found = marks.exec(json); found; found = marks.exec(json)) {
+    const [mark] = found;
+    if (mark === '{') objects.push(new Set());
+    else if (mark === '}') objects.pop();
+    else if (mark === '"') {
+      marks.lastIndex = endOfString(json, found.index);
+      text = json.slice(found.index, marks.lastIndex);
+    } else {
       const name = JSON.parse(text) as string;
       const names = objects.at(-1);
       if (names?.has(name)) return `The body has the field ${text.slice(0, 100)} twice in the same object. Remove one.`;

@@ -6,6 +6,7 @@ import { createBareServer } from '../../test/harness/http-server.ts';
 const app = await createBareServer();
 app.post('/echo', ({ body }) => ({ body: body ?? 'none' }));
 app.post('/integer', { schema: { body: Type.Object({ id: Type.Integer() }) } }, ({ body }) => ({ body }));
+app.post('/large', { bodyLimit: 32e6 }, ({ body }) => Object.keys(body as object));
 afterAll(() => app.close());
 
 async function send(payload: Buffer | string, type = 'application/json', headers: Record<string, string> = {}) {
@@ -70,6 +71,14 @@ test('a body that the header calls compressed is refused, and an empty one count
 test('the same field in different objects is not a repetition, however a text looks', async () => {
   const body = { a: { x: 1 }, b: [{ x: 1 }, { x: '"x":{' }], 'x"': '\\', x: { a: '}' }, c: 'a' };
   expect(await send(JSON.stringify(body))).toEqual({ status: 200, body });
+});
+
+test('fields are checked after a text with millions of escapes', async () => {
+  const headers = { 'content-type': 'application/json' };
+  const post = (name: string) =>
+    app.inject({ method: 'POST', url: '/large', headers, payload: `{"a":"${'a\\n'.repeat(5e6)}","${name}" :1}` });
+  expect((await post('b')).json()).toEqual(['a', 'b']);
+  expect((await post('a')).body).toContain('twice in the same object');
 });
 
 test('a number that JavaScript would round arrives as a string, or is refused by the name of its field', async () => {
