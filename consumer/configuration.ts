@@ -70,6 +70,7 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
     destinationConnections: settings.DESTINATION_CONNECTIONS ?? BUDGETS.consumer,
     migrates: settings.MIGRATE === 'on',
     attemptLogUrl: settings.ATTEMPT_LOG_URL,
+    isLogUrlSet: Boolean(env.ATTEMPT_LOG_URL),
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
     rabbitmq: brokerOf(settings),
     prefixes: { prefix: settings.RABBITMQ_PREFIX, previous: settings.RABBITMQ_PREVIOUS_PREFIX },

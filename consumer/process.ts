@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { consumerShares, isLogInDestination } from '../db/destination/budgets.ts';
+import { consumerShares } from '../db/destination/budgets.ts';
 import { checkStores } from '../db/check-stores.ts';
-import { openAttemptLog } from '../db/attempt-log/open.ts';
+import { chooseAttemptLog } from '../db/attempt-log/choose.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
 import { createJoin } from '../db/destination/recovery/leave-broker.ts';
 import { writeReport } from '../db/destination/status/reports.ts';
@@ -90,7 +90,7 @@ export function consumerService(
   requireFilesInBundle(kinds.values());
   const setup = setUpConsumer(env, kinds, listeners);
   const { configuration } = setup;
-  const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl: ttl, rabbitmq } = configuration;
+  const { stopTimeout, destinationUrl, attemptLogTtl: ttl, rabbitmq } = configuration;
 
   const open = async (host: Host): Promise<ConsumerHandle> => {
     const { logger, closers, isEmbedded } = host;
@@ -121,8 +121,7 @@ export function consumerService(
     const shares = consumerShares(configuration.destinationConnections);
     const pool = createDestinationPool(destinationUrl, { name: withFormat('consumer'), logger, share: shares.own });
     closers.push('destination pool', () => pool.end());
-    const ofLog = isLogInDestination(configuration) ? shares.attemptLog : undefined;
-    const attemptLog = await openAttemptLog(attemptLogUrl, ttl, logger, configuration.migrates, ofLog);
+    const attemptLog = await chooseAttemptLog(configuration, logger, shares.attemptLog);
     closers.push('attempt log', () => attemptLog.close());
     await checkStores(destinationUrl, attemptLog, logger, shares.own);
 

@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import { SOURCE_CONNECTIONS } from '../tables/capture/pool.ts';
+import { findLogUrl } from '../db/attempt-log/choose.ts';
 import { isLogInDestination } from '../db/destination/budgets.ts';
 import { CONNECTIONS } from '../db/pool.ts';
 import { exposureOfSource } from '../apis/http/exposure.ts';
@@ -149,17 +150,20 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   };
   const attemptLog: Check = {
     ...{ subject: 'attempt log', needs: ['ATTEMPT_LOG_URL'] },
-    run: async (report) =>
-      consumer.attemptLogUrl.startsWith('mongodb')
-        ? // Loads only the drivers that are used.
-          (await import('./mongodb.ts')).checkMongodb(report, env, { url: consumer.attemptLogUrl, ttl, logger })
-        : checkPostgres(report, env, {
-            ...{ setting: 'ATTEMPT_LOG_URL', url: consumer.attemptLogUrl, store: LOG_STORE, oldest: OLDEST.others },
-            opened: isLogInDestination(consumer)
-              ? opened
-              : { connections: (consumers + 1) * CONNECTIONS, by: processes },
-            whenReady: (client) => checkExpiry(report, client, ttl),
-          }),
+    async run(report) {
+      // The check of the destination reports why it cannot be asked.
+      const url = await findLogUrl(consumer, { logger }).catch(() => consumer.attemptLogUrl);
+      // Loads only the drivers that are used.
+      if (url.startsWith('mongodb'))
+        return (await import('./mongodb.ts')).checkMongodb(report, env, { url, ttl, logger });
+      return checkPostgres(report, env, {
+        ...{ setting: 'ATTEMPT_LOG_URL', url, store: LOG_STORE, oldest: OLDEST.others },
+        opened: isLogInDestination({ ...consumer, attemptLogUrl: url })
+          ? opened
+          : { connections: (consumers + 1) * CONNECTIONS, by: processes },
+        whenReady: (client) => checkExpiry(report, client, ttl),
+      });
+    },
   };
   const sourceDatabase = { opened: { connections: SOURCE_CONNECTIONS, by: 'a source API' }, oldest: OLDEST.others };
   const ofPlugin = (await pluginSourceOf(kinds)?.checks())?.(env, sourceDatabase, logger) ?? [];

@@ -4,6 +4,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { chooseAttemptLog, findLogUrl } from '../db/attempt-log/choose.ts';
+import { soleShare } from '../db/budget.ts';
 import { complaints, messagesOf } from '../doctor/complaints.fixture.ts';
 import {
   createPublisher,
@@ -16,6 +18,7 @@ import {
   Type,
 } from '../index.ts';
 import { nodeProgram } from '../local/services/node-program.ts';
+import { planMigrations } from '../plugins/preset/migrate.ts';
 import { github } from '../plugins/webhooks/index.ts';
 import { fromGithub, SECRET } from '../plugins/webhooks/senders.fixture.ts';
 import { queryOnce } from './harness/databases.ts';
@@ -76,7 +79,7 @@ async function createProject() {
   const log = createServiceLog('project');
   const optionsOf = (more: object) => ({ env: { ...env, ...more }, logger: pino({}, log) });
   return {
-    ...{ url, env, log, refused, contacts: () => contacts },
+    ...{ url, env, log, refused, configOf, contacts: () => contacts },
     sendIn: (text: string) => sendIn({ query: (sql, values) => queryOnce(url, sql, values) }, note, { text }),
     doctor: async (more = {}) =>
       messagesOf(await complaints({ ...env, ...more }, 'destination database', configOf(false).kinds)),
@@ -201,6 +204,48 @@ test.each(['web', 'consumer'])(
     expect(project.contacts()).toBe(0);
   },
 );
+
+test('the default attempt log stays in the destination when a broker is added', async () => {
+  const project = await createProject();
+  const unset = { ATTEMPT_LOG_URL: '' };
+  const grown = { ...(await newBroker()), ...unset };
+  const settings = { destinationUrl: project.url, attemptLogUrl: 'mongodb://127.0.0.1:1', isLogUrlSet: false };
+  const logger = pino({ level: 'silent' });
+  expect(await findLogUrl(settings, { logger })).toBe(settings.attemptLogUrl);
+  await (await project.web(true)).stop();
+  expect(await findLogUrl(settings, { logger })).toBe(settings.attemptLogUrl);
+
+  const alone = await project.consumer(false, unset);
+  const secret = await project.sendIn('secret');
+  await project.untilMessages(`state = 'dead'`, 1);
+  await alone.stop();
+
+  // A process that starts while the destination cannot answer must not fall back to MongoDB.
+  const log = await chooseAttemptLog({ ...settings, attemptLogTtl: 600_000, migrates: false }, logger, soleShare(1));
+  onTestFinished(() => log.close());
+  const allowConnections = (allowed: boolean) =>
+    query(
+      new URL('/postgres', project.url).href,
+      `alter database "${new URL(project.url).pathname.slice(1)}" allow_connections ${allowed}`,
+    );
+  await allowConnections(false);
+  await expect(log.attemptsOf(secret)).rejects.toThrow('its default depends on the destination');
+  await allowConnections(true);
+  expect(await log.attemptsOf(secret)).toHaveLength(1);
+
+  const [web] = await Promise.all([project.web(true, grown), project.consumer(true, grown)]);
+  await publish(grown, 'later');
+  const traces = (text: string) =>
+    query(project.url, `select from ingestion_log.attempts where document::text like '%${text}%'`);
+  await eventually(async () => expect(await traces('later')).toHaveLength(1));
+  await web.until(await web.erase(secret), { pending: 0 });
+  expect(await traces('secret')).toEqual([]);
+
+  const env = { ...project.env, ...grown };
+  const { kinds } = project.configOf(true);
+  expect((await complaints(env, 'attempt log', kinds)).filter(({ status }) => status === 'problem')).toEqual([]);
+  expect((await planMigrations({ env, kinds, logger })).at(-1)?.store).toMatch(/^attempt log postgres/);
+});
 
 test('the way back needs the drained broker, closes it to publishers, and can be undone', async () => {
   const [project, broker] = [await createProject(), await newBroker()];

@@ -55,6 +55,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     destinationConnections: settings.DESTINATION_CONNECTIONS ?? BUDGETS.web,
     migrates: settings.MIGRATE === 'on',
     attemptLogUrl: settings.ATTEMPT_LOG_URL,
+    isLogUrlSet: Boolean(env.ATTEMPT_LOG_URL),
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
     sourceApis: listSourceApis(settings.SOURCE_API_URLS, settings.SOURCE_API_TOKEN),
     verifyInterval: parseDuration(settings.VERIFY_INTERVAL),

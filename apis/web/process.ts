@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { isLogInDestination, webShares } from '../../db/destination/budgets.ts';
+import { webShares } from '../../db/destination/budgets.ts';
 import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { checkStores } from '../../db/check-stores.ts';
-import { openAttemptLog } from '../../db/attempt-log/open.ts';
+import { chooseAttemptLog } from '../../db/attempt-log/choose.ts';
 import type { Name } from '../../rabbitmq/topology.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
@@ -106,8 +106,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     ...configuration.login,
     ...(mount && ({ reading: 'private', outside: mount.authenticator } as const)),
   };
-  const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl, maxAttempts, rabbitmq, secretsFolder } =
-    configuration;
+  const { stopTimeout, destinationUrl, maxAttempts, rabbitmq, secretsFolder } = configuration;
 
   const open = async (host: Host): Promise<Addresses> => {
     const { logger, closers } = host;
@@ -140,8 +139,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       ...timeouts,
     });
     closers.push('the database pool of kinds', userSessions.close);
-    const ofLog = isLogInDestination(configuration) ? shares.attemptLog : undefined;
-    const attemptLog = await openAttemptLog(attemptLogUrl, attemptLogTtl, logger, configuration.migrates, ofLog);
+    const attemptLog = await chooseAttemptLog(configuration, logger, shares.attemptLog);
     closers.push('the attempt log', () => attemptLog.close());
     await checkStores(destinationUrl, attemptLog, logger, shares.tasks);
 

@@ -1,5 +1,5 @@
-import { openAttemptLog } from '../../db/attempt-log/open.ts';
-import { consumerShares, isLogInDestination } from '../../db/destination/budgets.ts';
+import { chooseAttemptLog } from '../../db/attempt-log/choose.ts';
+import { consumerShares } from '../../db/destination/budgets.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { hasBroker } from '../../messages/message-kind.ts';
@@ -111,9 +111,8 @@ async function withBroker(base: Base, closers: Closers) {
 }
 
 async function withoutBroker(base: Base, closers: Closers) {
-  const { configuration, ttl, logger } = base;
-  const share = isLogInDestination(configuration) ? base.shares.attemptLog : undefined;
-  const attemptLog = await openAttemptLog(configuration.attemptLogUrl, ttl, logger, false, share);
+  const { configuration, logger, shares } = base;
+  const attemptLog = await chooseAttemptLog({ ...configuration, migrates: false }, logger, shares.attemptLog);
   closers.push('attempt log', () => attemptLog.close());
   return { outlet: destinationOutlet({ ...base, attemptLog, hold: openHold(base, closers) }), queued: () => [] };
 }

@@ -3,7 +3,6 @@ import { reasonOf } from '../../runtime/errors.ts';
 
 /** Keeps every attempt for `ATTEMPT_LOG_TTL`. Its methods reject with an `AttemptLogUnavailableError` during an outage. */
 export interface AttemptLog {
-  readonly store: string;
   /** Rejects with a `CodedError` if the log's format requires a newer release. Read-only. */
   check(): Promise<void>;
   /** Creates missing tables and indexes, and applies a changed TTL. With `expires: false`, PostgreSQL's log leaves expiry to other processes. */

@@ -73,7 +73,6 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
     requireKnownFormat(`MongoDB database ${db.databaseName}`, (await readFormat()) ?? undefined);
 
   return {
-    store: 'mongodb',
     check,
     async prepare() {
       await check();

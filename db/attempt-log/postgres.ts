@@ -76,7 +76,6 @@ export function createPostgresAttemptLog(
   };
 
   return {
-    store: 'postgres',
     async check() {
       await withMigrationClient(url, { logger, share }, findSteps);
     },

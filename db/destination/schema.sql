@@ -246,6 +246,12 @@ CREATE TABLE ingestion.rabbitmq_prefix (
   CONSTRAINT rabbitmq_prefix_only_row_check CHECK (only_row)
 );
 
+CREATE TABLE ingestion.ran_alone (
+  single boolean NOT NULL,
+  CONSTRAINT ran_alone_pkey PRIMARY KEY (single),
+  CONSTRAINT ran_alone_single_check CHECK (single)
+);
+
 CREATE TABLE ingestion.received_totals (
   source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
   ignored bigint NOT NULL, ignored_types jsonb,

@@ -7,6 +7,7 @@ import { withoutPassword } from '../../runtime/url-login.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { nameIn } from '../../runtime/released-names.ts';
 import { attemptLogSettings, destinationSettings, sourceSettings } from '../../runtime/settings.ts';
+import { findLogUrl } from '../../db/attempt-log/choose.ts';
 import { LOG_STORE } from '../../db/attempt-log/postgres.ts';
 import { migrateCopies } from '../../tables/schema/descriptions.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
@@ -54,7 +55,8 @@ async function forEachStore(
   use: (url: string, store: Store) => Promise<string[]>,
 ): Promise<StoreSteps[]> {
   checkBrokerSettings(kinds, given);
-  const env = given[nameIn(given, 'DESTINATION_DATABASE_URL')] ? withAttemptLog(kinds, given) : given;
+  const hasDestination = Boolean(given[nameIn(given, 'DESTINATION_DATABASE_URL')]);
+  const env = hasDestination ? withAttemptLog(kinds, given) : given;
   const { SOURCE_DATABASE_URL } = sourceSettings;
   const urls = readConfiguration({ ...destinationSettings, ...attemptLogSettings, SOURCE_DATABASE_URL }, env);
   const source = pluginSourceOf(kinds);
@@ -63,13 +65,20 @@ async function forEachStore(
     { setting: 'ATTEMPT_LOG_URL', name: 'attempt log', store: LOG_STORE },
     ...(source ? ([{ setting: 'SOURCE_DATABASE_URL', name: 'source', store: await source.store() }] as const) : []),
   ] as const;
-  const configured = stores.filter(({ setting }) => env[nameIn(env, setting)]);
+  const log = {
+    destinationUrl: urls.DESTINATION_DATABASE_URL,
+    attemptLogUrl: urls.ATTEMPT_LOG_URL,
+    isLogUrlSet: Boolean(env.ATTEMPT_LOG_URL),
+  };
+  const configured = stores.filter(
+    ({ setting, store }) => Boolean(env[nameIn(env, setting)]) || (store === LOG_STORE && hasDestination),
+  );
   if (configured.length === 0)
     throw new ConfigurationError(`Set ${stores.map(({ setting }) => setting).join(' or ')} to the database to migrate`);
   const results: StoreSteps[] = [];
   let finishDestination: (() => Promise<unknown>) | undefined;
   for (const { setting, name, store } of configured) {
-    const url = urls[setting];
+    const url = store === LOG_STORE ? await findLogUrl(log, { logger }) : urls[setting];
     // A MongoDB attempt log needs no migration, because consumers create its indexes.
     if (url.startsWith('mongodb')) continue;
     const place = `${name} ${withoutPassword(url)}`;

@@ -30,3 +30,7 @@ create table ingestion.processes (
   seen_at timestamptz not null
 );
 call ingestion.copy_grants('ingestion.processes');
+
+-- Has a row once a process has run with `broker: false`. See db/attempt-log/choose.ts.
+create table ingestion.ran_alone (single boolean primary key check (single));
+call ingestion.copy_grants('ingestion.ran_alone');

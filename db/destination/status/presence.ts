@@ -5,7 +5,8 @@ import { inTime, unlessAborted } from '../../../runtime/abort.ts';
 import type { Host } from '../../../runtime/lifecycle.ts';
 import { processName } from '../../../runtime/reports.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
-import { type Database, type Pool, rowsOf } from '../../pool.ts';
+import { isDatabaseError } from '../../errors.ts';
+import { type Database, hasRow, type Pool, rowsOf } from '../../pool.ts';
 import { SHARE_PAIRING, USES_BROKER } from '../recovery/pairing.ts';
 import { WITHOUT_STANDBY } from './reports.ts';
 
@@ -24,6 +25,8 @@ const RENEW = `
   ), renewed as (
     insert into ingestion.processes select $1, $2, $3, $4, now() from ${WITHOUT_STANDBY}, ${SHARE_PAIRING}
     on conflict (id) do update set lanes = $4, seen_at = now()
+  ), noted as (
+    insert into ingestion.ran_alone select true where not $3 on conflict do nothing
   ) ${DISAGREEING}`;
 
 export const readProcesses = (database: Database) =>
@@ -31,6 +34,13 @@ export const readProcesses = (database: Database) =>
     database,
     `select process, has_broker as "hasBroker", lanes from ${RUNNING} order by process`,
   );
+
+/** Whether a process has ever run with `broker: false`. The destination need not be migrated. */
+export const hasRunAlone = (database: Database): Promise<boolean> =>
+  hasRow(database, 'table ingestion.ran_alone').catch((error: unknown) => {
+    if (isDatabaseError(error, 'undefined_table')) return false;
+    throw error;
+  });
 
 const explain = (found: readonly { process: string }[]): string | undefined =>
   found[0] &&
