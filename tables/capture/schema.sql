@@ -299,6 +299,8 @@ begin
   if octet_length(send.data::text) > 250000 then
     raise exception 'a message may have at most 250000 bytes, and this one has %', octet_length(send.data::text);
   end if;
+  -- `alter table` locks the table and then its sequence. The opposite order would deadlock with it.
+  lock table ingestion.outbox in row exclusive mode;
   -- Takes the next number without `nextval`. Rolling the block back releases the lock at once, and the sequence keeps its value. The clock
   -- leaves gaps for sessions that still run the function of an earlier release.
   begin

@@ -35,6 +35,16 @@ test('concurrent senders do not wait for each other, and keep their order if the
   ).toEqual(Array(3).fill({ numbers }));
 });
 
+test('a sender does not deadlock with a statement that alters the outbox and its sequence', async () => {
+  const { admin, app, clerk, attach, untilWaiting } = await createApplication('select');
+  await attach();
+  await admin.query('create role heirs role clerk; begin; lock table ingestion.outbox');
+  const sending = app.query(`select ingestion.send('mail', '{}')`);
+  await untilWaiting('ingestion.outbox');
+  await Promise.all([sending, admin.query('alter table ingestion.outbox owner to heirs; commit')]);
+  expect(await rowsOf(clerk, 'select kind from ingestion.outbox')).toEqual([{ kind: 'mail' }]);
+});
+
 test('the owner can create a partition, and attach one that has our triggers', async () => {
   const { app, attach, take } = await createApplication(`
     create table t (id int primary key) partition by list (id); create table loaded (like t including all);
