@@ -147,7 +147,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const clients = createFeedClients({ metrics, logger });
     const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
     const isPrivate = Boolean(env[PRIVATE_BROKER_VARIABLE]);
-    const parts = { ...configuration, pool, kinds, lanes, attemptLog, readSchedulerCounts, isPrivate };
+    const parts = { ...configuration, pool, kinds, lanes, attemptLog, readSchedulerCounts, isPrivate, logger };
     const { transport, ...route } = hasBroker(kinds)
       ? { transport: brokerTransport(parts, host), rabbitmq, leaves: undefined }
       : { transport: postgresTransport(parts), rabbitmq: undefined, leaves: formerBroker(rabbitmq, isPrivate) };

@@ -1,5 +1,6 @@
 import type { AttemptLog } from '../../db/attempt-log/attempt-log.ts';
-import { type AttemptRecord, withoutContent } from '../../messages/attempt-record.ts';
+import { writeOrReport } from '../../db/attempt-log/write.ts';
+import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import type { Needs } from '../context.ts';
 
 export interface RecordsContext extends Needs<'logger' | 'metrics'> {
@@ -12,14 +13,7 @@ export async function writeRecords(
   records: readonly AttemptRecord[],
   texts?: readonly string[],
 ): Promise<void> {
-  let refused = await attemptLog.write(records, texts);
-  // Retry rejected records without their message content, which is the only part that the log can reject.
-  if (refused.length > 0) refused = await attemptLog.write(refused.map(({ record }) => withoutContent(record)));
-  for (const { record, reason } of refused) {
-    const { message_id, processing } = record;
-    const attempt = processing.processing_attempts;
-    logger.error({ message_id, attempt, reason }, 'the attempt log rejected a record');
-  }
-  metrics.recorded.inc(records.length - refused.length);
-  metrics.recordsRefused.inc(refused.length);
+  const refused = await writeOrReport({ attemptLog, logger }, records, texts);
+  metrics.recorded.inc(records.length - refused);
+  metrics.recordsRefused.inc(refused);
 }

@@ -1,10 +1,10 @@
 // The web process on PostgreSQL alone. All messages wait in the scheduler, and the feed reads the attempt log.
 import type { AttemptLog, LogCursor } from '../../../db/attempt-log/attempt-log.ts';
+import { writeOrReport } from '../../../db/attempt-log/write.ts';
 import { usesBroker } from '../../../db/destination/recovery/pairing.ts';
 import { notifyLanes } from '../../../db/destination/scheduler/poll.ts';
 import { readProcesses } from '../../../db/destination/status/presence.ts';
 import type { PoolClient } from '../../../db/pool.ts';
-import { withoutContent } from '../../../messages/attempt-record.ts';
 import { BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
 import { laneQueue, realName } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
@@ -17,7 +17,9 @@ import type { Transport } from './transport.ts';
 /** If more attempts than this have ended since the last read, the feed gets a sample. */
 const RECORDS_AT_ONCE = 1_000;
 
-type Context = Pick<Services, 'pool' | 'kinds' | 'lanes' | 'readSchedulerCounts'> & { attemptLog: AttemptLog };
+type Context = Pick<Services, 'pool' | 'kinds' | 'lanes' | 'logger' | 'readSchedulerCounts'> & {
+  attemptLog: AttemptLog;
+};
 
 export function postgresTransport(context: Context): Transport {
   const { pool, attemptLog, readSchedulerCounts } = context;
@@ -36,11 +38,10 @@ export function postgresTransport(context: Context): Transport {
       ).catch(() => undefined),
     async record(records) {
       // The log has no table yet if no consumer has ever started.
-      const refused = await attemptLog.write(records).catch(async () => {
+      await writeOrReport(context, records).catch(async () => {
         await attemptLog.prepare({ expires: false });
-        return attemptLog.write(records);
+        await writeOrReport(context, records);
       });
-      await attemptLog.write(refused.map(({ record }) => withoutContent(record)));
     },
     copyLetters: requireNoQueues,
     purgeLetters: requireNoQueues,
