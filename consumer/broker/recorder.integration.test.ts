@@ -28,7 +28,6 @@ function fakeLog() {
     if (state === 'hanging') await new Promise<void>((resolve) => hanging.push(resolve));
   };
   const log: AttemptLog = {
-    store: 'fake',
     check: () => Promise.resolve(),
     prepare: answer,
     write: async (records) => {

@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { InvalidMessageError, RetryLater, Unavailable } from '../../messages/failure.ts';
 import { type AnyKind, type Handler, kindsOf, type Row } from '../../messages/message-kind.ts';
 import type { Message } from '../../messages/message.ts';
@@ -7,6 +7,7 @@ import { order } from '../../plugins/orders/kind.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import { runSteps } from '../../messages/steps.ts';
 import { isForgotten } from '../../test/harness/garbage.ts';
+import { LONGEST_OVERTIME } from './deadlines.ts';
 import { createHandlers, type HandlerOptions } from './handlers.ts';
 import { createDecide } from './outcome.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
@@ -133,6 +134,21 @@ test('a handler that waits for the destination fails if the destination responds
   expect(await outcomeOf(asking, { timeout: 20, openSession })).toMatchObject({ state: 'waiting' });
   const isAnswering = () => Promise.resolve(false);
   await expect(outcomeOf(asking, { timeout: 20, openSession, isAnswering })).rejects.toThrow(DestinationOutageError);
+});
+
+test('a handler that never gets a connection gives up without spending an attempt', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const query = () => new Promise<never>(() => undefined);
+  const waiting = { before: 0, since: performance.now() - 20 };
+  const end = await outcomeOf((_, context) => context.query('select 1', []).then(() => ROW), {
+    timeout: 20,
+    openSession: () => ({ query, finish: query, end: () => undefined, waiting }),
+    // This is also called for each extension of the deadline.
+    onStart: () => void vi.advanceTimersByTime(LONGEST_OVERTIME / 3),
+  });
+  expect(end).toEqual({ unavailable: expect.stringContaining('DESTINATION_CONNECTIONS') as string });
+  expect(performance.now() - waiting.since).toBeGreaterThan(LONGEST_OVERTIME);
 });
 
 test('a handler interrupted by shutdown does not count as an attempt', async () => {
