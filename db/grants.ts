@@ -34,11 +34,13 @@ export async function grantFor(error: unknown, client: pg.ClientBase, likely?: s
     [name, likely],
   );
   const relation = found?.relation ?? found?.name ?? likely ?? '';
+  // Without access to all tables of the attempt log, its migrations would seem to be pending.
+  const tables = relation.startsWith('ingestion_log.') ? 'all tables in schema ingestion_log' : `table ${relation}`;
   const what =
     {
       schema: `usage on schema ${found?.name ?? ''}`,
       sequence: `usage on sequence ${relation}`,
       function: `execute on function ${found?.name ?? ''}`,
-    }[type] ?? `select, insert, update, delete on table ${relation}`;
+    }[type] ?? `select, insert, update, delete on ${tables}`;
   return `as an administrator, run: grant ${what} to ${found?.user ?? ''}`;
 }
