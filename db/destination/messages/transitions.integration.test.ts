@@ -76,7 +76,7 @@ const NEW_VERSION = {
   notified: ['new'],
 };
 const RETIRED = { ...REVISED, ...NO_ERROR, state: 'deleted', content: null, title: null, failures: null };
-const ERASED = { revision: 8, erased_cycle: 2, error_stack: null, failures: null, owner: null };
+const ERASED = { revision: 8, erased_cycle: 2, deaths: 0, error_stack: null, failures: null, owner: null };
 
 function erased(keys: Row): Case['changes'] {
   const cause = { reason: 'erased', error_kind: 'erased', cause_key: uuidOf(causeKey('erased', 'erased', 'erased')) };

@@ -257,6 +257,7 @@ export const erase = (actor: string, keepsKeys: boolean): Transition => ({
   set: {
     ...cleared('due_at', 'error_stack', 'failures', 'owner', 'debounce'),
     erased_cycle: 'm.cycle',
+    deaths: '0',
     state: `coalesce(${unlessSucceeded(`'discarded'`)}, m.state)`,
     changed_at: `case when m.state in ('waiting', 'dead') then now() else m.changed_at end`,
     died_at: unlessSucceeded('coalesce(m.died_at, now())'),
