@@ -2,7 +2,9 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { LOG_STORE } from '../db/attempt-log/postgres.ts';
 import { prepareDestination } from '../db/destination/prepare.ts';
+import { runSteps } from '../db/migrate.ts';
 import { defineKind, Type } from '../index.ts';
 import { kindsOf } from '../messages/message-kind.ts';
 import { queryOnce } from '../test/harness/databases.ts';
@@ -62,6 +64,14 @@ test('a user without permissions gets the statements that an administrator has t
 
   await asAdministrator('alter role clerk connection limit 20');
   expect(await explain(url)).toContain('only 20 connections are allowed, but a consumer and a web process can open 32');
+});
+
+test('the advised grants are sufficient for an attempt log that another user has migrated', async () => {
+  await runSteps(server.url('shop'), LOG_STORE, { logger: pino({ level: 'silent' }) });
+  const ask = async () => messagesOf(await complaints({ ATTEMPT_LOG_URL: clerkUrl(), MIGRATE: 'off' }, 'attempt log'));
+  for (const grant of [/grant usage .*/, /grant select.*/])
+    await asAdministrator(grant.exec(await ask())?.[0] ?? expect.unreachable('no grant was advised'));
+  expect(await ask()).toBe('');
 });
 
 test('a table that lacks a column of its message kind is reported', async () => {
