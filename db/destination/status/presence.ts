@@ -5,8 +5,7 @@ import { inTime, unlessAborted } from '../../../runtime/abort.ts';
 import type { Host } from '../../../runtime/lifecycle.ts';
 import { processName } from '../../../runtime/reports.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
-import { isDatabaseError } from '../../errors.ts';
-import { type Database, hasRow, type Pool, rowsOf } from '../../pool.ts';
+import { type Database, hasRow, type Pool, relationExists, rowsOf } from '../../pool.ts';
 import { SHARE_PAIRING, USES_BROKER } from '../recovery/pairing.ts';
 import { WITHOUT_STANDBY } from './reports.ts';
 
@@ -36,11 +35,8 @@ export const readProcesses = (database: Database) =>
   );
 
 /** Whether a process has ever run with `broker: false`. The destination need not be migrated. */
-export const hasRunAlone = (database: Database): Promise<boolean> =>
-  hasRow(database, 'table ingestion.ran_alone').catch((error: unknown) => {
-    if (isDatabaseError(error, 'undefined_table')) return false;
-    throw error;
-  });
+export const hasRunAlone = async (database: Database): Promise<boolean> =>
+  (await relationExists(database, 'ingestion.ran_alone')) && hasRow(database, 'table ingestion.ran_alone');
 
 const explain = (found: readonly { process: string }[]): string | undefined =>
   found[0] &&
