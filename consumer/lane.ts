@@ -36,12 +36,14 @@ import { createStrays, repeatAfterLateAttempts } from './tables/late-attempts.ts
 import { recordReplacedVersions } from './tables/supersede.ts';
 import { createTables } from './tables/tables.ts';
 import { unlessFrozen } from './tasks/retention.ts';
+import { watchRunning } from './observers/running.ts';
 
 /** Creates the state that outlives a session. */
 export const createState = (context: Parameters<typeof createTables>[0] & Needs<'configuration'>) => ({
   tables: createTables({ ...context, migrates: context.configuration.migrates }),
   strays: createStrays(),
   claims: createClaims(context),
+  running: watchRunning(context),
   wakeUps: createWakeUps(),
   keeper: createLeaseKeeper(context.configuration),
 });

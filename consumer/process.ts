@@ -45,6 +45,7 @@ import { withFormat } from '../rabbitmq/formats.ts';
 import { type Application, findOwner, openServices } from './services.ts';
 import { attachBroker } from './broker/carrier.ts';
 import { workAlone } from './scheduler/alone.ts';
+import { createHistory } from './observers/history.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
@@ -142,9 +143,10 @@ export function consumerService(
     const log = createAttemptsLog(logger);
     closers.push('log of attempts', log.close);
     const lostCommits = watchForLostCommits({ pool, kinds, logger });
+    const history = createHistory({ pool, kinds });
     const tasks = createTasks(logger);
-    closers.push('the check for lost commits', tasks.stop);
-    tasks.start(lostCommits.task);
+    closers.push('tasks of observers', tasks.stop);
+    tasks.start(lostCommits.task, history.task);
     const broker = hasBroker(kinds)
       ? attachBroker({ attemptLog, ttl, rabbitmq, logger, metrics }, stop.signal)
       : undefined;
@@ -166,6 +168,7 @@ export function consumerService(
           [
             metricsListener(metrics),
             activity.listener,
+            history.listener,
             lostCommits.listener,
             log,
             ...warnOfMisplaced({ ...setup, logger }),

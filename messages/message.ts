@@ -104,6 +104,8 @@ export interface Arrived {
   placement?: Placement | undefined;
   /** The searchable title, if the sender has already computed it. See `keptTitleOf`. */
   keptTitle?: string | undefined;
+  /** @internal In epoch milliseconds. Only set if the message came from the broker. */
+  publishedAt?: number | undefined;
 }
 
 export interface MessageBase extends Arrived, Position {
@@ -211,6 +213,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     version: arrived.version,
     placement: arrived.placement,
     keptTitle: arrived.keptTitle,
+    publishedAt: arrived.publishedAt,
     content,
     progress: undefined as Message['progress'],
     followsFailure: undefined as Message['followsFailure'],

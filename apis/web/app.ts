@@ -29,6 +29,7 @@ import { exportSchedulerMetrics } from './scheduler/counts.ts';
 import { registerGroups } from './scheduler/groups.ts';
 import { registerScheduled } from './scheduler/scheduled.ts';
 import { registerSchedules } from './scheduler/schedules.ts';
+import { registerHistory } from './history.ts';
 
 /** Builds the web server (pages, the `/ws` feed and the API) without starting it. */
 export async function createApp(
@@ -91,6 +92,7 @@ export async function createApp(
   registerSchedules(app, desk);
   exportSchedulerMetrics(services);
   registerOverview(app, desk, health.readFacts);
+  registerHistory(app, desk);
   exportKinds(services, health.readKinds);
   registerBalance(app, desk, health.readBalance);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);

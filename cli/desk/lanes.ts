@@ -27,7 +27,7 @@ export const LANE_COLUMNS: Column<Lane>[] = [
   { title: 'lane', of: ({ name }) => name },
   { title: 'queued', of: ({ ready }) => ready, isRight: true, appliesTo: hasQueue },
   { title: 'unacked', of: ({ unacknowledged }) => unacknowledged, isRight: true, appliesTo: hasQueue },
-  { title: 'running', of: ({ line }) => line?.running, isOptional: true },
+  { title: 'leased', of: ({ line }) => line?.running, isOptional: true },
   { title: 'in scheduler', of: ({ line }) => line?.backlog, isOptional: true },
   { title: 'blocked', of: ({ line }) => line?.blocked, isOptional: true },
   { title: 'state', of: stateOf, isText: true },

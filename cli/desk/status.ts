@@ -9,17 +9,26 @@ import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
-import { type Column, duration, fields, moment, section, table, wrap } from './text.ts';
+import { type Column, duration, fields, moment, number, section, table, wrap } from './text.ts';
+import { DAY_COLUMNS, readDays } from './history.ts';
 
 /** How many causes, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
 const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
 
-const kindColumns = (now: number): Column<KindOverview>[] => [
+/** A web process of release 1.4.0 lacks these fields. */
+type Newer = 'waiting' | 'waiting_is_exact' | 'running' | 'retrying';
+type ShownKind = Omit<KindOverview, Newer> & Partial<Pick<KindOverview, Newer>>;
+
+const waitingOf = ({ backlog, waiting = backlog, waiting_is_exact: isExact = true }: ShownKind): string =>
+  `${number(waiting)}${isExact ? '' : '+'}`;
+
+const kindColumns = (now: number): Column<ShownKind>[] => [
   { title: 'kind', of: ({ kind }) => kind },
   { title: 'rate/s', of: ({ rate }) => rate && Number(rate.toFixed(rate < 10 ? 1 : 0)), isRight: true },
-  { title: 'backlog', of: ({ backlog }) => backlog },
+  { title: 'waiting', of: waitingOf, isRight: true },
   { title: 'oldest', of: ({ oldest_waiting_at: at }) => at && duration((now - Date.parse(at)) / 1_000), isRight: true },
-  { title: 'retries', of: ({ retries }) => retries },
+  { title: 'running', of: ({ running }) => running, isOptional: true },
+  { title: 'retrying', of: ({ retries, retrying = retries }) => retrying },
   { title: 'scheduled', of: ({ scheduled }) => scheduled, isOptional: true },
   { title: 'blocked', of: ({ blocked }) => blocked, isOptional: true },
   { title: 'stored', of: ({ stored }) => stored },
@@ -78,7 +87,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const { web, width, command } = terminal;
   // Send one request on its own first, so that the parallel requests below don't each try to log in.
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
-  const [all, causes, blocked, latest, balance] = await Promise.all([
+  const [all, causes, blocked, latest, balance, days] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
     readCauses(terminal, { state: 'dead', kind }, MAX.causes),
     readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups }),
@@ -89,6 +98,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
       limit: MAX.operations,
     }),
     readBalance(terminal),
+    kind === undefined ? undefined : readDays(terminal, kind),
   ]);
   const lanes = all.lanes.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
   const groups = blocked.rows.filter(({ dead_letter: letter }) => kind === undefined || letter.kind === kind);
@@ -107,8 +117,9 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
 
   const rest = ({ more }: { more: boolean }, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
   const [largest] = causes.rows;
-  terminal.print({ ...answer, operations, books: { text: balance.text, balance: balance.balance } }, () => [
+  terminal.print({ ...answer, operations, days, books: { text: balance.text, balance: balance.balance } }, () => [
     ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
+    ...section('ATTEMPTS', table(DAY_COLUMNS, days ?? [], width)),
     ...section('SCHEDULES', table(SCHEDULE_COLUMNS, schedules, width)),
     ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
     ...section('NEW TABLES AND COLUMNS', [

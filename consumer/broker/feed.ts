@@ -10,6 +10,7 @@ import { receiveChunk } from './chunks.ts';
 import { type Delivery, readDelivery } from './deliveries.ts';
 import type { Link } from './link.ts';
 import { lacksTrust, setAsideUntrusted } from './untrusted.ts';
+import { timestampOf } from './intake-lag.ts';
 
 export interface QueueOptions {
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>;
@@ -30,6 +31,7 @@ export const queueFeed =
     /** A separate function, because local variables in the main loop would keep the messages in memory until the next deliveries arrive. */
     async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
       const deliveries = await openDeliveries(raw, context);
+      deliveries.forEach(notePublishTime);
       await scheduler.removeLeased(deliveries.filter(({ chunk }) => !chunk));
       subscription.acknowledge(deliveries.flatMap((one) => (one.members.length === 0 ? one.raw : [])));
       await pipeline.take(deliveries, feed);
@@ -69,6 +71,13 @@ export const queueFeed =
     };
     return feed;
   };
+
+/** Uses the most precise time that the sender has left. The first two are in microseconds. */
+function notePublishTime({ raw, members }: Delivery): void {
+  const stamped = timestampOf(raw) ?? Date.now();
+  for (const { message, issued = 0 } of members)
+    if (message) message.publishedAt = (message.version?.number ?? issued) / 1_000 || stamped;
+}
 
 /** Parses deliveries, and stores what is not a message to run: descriptions, chunks, and whatever lacks trust. */
 export async function openDeliveries(

@@ -39,7 +39,7 @@ export function consumeWhilePossible(
   const schedules = createSchedules(served, { ...context, wakeUps });
   // These tasks also run during a broker outage. Otherwise, our scheduling rules would expire, and a consumer with another config could loosen them.
   const tasks = createTasks(logger);
-  tasks.start(rules.task, claims.task);
+  tasks.start(rules.task, claims.task, state.running.task);
   let hasStarted = false;
   const report = (reason: string | undefined, isOutage = reason !== undefined) => {
     hasStarted ||= reason === undefined;

@@ -14,6 +14,7 @@ import { judge, probablyHasRow, type Verdicts } from './judge.ts';
 import { LARGEST_READ_AHEAD } from './large-bodies.ts';
 import type { SettleContext } from './settle.ts';
 import type { Traces } from './traces.ts';
+import type { RunningHandlers } from '../observers/running.ts';
 
 export interface AttemptsContext
   extends PublishContext, HandlerOptions, Omit<SettleContext, 'kinds'>, Needs<'metrics' | 'ttl'> {
@@ -21,6 +22,7 @@ export interface AttemptsContext
   tables: Tables;
   events: Events;
   claims?: Claims;
+  running?: RunningHandlers;
   strays?: Strays;
   traces?: Traces | undefined;
 }

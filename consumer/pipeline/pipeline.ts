@@ -100,6 +100,7 @@ export async function runPipeline<Context extends RunnerContext>(
     retryLater(limiter.takeBack(waitedBefore));
     waitedBefore = new Set(limiter.waiting());
   }, LONGEST_WAIT);
+  const stopReporting = given.running?.add(inFlight.running);
   const feeding = feeds.map((feed) => feed.run());
   if (given.ending?.aborted) stop();
   given.ending?.addEventListener('abort', () => stop());
@@ -114,6 +115,7 @@ export async function runPipeline<Context extends RunnerContext>(
     await new Promise(setImmediate);
     await activities.ended();
     for (const feed of feeds) await feed.close();
+    stopReporting?.();
     attempts.close();
     runner.close();
     cutOff.release();

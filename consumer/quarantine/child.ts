@@ -25,6 +25,7 @@ import { type Application, openServices } from '../services.ts';
 import { EXIT_FAILED, HEARTBEAT_INTERVAL, LEASES_VARIABLE, type Report } from './fork.ts';
 import { runWorker } from './worker.ts';
 import { QUARANTINE } from '../../runtime/budgets.ts';
+import { createHistory } from '../observers/history.ts';
 
 /** After this many milliseconds, the process takes no more suspects, so that other lanes get their turn. */
 const LONGEST_TURN = 5 * 60_000;
@@ -68,12 +69,13 @@ export async function runQuarantineProcess(
     };
     const base = { ...setup, pool, shares, logger, metrics: createConsumerMetrics(), cutOff: stop.signal };
     const { outlet, queued } = await (hasBroker(kinds) ? withBroker : withoutBroker)(base, closers);
+    const history = createHistory(base);
     const shared = {
       ...base,
       ...outlet,
       services,
       around: config.around,
-      events: createEvents([log, reporter, ...setup.listeners], logger),
+      events: createEvents([log, reporter, history.listener, ...setup.listeners], logger),
       tracing,
       ...createState({ ...base, served: [lane] }),
       stop: follow(stop.signal, AbortSignal.timeout(LONGEST_TURN)).signal,
@@ -84,7 +86,7 @@ export async function runQuarantineProcess(
       end();
       return tasks.stop();
     });
-    tasks.start(shared.claims.task, shared.strays.task(shared));
+    tasks.start(shared.claims.task, shared.running.task, history.task, shared.strays.task(shared));
     const leased = process.env[LEASES_VARIABLE];
     const given = leased ? (JSON.parse(leased) as HandedOver) : undefined;
     await runWorker(lane, shared, given ? (worker) => leasedSuspects(given, worker) : queued);

@@ -43,6 +43,7 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
   /** Messages in the current batch whose handlers have started. */
   let started: Message[] = [];
   const stopClaiming = context.claims?.add(() => started);
+  const stopReporting = context.running?.add(() => started);
 
   /** Acts on all verdicts except `run`. Messages that neither run nor are finished have to be judged again. */
   async function judge(all: readonly Member[]) {
@@ -137,6 +138,7 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
     }
   } finally {
     stopClaiming?.();
+    stopReporting?.();
     attempts.close();
     leases.close();
   }

@@ -5,47 +5,58 @@ import type { Death } from './dead-letters/dead-letters.ts';
 import { TOTALS_NOW } from './totals.ts';
 import { IS_RUNNING_JOB } from './scheduler/jobs.ts';
 import { IS_DEFERRED } from './scheduler/scheduled.ts';
+import { SEND_IN_SOURCE } from '../../messages/outgoing.ts';
 
 export interface StateCount {
   kind: string;
   source: string;
   state: MessageState;
   messages: number;
+  /** Those among them that debouncing has replaced. */
+  replaced: number;
 }
 
 export const countStates = (pool: Pool): Promise<StateCount[]> =>
   rowsOf(pool, {
     name: 'count_states',
-    text: `select kind, source, state, sum(messages)::float8 as messages from ${TOTALS_NOW} t group by 1, 2, 3 having sum(messages) > 0`,
+    text: `
+      select kind, source, state, sum(messages)::float8 as messages, coalesce(sum(messages) filter (where reason = 'replaced'), 0)::float8 as replaced
+        from ${TOTALS_NOW} t group by 1, 2, 3 having sum(messages) > 0`,
   });
 
-/** Each waiting message falls into exactly one of the four counts. */
+/** Each waiting message falls into exactly one of the first four counts. */
 export interface WaitingCount {
   kind: string;
   due: number;
   retries: number;
   scheduled: number;
   blocked: number;
+  /** The messages whose last attempt has failed, even if the next one is due or running. */
+  failed: number;
+  /** The due messages for which the broker may hold a ticket or a wake-up. */
+  announced: number;
   /** The earliest due time among the messages that are due, except for blocked ones, running jobs, and those behind another of their debounce key. */
   dueSince: Date | null;
 }
 
-/** Reads only the messages that are due, and derives the other counts from the totals. */
+/** Reads only the messages that are due or have failed, and derives the other counts from the totals. */
 export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
   rowsOf(pool, {
     name: 'count_waiting_by_kind',
     text: `
       select kind, sum(due)::float8 as due, sum(retries)::float8 as retries, sum(scheduled)::float8 as scheduled,
-             sum(blocked)::float8 as blocked, min(due_since) as "dueSince"
-        from (select kind, 0 as due, 0 as blocked, case when reason is null then messages else 0 end as retries,
+             sum(blocked)::float8 as blocked, min(due_since) as "dueSince", sum(announced)::float8 as announced,
+             (select count(*)::float8 from ingestion.messages m
+               where m.kind collate "C" = parts.kind and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = 'retrying') as failed
+        from (select kind, 0 as announced, 0 as due, 0 as blocked, case when reason is null then messages else 0 end as retries,
                      case when reason is null then 0 else messages end as scheduled, null::timestamptz as due_since
                 from ${TOTALS_NOW} t where state = 'waiting'
               union all
-              select kind, count(*) filter (where not is_blocked), count(*) filter (where is_blocked),
+              select kind, count(*) filter (where source <> '${SEND_IN_SOURCE}'), count(*) filter (where not is_blocked), count(*) filter (where is_blocked),
                      -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred),
                      min(due_at) filter (where not is_blocked and not is_behind
                                            and message_id not in (select message_id from ingestion.line e where ${IS_RUNNING_JOB}))
-                from (select m.message_id, m.kind, m.due_at, ${IS_DEFERRED} as is_deferred,
+                from (select m.message_id, m.kind, m.source, m.due_at, ${IS_DEFERRED} as is_deferred,
                              m.debounce is not null and exists (
                                select from ingestion.debounced d join ingestion.debounced o on o.key = d.key and o.n < d.n
                                 where d.message_id = m.message_id) as is_behind,
@@ -55,6 +66,24 @@ export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
                         from ingestion.messages m where m.due_at <= now() offset 0) m
                group by kind) parts
        group by kind`,
+  });
+
+export interface RunningCount {
+  kind: string;
+  running: number;
+  /** Those among them whose previous attempt has failed. */
+  failed: number;
+  /** The first attempts from the broker among them. */
+  withoutRow: number;
+}
+
+export const countRunning = (pool: Pool): Promise<RunningCount[]> =>
+  rowsOf(pool, {
+    name: 'count_running',
+    text: `
+      select j.kind, count(*)::int as running, count(error)::int as failed, (count(*) - count(due_at))::int as "withoutRow"
+        from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
+       where j.state = 'running' group by 1`,
   });
 
 type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {

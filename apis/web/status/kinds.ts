@@ -1,12 +1,19 @@
 // Collects per-kind statistics from the destination and the broker, for the overview and the metrics.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Activity, readActivity } from '../../../db/destination/activity.ts';
-import { countStates, countWaiting, type StateCount, type WaitingCount } from '../../../db/destination/by-kind.ts';
+import {
+  countRunning,
+  countStates,
+  countWaiting,
+  type RunningCount,
+  type StateCount,
+  type WaitingCount,
+} from '../../../db/destination/by-kind.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
 import { replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { intakeQueue, laneQueue, type Name } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
-import { byKind, sumOf } from '../by-kind.ts';
+import { byKind, groupedBy, sumOf } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import type { KindOverview, LaneOverview } from './schema.ts';
 
@@ -22,6 +29,7 @@ interface QueueState {
 export interface KindReads {
   states: readonly StateCount[];
   waiting: readonly WaitingCount[];
+  running: readonly RunningCount[];
   activity: readonly Activity[];
   lanes: readonly LaneState[];
   /** Maps each lane to its queue state, or to undefined if the broker does not respond. */
@@ -68,7 +76,11 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
       return [name, await readLane(name, hasIntake)] as const;
     });
     // Run these queries sequentially to leave connections free for requests.
-    const readCounts = async () => ({ states: await countStates(pool), activity: await readActivity(pool) });
+    const readCounts = async () => ({
+      states: await countStates(pool),
+      running: await countRunning(pool),
+      activity: await readActivity(pool),
+    });
     const [counts, waiting, depths] = await Promise.all([readCounts(), readWaiting(), Promise.all(ofLanes)]);
     return { ...counts, waiting, lanes: known, queues: new Map(depths) };
   };
@@ -82,9 +94,30 @@ const sorted = (times: readonly (Date | string | null)[]): string[] =>
 export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>) {
   const states = new Map(byKind(reads.states, kinds));
   const waiting = new Map(byKind(reads.waiting, kinds));
+  const running = new Map(byKind(reads.running, kinds));
   const activity = new Map(byKind(reads.activity, kinds));
   const configured = new Set([...kinds.values()].flatMap(({ name, standsFor }) => (standsFor ? [] : name)));
   const open = [...states].filter(([, own]) => own.some(({ state }) => state === 'dead' || state === 'waiting'));
+  const laneNames = new Map([...configured].map((kind) => [kind, lanes.of(kind)]));
+  const sharers = new Map(groupedBy([...configured], lanes.of));
+
+  /** The broker only counts the deliveries of a lane. These may be lists, tickets or of other kinds, so they give a lower bound. */
+  function countUnfinished(kind: string, waits: readonly WaitingCount[], inFlight: number) {
+    const runs = running.get(kind) ?? [];
+    const lane = laneNames.get(kind);
+    const queued = lane === undefined ? 0 : reads.queues.get(lane)?.ready;
+    const own = sharers.get(lane ?? '')?.length === 1 ? (queued ?? 0) - sumOf(waits, 'announced') : 0;
+    const inBroker = Math.max(0, own) + Math.max(0, inFlight - sumOf(runs, 'withoutRow'));
+    const retrying = Math.max(0, sumOf(waits, 'failed') - sumOf(runs, 'failed'));
+    const rows = sumOf(waits, 'due') + sumOf(waits, 'retries') + sumOf(waits, 'blocked');
+    return {
+      waiting: Math.max(0, rows - retrying - sumOf(runs, 'running') + sumOf(runs, 'withoutRow')) + inBroker,
+      waiting_in_broker: inBroker,
+      waiting_is_exact: queued === 0,
+      running: sumOf(runs, 'running'),
+      retrying,
+    };
+  }
 
   const numbers = [...new Set([...configured, ...open.map(([kind]) => kind)])].sort().map((kind) => {
     const inState = (wanted: StateCount['state']) =>
@@ -101,6 +134,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
       rate: reports.length === 0 ? null : Math.round(sumOf(reports, 'rate') * 10) / 10,
       last_minute: reports.length === 0 ? null : lastMinute,
       last_active_at: sorted(reports.map(({ activeAt }) => activeAt)).at(-1) ?? null,
+      ...countUnfinished(kind, waits, sumOf(reports, 'inFlight')),
       backlog: sumOf(waits, 'due') + sumOf(reports, 'inFlight'),
       oldest_waiting_at: oldest,
       retries: sumOf(waits, 'retries'),
@@ -109,10 +143,10 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
       stored: inState('stored'),
       dead: inState('dead'),
       discarded: inState('discarded'),
+      replaced: sumOf(states.get(kind) ?? [], 'replaced'),
     };
   });
 
-  const laneNames = new Map([...configured].map((kind) => [kind, lanes.of(kind)]));
   function laneOf(name: string): LaneFacts {
     const users = numbers.filter(({ kind }) => laneNames.get(kind) === name);
     const state = reads.lanes.find((lane) => lane.name === name);

@@ -5,6 +5,8 @@ import type { Services } from '../services.ts';
 import { factsOfKinds, type KindReads } from './kinds.ts';
 
 const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'stored', 'dead', 'discarded'] as const;
+/** These overlap with `backlog` and `retries`, so a sum over one gauge would count them twice. */
+const UNFINISHED = ['waiting', 'running', 'retrying'] as const;
 
 /** Registers the per-kind gauges, which refresh on every scrape. No series are exported while the destination is unavailable. */
 export function exportKinds(
@@ -16,6 +18,12 @@ export function exportKinds(
     messages: gauge(
       'storefront_kind_messages',
       'Messages by kind and state. All web processes report the same totals.',
+      'kind',
+      'state',
+    ),
+    unfinished: gauge(
+      'storefront_kind_unfinished_messages',
+      'Messages that are waiting, running or retrying, including those in the broker.',
       'kind',
       'state',
     ),
@@ -39,6 +47,7 @@ export function exportKinds(
       const { lane, oldest_waiting_at: since } = facts;
       const kind = facts.configured ? facts.kind : UNKNOWN_KIND;
       for (const state of STATES) gauges.messages.inc({ kind, state }, facts[state]);
+      for (const state of UNFINISHED) gauges.unfinished.inc({ kind, state }, facts[state]);
       if (!lane) continue;
       const seconds = since === null ? 0 : Math.max(0, Date.now() - Date.parse(since)) / 1000;
       gauges.oldest.set({ kind, lane: lane.name }, seconds);

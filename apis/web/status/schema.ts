@@ -88,6 +88,16 @@ export const KindOverview = named('KindOverview', {
   ),
   last_minute: nullable(OutcomeCounts, 'The attempts of the last minute. Null if no consumer has ever reported them.'),
   last_active_at: nullable(Time('When its latest attempt ended'), 'Null if no consumer has reported one.'),
+  waiting: count(
+    'Messages that have not ended, and are not `scheduled`, `running` or `retrying`. It includes `waiting_in_broker` and `blocked`.',
+  ),
+  waiting_in_broker: count('Waiting messages that the destination does not have yet, so they cannot be listed.'),
+  waiting_is_exact: Type.Boolean({
+    description:
+      'False if the broker may hold more, because it counts neither the members of lists nor the kinds of a shared lane.',
+  }),
+  running: count('Messages whose handlers are running.'),
+  retrying: count('Messages whose last attempt has failed, and that wait for the next one.'),
   backlog: count(
     'Messages that are due in the destination, or that consumers have received and not finished. It does not include `lane.queued`.',
   ),
@@ -101,6 +111,7 @@ export const KindOverview = named('KindOverview', {
   stored: count('It includes messages that retention has deleted.'),
   dead: Type.Integer(),
   discarded: count('It includes messages that retention has deleted.'),
+  replaced: count('Messages that debouncing has replaced. It includes those that retention has deleted.'),
   top_cause: nullable(
     Type.Object({ cause_key: Type.String(), cause: Type.String(), count: Type.Integer() }),
     'The most frequent cause of its dead letters.',

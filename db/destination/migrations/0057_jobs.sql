@@ -31,8 +31,8 @@ create table ingestion.history (
   succeeded integer not null,
   failed integer not null,
   dead integer not null,
-  durations integer[] not null,
-  waits integer[] not null,
+  durations bigint[] not null,
+  waits bigint[] not null,
   primary key (kind, minute)
 ) with (fillfactor = 80);
 call ingestion.copy_grants('ingestion.history');

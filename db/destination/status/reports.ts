@@ -7,7 +7,7 @@ import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { isDatabaseError } from '../../errors.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 
-/** SQL that lets this transaction commit while a synchronous standby is down. It is only for rows that are rewritten every few seconds. */
+/** SQL that lets this transaction commit while a synchronous standby is down. It is only for statistics, and for rows that are rewritten every few seconds. */
 export const WITHOUT_STANDBY = `set_config('synchronous_commit', 'local', true)`;
 
 export async function writeReport(pool: Pool, { id, process, reason, since }: ProcessReport): Promise<void> {

@@ -1,0 +1,86 @@
+import { randomUUID } from 'node:crypto';
+import { beforeAll, expect, test } from 'vitest';
+import { JOB_STATES } from '../../messages/job-state.ts';
+import { newMessage } from '../../messages/message.ts';
+import { openEndput } from '../../test/harness/databases.ts';
+import { rowsOf } from '../pool.ts';
+import { reportRunning } from './running.ts';
+
+const { pool } = await openEndput();
+
+// The title of each message is the state that the view has to show.
+beforeAll(async () => {
+  await pool.query(`
+    insert into ingestion.messages (message_id, kind, source, title, state, attempt, reason, error_kind, due_at, died_at, changed_at, group_key)
+    select gen_random_uuid(), kind, 'app', title, state, attempt, reason, error_kind, now() + hours * (1 + n % 3) * interval '1 hour',
+           case when state in ('dead', 'discarded') then now() end, now() - n % 3 * interval '1 ms', 'g' || n % 2
+      from (values ('scheduled', 'waiting', 0, null, null, 1), ('waiting', 'waiting', 0, null, null, -1), ('waiting', 'waiting', 1, null, null, 1),
+                   ('retrying', 'waiting', 1, null, 'transient', 1), ('retrying', 'waiting', 2, null, 'transient', -1),
+                   ('running', 'waiting', 0, null, null, -1), ('running', 'waiting', 1, null, 'transient', -1),
+                   ('stored', 'stored', 1, null, null, null), ('stored', 'deleted', 1, null, null, null),
+                   ('replaced', 'deleted', 0, 'replaced', null, null), ('dead', 'dead', 5, 'attempts_exhausted', 'transient', null),
+                   ('discarded', 'discarded', 0, 'canceled', 'canceled', null)) v (title, state, attempt, reason, error_kind, hours),
+           unnest('{mail,email,fax}'::text[]) kind, generate_series(1, 7) n;
+    -- Except for the running messages, these rows have expired, are of an earlier attempt, or belong to a message that has ended.
+    insert into ingestion.running
+    select message_id, gen_random_uuid(), kind, source, null, 0, attempt - (title = 'retrying')::int, now(),
+           now() + case when title in ('scheduled', 'waiting') then interval '-1 s' else '1 day' end from ingestion.messages
+     union all
+    select gen_random_uuid(), gen_random_uuid(), 'mail', 'app', title, 0, 0, now(), now() + days * interval '1 day'
+      from (values ('running', 1), ('unknown', -1)) v (title, days)`);
+});
+
+test('the view shows each message once, in its state', async () => {
+  const rows = await rowsOf<{ title: string; state: string }>(pool, 'select title, state from ingestion.jobs');
+  expect(rows.filter(({ title, state }) => title !== state)).toEqual([]);
+  expect(rows).toHaveLength(12 * 3 * 7 + 1);
+});
+
+test.each([...JOB_STATES, null])('the pages of state %s have exactly the messages of the view', async (state) => {
+  for (const [kinds, group] of [
+    [null, null],
+    [['mail', 'email'], null],
+    [['mail'], 'g1'],
+  ]) {
+    const found: { id: string; at: string }[] = [];
+    for (let length = -1; found.length > length;) {
+      length = found.length;
+      const values = [kinds, state, group, found.at(-1)?.at, found.at(-1)?.id];
+      found.push(
+        ...(await rowsOf<(typeof found)[0]>(pool, 'select * from ingestion.find_jobs($1, $2, $3, 4, $4, $5)', values)),
+      );
+    }
+    const expected = await rowsOf<{ id: string }>(
+      pool,
+      `select id from ingestion.jobs j left join ingestion.messages m on message_id = id
+        where ($1::text[] is null or j.kind = any ($1)) and ($2::text is null or j.state = $2) and ($3::text is null or group_key = $3)
+        order by coalesce(j.due_at, ended_at, started_at), id`,
+      [kinds, state, group],
+    );
+    expect(expected).not.toEqual([]);
+    const ascends = JOB_STATES.slice(0, 4).some((one) => one === state);
+    expect(found).toMatchObject(ascends ? expected : expected.toReversed());
+  }
+});
+
+test.each(['join', 'left join'])('a %s by ID can use the primary key', async (join) => {
+  const text = `explain select * from (select gen_random_uuid() as job) r ${join} ingestion.jobs j on j.id = r.job`;
+  const plan = JSON.stringify(await rowsOf(pool, text));
+  expect(plan).toMatch(
+    /Index Scan using messages_pkey on messages .{0,120}Index Cond: \(message_id = \(gen_random_uuid/,
+  );
+  expect(plan).not.toContain('Seq Scan');
+});
+
+test('a report deletes what has ended or expired, and never hides a later attempt', async () => {
+  const [one, other, messageId] = [randomUUID(), randomUUID(), randomUUID()];
+  const message = newMessage({ messageId, kind: 'pdf', source: 'app', traceparent: undefined, body: () => undefined });
+  const read = () => rowsOf(pool, `select attempt from ingestion.running where kind = 'pdf' or until < now()`);
+  await reportRunning(pool, one, [messageId], [{ message: { ...message, attempt: 1 }, elapsed: 0 }]);
+  await pool.query(`update ingestion.running set until = 'infinity' where kind = 'pdf'`);
+  await reportRunning(pool, other, [messageId], [{ message, elapsed: 0 }]);
+  await reportRunning(pool, other, [], []);
+  expect(await read()).toEqual([{ attempt: 1 }]);
+  await reportRunning(pool, one, [], []);
+  expect(await read()).toEqual([]);
+});
