@@ -96,8 +96,9 @@ for (const { title, broker, transport } of groundsHere()) {
     const [one, other] = stage.consumers;
     await one.freeze(() =>
       other.freeze(async () => {
+        const now = new Date();
         await sendIn(stage.pools.destination, tick, {});
-        await eventually(() => expect(standstills.hasSeen('tick')).toBe(true));
+        await eventually(() => expect(standstills.hasSeen('tick', now)).toBe(true));
       }),
     );
     standstills.expectReported();

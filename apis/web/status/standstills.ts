@@ -76,10 +76,10 @@ function inLane(lane: DueWork['lanes'][number], reads: WorkReads, lanes: Lanes):
   const isRunning = lane.hasLeases || kinds.some((kind) => kind.isRunning) || (reads.hasClaims && inFlight > 0);
   const due = kinds.filter(({ firstDue }) => firstDue !== null);
   if (!isRunning && (lane.isRunnable || due.length + ready + unacknowledged + inFlight > 0)) {
-    // Duplicates and messages for later move without an attempt.
+    // Duplicates and messages for later move without an attempt. So do wake-ups, which prove nothing about the scheduler's messages.
     const oldest = Math.min(...activity.map(({ oldestAt }) => oldestAt?.getTime() ?? Infinity));
-    const progress = [lastAttempt, lane.firstPending, oldest, due.length > 0 || acknowledged];
-    found.push(sighting('lane', name, progress, { queued: ready, allowed }));
+    const progress = [lastAttempt, lane.firstPending, oldest, due.length > 0 || lane.isRunnable || acknowledged];
+    found.push(sighting('lane', name, progress, { queued: lane.isRunnable ? 0 : ready, allowed }));
   }
   // A message can be left behind while its lane works on others. Its ticket is not just queued if the queue is empty.
   if (ready === 0 && due.length > 0)

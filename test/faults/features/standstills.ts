@@ -1,8 +1,9 @@
-/** Holds one rule throughout a run: if due work stands still for 60 seconds, `status` is not ok. */
+/** Holds one rule throughout a run: if due work stands still for 60 seconds, `status` is not ok. Pauses and outages restart that time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
+import type { Lane } from '../../../cli/desk/lanes.ts';
 
 const LIMIT = 60_000;
 const INTERVAL = 2_000;
@@ -29,7 +30,7 @@ function isAlive(pid: number): boolean {
 export function watchStandstills({ pools, desk, reports }: Stage) {
   let seen = new Map<string, { progress: string; since: number }>();
   /** The lanes that have stood still, with the problems that were listed at each check. */
-  const standstills: { lane: string; codes: string[] }[] = [];
+  const standstills: { lane: string; codes: string[]; since: Date; sightings: object[] }[] = [];
 
   /** Resolves with the unplanned problems of the system, and those of some or all kinds. */
   async function readProblems(kinds?: string[]): Promise<string[]> {
@@ -40,10 +41,12 @@ export function watchStandstills({ pools, desk, reports }: Stage) {
   }
 
   async function check(): Promise<void> {
-    const { rows } = await pools.destination.query<{ lane: string; kinds: string[]; progress: string }>(DUE);
     const before = seen;
     seen = new Map();
+    const { rows } = await pools.destination.query<{ lane: string; kinds: string[]; progress: string }>(DUE);
+    const { lanes } = await desk<{ lanes: Lane[] }>('GET', '/v0/lanes');
     for (const { lane, kinds, progress } of rows) {
+      if (lanes.some(({ name, paused_at, ready }) => name === lane && (paused_at !== null || ready === null))) continue;
       const known = before.get(lane);
       const since = known?.progress === progress ? known.since : Date.now();
       seen.set(lane, { progress, since });
@@ -51,13 +54,15 @@ export function watchStandstills({ pools, desk, reports }: Stage) {
       const isWorking = readRuns(reports).some(
         (run) => run.lane === lane && (run.end === undefined ? isAlive(run.pid) : run.end > Date.now() - LIMIT),
       );
-      if (!isWorking) standstills.push({ lane, codes: await readProblems(kinds) });
+      if (isWorking) continue;
+      const { rows: sightings } = await pools.destination.query<object>('table ingestion.waiting_work');
+      standstills.push({ lane, codes: await readProblems(kinds), since: new Date(since), sightings });
     }
   }
 
   const stop = new AbortController();
   const watching = (async () => {
-    // If the destination or the web process is down, status is not ok either.
+    // While a server or the web process is down, status is not ok either, but nobody can begin to time a standstill.
     while (!stop.signal.aborted) await Promise.all([check().catch(() => undefined), sleep(INTERVAL)]);
   })();
   onTestFinished(() => {
@@ -67,7 +72,7 @@ export function watchStandstills({ pools, desk, reports }: Stage) {
 
   return {
     readProblems,
-    hasSeen: (lane: string): boolean => standstills.some((one) => one.lane === lane),
+    hasSeen: (lane: string, after: Date): boolean => standstills.some((one) => one.lane === lane && one.since >= after),
     expectReported: () =>
       expect(
         standstills.filter(({ codes }) => codes.length === 0),

@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import type { Lanes } from '../../../messages/lanes.ts';
+import { sightingsOf } from './standstills.ts';
+
+const lanes = { namesIn: () => [], unknownAmong: () => [], all: new Map() } as unknown as Lanes;
+
+function sightingsAfter(acknowledged: number, isRunnable: boolean) {
+  const lane = { name: 'mail', kinds: [], mustWait: false, hasLeases: false, isRunnable, firstPending: null };
+  const queues = new Map([['lane_mail', { ready: 9 - acknowledged, consumers: 1, unacknowledged: 0, acknowledged }]]);
+  return sightingsOf(
+    { lanes: [lane], queues, kinds: [], activity: [], operations: [], hasClaims: false, prefix: '' },
+    lanes,
+  );
+}
+
+test('acknowledged deliveries count as movement, but not while messages stand still in the scheduler', () => {
+  expect(sightingsAfter(2, false)).not.toEqual(sightingsAfter(1, false));
+  expect(sightingsAfter(2, true)).toEqual(sightingsAfter(1, true));
+  expect(sightingsAfter(2, true)).toMatchObject([{ place: 'lane', name: 'mail' }]);
+});
