@@ -170,7 +170,7 @@ const ENVELOPE = {
 };
 
 // Use a single signature, because overloads produce confusing compiler errors.
-/** Defines a message kind. The handler's result is passed to `store` or `storeMany`, or written to `table`. Otherwise, it is ignored. */
+/** Defines a message kind. The handler's result is passed to `store` or `storeMany`, or written to `table`. With `keep.result`, it is also kept. */
 export function defineKind<
   Schema extends DataSchema = StandardSchemaV1,
   const Column extends string = never,

@@ -228,6 +228,10 @@ export interface KeepOptions {
   stored?: string | undefined;
   /** For discarded and canceled messages. */
   discarded?: string | undefined;
+  /** For the data of messages that have succeeded. By default, or with `false`, it is not kept. */
+  data?: string | false | undefined;
+  /** For what their handlers have returned, as JSON of up to 256 KiB. By default, or with `false`, it is not kept. */
+  result?: string | false | undefined;
 }
 
 export interface ProjectKeepOptions extends KeepOptions {

@@ -157,9 +157,25 @@ export interface FollowUp {
 /** The message's state after an attempt, plus any follow-ups. A failed attempt only has those of `storeDead`. */
 export type Outcome = NextState & { followUps?: readonly FollowUp[] };
 
+/** @internal A result as `keep.result` stores it. It has neither field if the handler has returned nothing. */
+export interface KeptResult {
+  json?: string;
+  notKept?: 'too_large' | 'unwritable';
+}
+
 type NextState =
   /** `row` is empty unless the kind has a table. `result` is passed to the kind's `store`. */
-  | { state: 'stored'; kind: AnyKind; row: Row; result?: unknown; error?: undefined }
+  | {
+      state: 'stored';
+      kind: AnyKind;
+      row: Row;
+      result?: unknown;
+      error?: undefined;
+      /** @internal */
+      keepsData?: true;
+      /** @internal */
+      keptResult?: KeptResult;
+    }
   /** The source row's deletion was applied. */
   | { state: 'deleted'; kind: AnyKind; deletion: Deletion; error?: undefined }
   /** The next attempt is due after `delay` ms. If there is no error, a step has finished or been postponed, as recorded in `progress`. */

@@ -3,7 +3,7 @@ import { ConfigurationError, isDuration, parseDuration, readConfiguration } from
 import { faultOfOptions } from '../runtime/options.ts';
 import { consumerSettings, webSettings } from '../runtime/settings.ts';
 import { fieldsOf } from './body.ts';
-import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './message-kind.ts';
+import type { AnyKind, Kinds, ProjectKeepOptions } from './message-kind.ts';
 import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';
@@ -11,19 +11,30 @@ const FOREVER = 'forever';
 const LONGEST = '3650d';
 const KIND_FIELDS = ['stored', 'discarded'] as const;
 const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;
+const CONTENTS = ['data', 'result'] as const;
 
 /** How long finished messages are kept, in milliseconds. `Infinity` means forever. */
-export type Retention = Record<keyof KeepOptions, number>;
+export type Retention = Record<(typeof KIND_FIELDS)[number], number>;
 
-const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: keyof ProjectKeepOptions) =>
+const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: (typeof PROJECT_FIELDS)[number]) =>
   keep === FOREVER ? FOREVER : keep?.[field];
 
 const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity : parseDuration(text));
 
 /** Returns the kind's retention, or the project default if no kind is given. */
 export function retentionOf({ keep }: Kinds, kind?: AnyKind): Retention {
-  const of = (field: keyof KeepOptions) => millisecondsOf(textOf(kind?.keep, field) ?? textOf(keep, field));
+  const of = (field: keyof Retention) => millisecondsOf(textOf(kind?.keep, field) ?? textOf(keep, field));
   return { stored: of('stored'), discarded: of('discarded') };
+}
+
+/** How long a kind keeps the data and the result of a success, in milliseconds. 0 means not at all. */
+export function keptTimesOf(kinds: Kinds, kind: AnyKind): Record<(typeof CONTENTS)[number], number> {
+  const inherited = kind.sink === 'copy' ? undefined : kinds.keep;
+  const of = (field: string) => {
+    const text = fieldsOf(kind.keep)[field] ?? fieldsOf(inherited)[field];
+    return typeof text === 'string' ? Math.min(millisecondsOf(text), retentionOf(kinds, kind).stored) : 0;
+  };
+  return { data: of('data'), result: of('result') };
 }
 
 /** How long operations and the audit log are kept, in milliseconds. */
@@ -63,22 +74,31 @@ export const faultsOfKeep = (ofProject: unknown, kinds: readonly unknown[]): str
   ...faultsOfFields(ofProject, PROJECT_FIELDS),
   ...kinds
     .map(fieldsOf)
-    .flatMap(({ name, keep }) => faultsOfFields(keep, KIND_FIELDS).map((fault) => `kind "${String(name)}": ${fault}`)),
+    .flatMap(({ name, keep }) =>
+      faultsOfFields(keep, KIND_FIELDS, ofProject).map((fault) => `kind "${String(name)}": ${fault}`),
+    ),
 ];
 
-function faultsOfFields(keep: unknown, fields: readonly string[]): string[] {
+const isTime = (text: unknown): text is string =>
+  text === FOREVER || (typeof text === 'string' && isDuration(text) && parseDuration(text) >= 1_000);
+
+function faultsOfFields(keep: unknown, fields: readonly string[], ofProject?: unknown): string[] {
   if (keep === FOREVER) return [];
   if (typeof keep === 'string')
     return [`keep must be '${FOREVER}', or an object such as { stored: '30d', discarded: '90d' }`];
   if ('dead' in fieldsOf(keep))
     return ['keep.dead is not an option, because dead letters stay until they are redriven or discarded. Remove it'];
-  const fault = faultOfOptions('keep', keep, fields);
+  const fault = faultOfOptions('keep', keep, [...fields, ...CONTENTS]);
   if (fault !== undefined) return [fault];
+  const stored = fieldsOf(keep).stored ?? fieldsOf(ofProject).stored;
   return Object.entries(fieldsOf(keep)).flatMap(([field, text]) => {
-    if (text === undefined || text === FOREVER) return [];
-    if (typeof text !== 'string' || !isDuration(text) || parseDuration(text) < 1_000)
-      return `keep.${field} must be '${FOREVER}', or a duration of at least 1s, such as '30d'`;
-    return millisecondsOf(text) > parseDuration(LONGEST)
+    const isContent = !fields.includes(field);
+    if (text === undefined || (isContent && text === false)) return [];
+    if (!isTime(text))
+      return `keep.${field} must be ${isContent ? 'false, ' : ''}'${FOREVER}', or a duration of at least 1s, such as '30d'`;
+    if (isContent && isTime(stored) && millisecondsOf(text) > millisecondsOf(stored))
+      return `keep.${field} is ${text}, but keep.stored deletes the whole message after ${stored}. Shorten keep.${field}, or raise keep.stored`;
+    return text !== FOREVER && millisecondsOf(text) > parseDuration(LONGEST)
       ? `keep.${field} must be at most '${LONGEST}', or else '${FOREVER}'`
       : [];
   });

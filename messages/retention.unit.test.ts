@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type ConfigDefinition, copyOf, defineConfig, defineKind, Type } from '../index.ts';
 import { github } from '../plugins/webhooks/index.ts';
-import { auditRetentionOf, checkRetention, expirationOf, hasRetention, retentionOf } from './retention.ts';
+import { auditRetentionOf, checkRetention, keptTimesOf, expirationOf, hasRetention, retentionOf } from './retention.ts';
 import { learnKind } from './table-patterns.ts';
 
 const DAY = 86_400_000;
@@ -41,6 +41,8 @@ test('the tables that a pattern matches get its retention', () => {
 test.each([
   ['30d', "keep must be 'forever', or an object"],
   [{ store: '30d' }, 'keep.store is not an option. Did you mean stored?'],
+  [{ data: true }, "keep.data must be false, 'forever', or a duration"],
+  [{ stored: '1d', result: 'forever' }, 'keep.result is forever, but keep.stored deletes the whole message after 1d'],
   [{ dead: '30d' }, 'dead letters stay'],
   [{ stored: 30 }, "keep.stored must be 'forever', or a duration of at least 1s"],
   [{ stored: '0d' }, "keep.stored must be 'forever', or a duration of at least 1s"],
@@ -61,4 +63,14 @@ test('a retention is refused if it is too short to recognize duplicates', () => 
   expect(() => checkRetention(brief, {}, 'consumer')).toThrow(
     'kind "push": keep.discarded is 1m, but an attempt can take 90s',
   );
+});
+
+test('data and results are only kept on request, and never longer than their message', () => {
+  const timesOf = (ofProject: unknown, keep?: unknown) =>
+    keptTimesOf(kindsWith(ofProject, kindOf('a', {})), kindOf('b', { keep }));
+  const week = { data: '7d', result: '7d' };
+  expect(timesOf('forever', 'forever')).toEqual({ data: 0, result: 0 });
+  expect(timesOf(week, { data: false })).toEqual({ data: 0, result: 7 * DAY });
+  expect(timesOf(week, { stored: '1d' })).toEqual({ data: DAY, result: DAY });
+  expect(keptTimesOf(kindsWith(week, kindOf('a', {})), copyOf()('carts'))).toEqual({ data: 0, result: 0 });
 });

@@ -10,7 +10,7 @@ export function rememberingLast<Argument extends string | number | object, Resul
 }
 
 /** Memoizes a function. The cache is unbounded, so use this only for a small set of arguments, such as within one batch. */
-export function rememberingAll<Argument extends string | number, Result extends string | boolean | object>(
+export function rememberingAll<Argument extends string | number | object, Result extends string | boolean | object>(
   convert: (argument: Argument) => Result,
 ): (argument: Argument) => Result {
   const results = new Map<Argument, Result>();

@@ -16,11 +16,13 @@ import { timeoutOf } from '../../messages/job-options.ts';
 import { type Log, MessageLog } from '../../messages/log.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import type { Attempt, Content, Deletion, Message, Outcome } from '../../messages/message.ts';
+import { keptResultOf } from '../../messages/result.ts';
+import { keptTimesOf } from '../../messages/retention.ts';
 import type { Send } from '../../messages/send.ts';
 import { NO_SERVICES, type Services } from '../../messages/services.ts';
 import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../../messages/steps.ts';
 import { follow } from '../../runtime/abort.ts';
-import { rememberingLast } from '../../runtime/remembering.ts';
+import { rememberingAll, rememberingLast } from '../../runtime/remembering.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
 import type { Needs } from '../context.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
@@ -71,6 +73,7 @@ export function createHandlers(options: HandlerOptions) {
     return join();
   };
   const warnOfNumbers = createNumberWarnings(logger);
+  const keptBy = rememberingAll((kind: AnyKind) => keptTimesOf(kinds, kind));
   let turns = 0;
 
   const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
@@ -79,6 +82,11 @@ export function createHandlers(options: HandlerOptions) {
       refuseError(value, 'onDelete');
       outcome = { state: 'deleted', kind, deletion };
     } else outcome = isStepDone(value) ? progressed(message, value) : ALL_SINKS.of(kind).accept(kind, value);
+    if (outcome.state === 'stored') {
+      const { data, result } = keptBy(kind);
+      if (data > 0) outcome.keepsData = true;
+      if (result > 0) outcome.keptResult = keptResultOf(value, kind.hide, maskOfMessage(message, kinds));
+    }
     if (sent) outcome = withFollowUps(outcome, sent.followUps);
     return attemptOf(message, outcome, performance.now() - startedAt, turn);
   };
@@ -145,6 +153,10 @@ export function createHandlers(options: HandlerOptions) {
       // Check for long numbers only once per message, because the handler may mutate the data before later steps run.
       content.withLongNumbers = undefined;
     }
+    // The handler may change its data, from which masks and the bodies of lists are built on first use.
+    const kept = keptBy(kind);
+    if (kept.result > 0) content.mask?.('');
+    if (kept.data > 0 && message.state === 'new') message.body = constant(message.body());
     const deletion = 'deletion' in content ? content.deletion : undefined;
     if (deletion && !kind.onDelete) return attemptOf(message, { state: 'deleted', kind, deletion });
     const joinOwn = ownTimeout && createDeadlines(ownTimeout, lost ? [cutOff, lost] : [cutOff]);
@@ -272,6 +284,7 @@ const LAZY_SIGNAL: PropertyDescriptor & ThisType<{ [SIGNAL]: () => AbortSignal }
 const withSignal = (context: Omit<JobContext, 'signal'> & { [SIGNAL]: () => AbortSignal }) =>
   Object.defineProperty(context, 'signal', LAZY_SIGNAL) as typeof context & JobContext;
 
+const constant = (body: Buffer | undefined) => () => body;
 const ignoreProgress = () => undefined;
 
 /** An invalid fraction, such as that of 0 / 0, is only logged, because it must not cost hours of work. */

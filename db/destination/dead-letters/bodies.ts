@@ -1,3 +1,5 @@
+import { setImmediate } from 'node:timers/promises';
+import { MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 interface LetterBody {
@@ -23,3 +25,18 @@ export const readLetterBodies = (
       where coalesce(before, 0) < $3 order by place`,
     [messageIds, bytes.each, bytes.all],
   );
+
+/** Yields each message with its body. Reads a few megabytes at a time, and lets other work run while the caller parses them. */
+export async function* withBodies<Some extends { messageId: string }>(
+  pool: Pool,
+  messages: readonly Some[],
+): AsyncGenerator<[Some, Buffer | undefined]> {
+  let bodies: LetterBody[] = [];
+  for (const [n, message] of messages.entries()) {
+    if (bodies.length === 0) {
+      const ids = messages.slice(n, n + 500).map(({ messageId }) => messageId);
+      bodies = await readLetterBodies(pool, ids, { each: MAX_KEPT_BYTES, all: 4 * 1024 * 1024 });
+    } else await setImmediate();
+    yield [message, bodies.shift()?.body ?? undefined];
+  }
+}

@@ -50,6 +50,10 @@ export interface Erasure {
  */
 export const LATE_ATTEMPT_WINDOW = '30 minutes';
 
+/** A crashed consumer leaves the titles of its handlers behind. A locked row has a live consumer, which removes it. */
+const WITHOUT_RUNNING = `delete from ingestion.running where message_id = any (array(
+  select message_id from ingestion.running where message_id = any ($1::uuid[]) for update skip locked))`;
+
 /** Sentinel meaning "all cycles", used for messages that have no row. */
 const LAST_CYCLE = 2 ** 31 - 1;
 
@@ -93,6 +97,7 @@ export const eraseMessages = (
     );
     await askToClean(client, request, messages, unknown);
     await client.query(`with ${WITHOUT_HISTORY} select`, [[...known]]);
+    await client.query(WITHOUT_RUNNING, [[...erased, ...unknown]]);
     await eraseDifferences(client, erased);
     const keepsKeys = erased.length < messages.length;
     await change(client, erase(by.actor, keepsKeys), erasable, { also: WITHOUT_BODIES, values: [erased] });

@@ -21,6 +21,7 @@ const MAY_HAVE_CONTENT = `
   m.erased_cycle is distinct from m.cycle and (
     num_nonnulls(m.title, m.owner, m.row_key) > 0 or m.cycle > 0 or m.attempt > 1
     or exists (select from ingestion.message_bodies where message_id = m.message_id)
+    or exists (select from ingestion.results where message_id = m.message_id)
     or exists (select from ingestion.follow_ups where parent_id = m.message_id))`;
 
 /** Finds messages that may belong to a group without being stored under it: those with no group, and those whose body contains the group's key. */

@@ -76,7 +76,7 @@ export async function readOrigin(pool: Pool, messageId: string): Promise<unknown
 
 const BODIES_AT_ONCE = 5_000;
 
-/** Deletes the bodies of messages stored more than `after` ms ago, except bodies kept for a rerun or resend. */
+/** Deletes the bodies of messages stored more than `after` ms ago, except bodies kept for a rerun, a resend or `keep.data`. */
 export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
   for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
     const found: { rows: { last: string; looked: number }[] } = await pool.query({
@@ -84,8 +84,12 @@ export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal)
       text: `
         with page as materialized (
           select message_id from ingestion.message_bodies where message_id > $1 order by message_id limit ${BODIES_AT_ONCE}
+        ), unkept as materialized (
+          -- Comparing two ranges of primary keys skips kept data without a lookup for each body.
+          table page except select message_id from ingestion.kept_data
+           where message_id > $1 and message_id <= (select message_id from page order by message_id desc limit 1)
         ), gone as (
-          delete from ingestion.message_bodies b using page p join ingestion.messages m using (message_id)
+          delete from ingestion.message_bodies b using unkept p join ingestion.messages m using (message_id)
            where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
              and b.kept_cycle is distinct from m.cycle and (b.kept_until > now()) is not true
         )

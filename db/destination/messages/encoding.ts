@@ -68,5 +68,8 @@ export const escapeAttempt: Escape<Attempt> = (attempt, withNames) => {
   const outcome = { ...attempt.outcome };
   if (outcome.error) outcome.error = escapeFailure(outcome.error);
   if (outcome.state === 'dead') outcome.title &&= escapeUnicode(outcome.title);
+  // An escape in JSON would make `result ->> 'name'` fail in users' queries.
+  if (outcome.state === 'stored' && /\P{ASCII}/u.test(outcome.keptResult?.json ?? ''))
+    outcome.keptResult = { notKept: 'unwritable' };
   return { ...attempt, message: escapeMessage(attempt.message, withNames), outcome };
 };

@@ -11,6 +11,7 @@ import { byMessageId, copied, ID, REVISED, setList } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
+import { keepContents } from './kept.ts';
 import { keepForRepeats } from './repeats.ts';
 import type { PlanOptions } from '../sinks/sink.ts';
 import { noteSuccessors } from './stale-rows.ts';
@@ -89,6 +90,7 @@ async function write(
   if (newer.length > 0) await followWithBodies(client, settled.filter(isNewer));
   await keepProgress(client, settled);
   await keepForRepeats(client, settled);
+  await keepContents(client, settled);
   await noteSuccessors(client, settled);
   if (settled === attempts) await plan.write(client, counts);
   else {

@@ -5,9 +5,23 @@ create table ingestion.results (
   cycle integer not null,
   result json,
   -- Why there is no result: 'too_large' or 'unwritable'.
-  not_kept text
+  not_kept text,
+  kind text not null,
+  -- A hash of the `hide` that was applied, by which consumers find the results that a changed one has not reached.
+  hidden integer not null default 0,
+  stored_at timestamptz not null default now()
 );
+create index results_by_age on ingestion.results (kind, hidden, stored_at);
 call ingestion.copy_grants('ingestion.results');
+
+-- The stored messages whose bodies stay in `message_bodies`, for kinds with `keep.data`.
+create table ingestion.kept_data (
+  message_id uuid primary key,
+  kind text not null,
+  stored_at timestamptz not null default now()
+);
+create index kept_data_by_age on ingestion.kept_data (kind, stored_at);
+call ingestion.copy_grants('ingestion.kept_data');
 
 -- The handlers that have been running for a moment. A first attempt from the broker has no other row. The table is logged, so that
 -- view `jobs` also works on a standby.

@@ -39,3 +39,58 @@ begin
         coalesce(kinds, array(select kind from ingestion.totals union select kind from ingestion.totals_changes)), phases;
 end
 $$;
+
+create or replace function ingestion.count_messages() returns trigger language plpgsql as $$
+declare
+  filtered constant uuid := 'ffffffff-ffff-ffff-ffff-ffffffffffff';
+  of_kind text;
+  outdated uuid[];
+begin
+  if tg_op = 'INSERT' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, count(*)
+      from new_rows group by 1, 2, 3, 4, 5, 6, 7;
+    return null;
+  elsif tg_op = 'DELETE' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, -count(*)
+      from old_rows group by 1, 2, 3, 4, 5, 6, 7;
+    -- A source may publish a deleted message again, with another body.
+    delete from ingestion.message_bodies b using old_rows o where b.message_id = o.message_id;
+  else
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, sum(n)
+      from (select *, 1 as n from new_rows union all select *, -1 from old_rows) changes
+     group by 1, 2, 3, 4, 5, 6, 7 having sum(n) <> 0;
+  end if;
+
+  for of_kind in select distinct kind from old_rows where state = 'stored' loop
+    continue when (select max(hidden) from ingestion.results where kind = of_kind) is null
+              and (select max(stored_at) from ingestion.kept_data where kind = of_kind) is null;
+    if tg_op = 'DELETE' then
+      outdated := array(select message_id from old_rows);
+    else
+      outdated := array(select message_id from (
+        select message_id, cycle from old_rows where state = 'stored'
+        except select message_id, cycle from new_rows where state = 'stored' and erased_cycle is distinct from cycle) o);
+      -- An unchanged source row takes the new name of its kind.
+      with renamed as (select message_id, kind from new_rows except select message_id, kind from old_rows),
+           results as (update ingestion.results r set kind = n.kind from renamed n where r.message_id = n.message_id)
+      update ingestion.kept_data d set kind = n.kind from renamed n where d.message_id = n.message_id;
+    end if;
+    delete from ingestion.results where message_id = any (outdated);
+    delete from ingestion.kept_data where message_id = any (outdated);
+    exit;
+  end loop;
+  return null;
+end
+$$;

@@ -1,0 +1,36 @@
+import { expireKept, maskResults, readKeptSets } from '../../db/destination/messages/kept.ts';
+import { type Pool, withClient } from '../../db/pool.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
+import { hashOfHide } from '../../messages/result.ts';
+import { keptTimesOf } from '../../messages/retention.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import { learnTables } from '../../tables/schema/descriptions.ts';
+
+/** In milliseconds. A config that keeps nothing only has to clean up after an earlier one. */
+const INTERVALS = { shortest: 1_000, longest: 60_000, unused: 600_000 };
+
+/** Applies the current `keep` and `hide` to the kept data and results of the kinds that this consumer knows. */
+export function keptTask(pool: Pool, kinds: Kinds): Task {
+  const times = [...kinds.values()].flatMap((kind) => Object.values(keptTimesOf(kinds, kind)));
+  const intervals = times.map((time) => (time === 0 ? INTERVALS.unused : Math.min(time / 10, INTERVALS.longest)));
+  return {
+    name: 'kept data and results',
+    interval: Math.max(INTERVALS.shortest, Math.min(INTERVALS.unused, ...intervals)),
+    warning: 'deleting expired data and results failed and will be repeated',
+    async runOnce() {
+      const began = performance.now();
+      const sets = await readKeptSets(pool);
+      if (sets.some(({ kind }) => !kinds.get(kind))) await withClient(pool, (client) => learnTables(client, kinds));
+      let hasMore = false;
+      for (const set of sets) {
+        const kind = kinds.get(set.kind);
+        if (!kind) continue;
+        const age = keptTimesOf(kinds, kind)[set.part];
+        if (age < Infinity && (await expireKept(pool, set, age))) hasMore = true;
+        if (set.part === 'result' && kind.hide && set.hidden !== hashOfHide(kind.hide))
+          hasMore = (await maskResults(pool, set, kind.hide)) || hasMore;
+      }
+      return hasMore ? { nextIn: performance.now() - began } : undefined;
+    },
+  };
+}
