@@ -46,6 +46,11 @@ export {
 export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
 export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
 export type { SendInOptions } from './db/destination/send-in.ts';
+export { cancelIn, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
+export type { CancelInResult } from './db/destination/cancel-in.ts';
+export type { FindMessagesOptions, MessagesPage } from './db/destination/outcomes/read.ts';
+export type { JobState } from './messages/job-state.ts';
+export type { ResultOfKind, MessageOutcome, MessageRef } from './messages/outcome.ts';
 export type { SqlClient } from './db/foreign-client.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
 export type { Webhook } from './plugins/webhooks/hook.ts';

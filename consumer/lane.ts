@@ -25,6 +25,7 @@ import { openStores } from './pipeline/stores.ts';
 import { createTraces } from './pipeline/traces.ts';
 import { createAccept, isForScheduler } from './scheduler/accept.ts';
 import { replaceCanceledMessages } from './scheduler/canceled.ts';
+import { countCanceledAttempts } from './scheduler/canceled-attempts.ts';
 import { createJobs, type JobsContext } from './scheduler/jobs.ts';
 import { createLeaseKeeper } from './scheduler/keeper.ts';
 import { holdGroups, type Leases } from './scheduler/leases.ts';
@@ -94,6 +95,7 @@ export function assembleAttempts(
       readLargeBodies(context),
       countCrashesOfLongJobs(context, leases),
       replaceCanceledMessages(context),
+      countCanceledAttempts(context),
       holdGroups(leases),
       repeatAfterLateAttempts(context),
       passOnOtherKinds(context, otherKinds),

@@ -19,45 +19,60 @@ type Method = keyof Methods | 'transactionProvider' | 'afterCommit' | 'getTransa
 export type SqlClient =
   { [Name in Method]: Record<Name, (...given: never[]) => unknown> }[Method] | { _: { session: object } };
 
-export const UNKNOWN_CLIENT =
-  'sendIn: client, the first argument, must be a client or transaction of pg, Postgres.js, Drizzle, Kysely, Prisma, TypeORM, Knex or Sequelize, ' +
-  'or an EntityManager of MikroORM. For another library, pass { query: (text, values) => rows }. The text has the placeholders $1, $2 and so on';
+export const unknownClient = (caller: string): TypeError =>
+  new TypeError(
+    `${caller}: client, the first argument, must be a client or transaction of pg, Postgres.js, Drizzle, Kysely, Prisma, TypeORM, Knex or Sequelize, ` +
+      'or an EntityManager of MikroORM. For another library, pass { query: (text, values) => rows }. The text has the placeholders $1, $2 and so on',
+  );
 
-const ENDED = 'sendIn: the transaction has already ended, so nothing was sent. Await sendIn inside a transaction';
+const ended = (caller: string) =>
+  new Error(
+    `${caller}: the transaction has already ended, so the call had no effect. Await ${caller} inside the transaction`,
+  );
+
+/** SQL that turns a parameter with a JSON array of strings into a `text[]`, or into null if it is empty. */
+export const textsIn = (placeholder: string): string =>
+  `(select array_agg(value) from json_array_elements_text(${placeholder}::text::json))`;
 
 /** Resolves with the first value of the result. `text` must use each placeholder once, in order, and must not contain a question mark. */
-export type QueryValue = (text: string, values: string[]) => Promise<unknown>;
-type Run = (text: string, values: string[]) => PromiseLike<unknown>;
+export interface QueryValue {
+  (text: string, values: string[]): Promise<unknown>;
+  /** Identifies the pool or transaction. It differs from the client if that has an ambient transaction. */
+  scope: object;
+}
+type Run = ((text: string, values: string[]) => PromiseLike<unknown>) & { scope?: object };
 
 /** Binds statements to the client's current transaction. If we looked it up for each one, a statement after a rollback would autocommit. */
-export function bindClient(client: SqlClient): QueryValue {
-  const run = runnerOf(client);
-  return async (text, values) => {
+export function bindClient(client: SqlClient, caller: string): QueryValue {
+  const run = runnerOf(client, caller);
+  const query = async (text: string, values: string[]) => {
     const result = await run(text, values);
     // Ignore the name of the column, which a plugin of the library may change.
     return Object.values(fieldsOf(fieldsOf(fieldsOf(result).rows ?? result)[0]))[0];
   };
+  return Object.assign(query, { scope: run.scope ?? client });
 }
 
-function runnerOf(given: unknown): Run {
+function runnerOf(given: unknown, caller: string): Run {
   const has = (name: Method | 'getDialect') => typeof (given as Record<string, unknown> | null)?.[name] === 'function';
   const client = given as Methods;
   if (has('$queryRawUnsafe')) return (text, values) => client.$queryRawUnsafe(text, ...values);
   if (has('executeQuery'))
     return (sql, parameters) => {
       const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
-      return client.executeQuery({ sql, parameters, query, queryId: { queryId: 'sendIn' } });
+      return client.executeQuery({ sql, parameters, query, queryId: { queryId: caller } });
     };
-  if (has('query') && has('getDialect')) return onSequelize(given as Sequelize);
+  if (has('query') && has('getDialect')) return onSequelize(given as Sequelize, caller);
   if (has('query')) return (text, values) => client.query(text, values);
   if (has('unsafe')) return (text, values) => client.unsafe(text, values);
-  if (has('transactionProvider')) return onKnex(given as Knex);
-  if (has('getTransactionContext')) return onMikroOrm(given as EntityManager);
+  if (has('transactionProvider')) return onKnex(given as Knex, caller);
+  if (has('getTransactionContext')) return onMikroOrm(given as EntityManager, caller);
   const { sequelize, _: drizzle } = fieldsOf(given);
-  if (has('afterCommit') && sequelize) return onSequelize(sequelize as Sequelize, given as SequelizeTransaction);
+  if (has('afterCommit') && sequelize)
+    return onSequelize(sequelize as Sequelize, caller, given as SequelizeTransaction);
   // Drizzle keeps the connection of a transaction in its session.
-  if (drizzle) return runnerOf(fieldsOf(fieldsOf(drizzle).session).client);
-  throw new TypeError(UNKNOWN_CLIENT);
+  if (drizzle) return runnerOf(fieldsOf(fieldsOf(drizzle).session).client, caller);
+  throw unknownClient(caller);
 }
 
 const withQuestionMarks = (text: string): string => text.replaceAll(/\$\d/g, '?');
@@ -72,11 +87,11 @@ interface Knex {
 }
 
 /** Avoids `raw`, whose result the application's `postProcessResponse` may turn into anything. */
-function onKnex(knex: Knex): Run {
+function onKnex(knex: Knex, caller: string): Run {
   return async (text, bindings) => {
     const connection = await knex.client.acquireConnection();
     try {
-      if (knex.isCompleted?.()) throw new Error(ENDED);
+      if (knex.isCompleted?.()) throw ended(caller);
       return (await knex.client.query(connection, { method: 'raw', sql: withQuestionMarks(text), bindings })).response;
     } finally {
       await knex.client.releaseConnection(connection);
@@ -98,14 +113,19 @@ interface SequelizeTransaction {
 /** Overrides the application's defaults, which could reshape the rows, choose a replica, or prepend a statement. */
 const SEQUELIZE_OPTIONS = { type: 'SELECT', plain: false, useMaster: true, supportsSearchPath: false };
 
-function onSequelize(sequelize: Sequelize, given = sequelize.constructor._cls?.get('transaction')): Run {
-  return (text, bind) => {
+function onSequelize(
+  sequelize: Sequelize,
+  caller: string,
+  given = sequelize.constructor._cls?.get('transaction'),
+): Run {
+  const run: Run = (text, bind) => {
     // Sequelize does not notice if the transaction around a savepoint has ended, so it gets the outermost one.
     let transaction = given;
     while (transaction?.parent && !transaction.finished) transaction = transaction.parent;
-    if (transaction === null || transaction?.finished) throw new Error(ENDED);
-    return sequelize.query(text, { ...SEQUELIZE_OPTIONS, bind, transaction });
+    if (transaction === null || transaction?.finished) throw ended(caller);
+    return sequelize.query(text, { ...SEQUELIZE_OPTIONS, bind, transaction: transaction ?? null });
   };
+  return Object.assign(run, { scope: given ?? sequelize });
 }
 
 interface EntityManager {
@@ -117,15 +137,17 @@ interface EntityManager {
   };
 }
 
-function onMikroOrm(manager: EntityManager): Run {
+function onMikroOrm(manager: EntityManager, caller: string): Run {
   const transaction = manager.getTransactionContext();
   // A fork ignores the surrounding `transactional`, even its own, unless it has `useContext`.
   if (!transaction && manager.fork({ useContext: true }).getTransactionContext())
     throw new TypeError(
-      'sendIn: this EntityManager is not part of the surrounding transaction. Pass the one that transactional gives to its callback',
+      `${caller}: this EntityManager is not part of the surrounding transaction. Pass the one that transactional gives to its callback`,
     );
-  return (text, values) => {
-    if (transaction?.isCompleted?.() || transaction?.isCommitted || transaction?.isRolledBack) throw new Error(ENDED);
-    return manager.getConnection('write').execute(withQuestionMarks(text), values, 'all', transaction);
+  const connection = manager.getConnection('write');
+  const run: Run = (text, values) => {
+    if (transaction?.isCompleted?.() || transaction?.isCommitted || transaction?.isRolledBack) throw ended(caller);
+    return connection.execute(withQuestionMarks(text), values, 'all', transaction);
   };
+  return Object.assign(run, { scope: transaction ?? connection });
 }

@@ -31,6 +31,7 @@ import {
 } from './message-kind.ts';
 import type { When } from './later.ts';
 import { roundFractions } from './numbers.ts';
+import type { ResultOfSteps, Returning } from './outcome.ts';
 import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
@@ -79,6 +80,7 @@ export interface KindDefinition<
   Result,
   StepName extends string,
   Results = unknown,
+  Steps = unknown,
 > extends Pick<KindOptions, Passed> {
   name: string;
   /**
@@ -126,7 +128,7 @@ export interface KindDefinition<
     >;
   };
   /** An alternative to `handle` that runs several steps in declaration order. The last step returns the result. */
-  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, JobContext>>>;
+  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, JobContext>>> & Steps;
   /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
   store?: Store<ResultOf<Result, Results>>;
   /** A faster alternative to `store` that writes the results of many messages in one call. */
@@ -177,9 +179,13 @@ export function defineKind<
   StepName extends string = never,
   Result = [StepName] extends [never] ? OutputOf<Schema> : unknown,
   Results = unknown,
+  Steps = unknown,
 >(
-  definition: KindDefinition<Schema, Column, Result, StepName, Results>,
-): [Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>;
+  definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps>,
+): ([Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>) &
+  ([Column | StepName] extends [never]
+    ? unknown
+    : Returning<[keyof Steps] extends [never] ? ResultOf<Result, Results> : ResultOfSteps<Steps>>);
 export function defineKind(given: object): AnyKind {
   const definition = given as AnyDefinition;
   const { name, title, check, http, on, steps, store, table, columns, hasNoMessageId, key, schema } = definition;

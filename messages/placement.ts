@@ -59,11 +59,19 @@ export function placementOfBody(kind: AnyKind, parsed: unknown): Omit<Placement,
   return { group: groupOf(kind, message), ...timingOf(kind, message) };
 }
 
+/** Returns undefined for an invalid key. */
+export function textOfKey(given: unknown): string | undefined {
+  const key = typeof given === 'bigint' || Number.isSafeInteger(given) ? String(given) : given;
+  return typeof key === 'string' && key !== '' && isPlain(key) && Buffer.byteLength(key) <= LONGEST_KEY
+    ? key
+    : undefined;
+}
+
 function keyOf(option: string, call: () => unknown, meaningOfNull: string): string | undefined {
-  let key = resultOf(option, call);
+  const key = resultOf(option, call);
   if (key === null) return undefined;
-  if (typeof key === 'bigint' || (typeof key === 'number' && Number.isSafeInteger(key))) key = String(key);
-  if (typeof key === 'string' && key !== '' && isPlain(key) && Buffer.byteLength(key) <= LONGEST_KEY) return key;
+  const text = textOfKey(key);
+  if (text !== undefined) return text;
   throw new BodyError(
     `the function ${option} has returned ${nameOf(key)}. It must return a text of 1 to ${LONGEST_KEY} bytes, an integer, or null for ${meaningOfNull}`,
   );

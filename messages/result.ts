@@ -60,7 +60,8 @@ function entriesOf(value: unknown): [string, unknown][] {
   return entries;
 }
 
-function hideInResult(hide: Hide, result: unknown, maskOfData: Mask = (text) => text): unknown {
+/** @internal */
+export function hideInResult(hide: Hide, result: unknown, maskOfData: Mask = (text) => text): unknown {
   // The list keeps a string from counting as a plain-text payload, which is hidden as a whole.
   const maskOfOwn = maskOf(hide, { data: [result] });
   const mask: Mask = (text) => maskOfOwn(maskOfData(text));

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { MikroORM, RequestContext } from '@mikro-orm/postgresql';
 import knex from 'knex';
-import { defineKind, sendIn, type SqlClient, Type } from 'order-ingestion';
+import { cancelIn, defineKind, findMessages, outcome, sendIn, type SqlClient, Type } from 'order-ingestion';
 import pg from 'pg';
 import { Sequelize } from 'sequelize';
 import { expect, onTestFinished, test } from 'vitest';
@@ -82,6 +82,40 @@ test.each([
   const stored = await queryOnce(url, select);
   expect(stored).toEqual(expect.arrayContaining(expected));
   expect(stored).toHaveLength(expected.length);
+});
+
+test('Knex, Sequelize and MikroORM cancel, find and wait, each in its own transaction', async () => {
+  const libraries = await open();
+  const { db, sequelize, em } = libraries;
+  for (const [way, transact] of transactionsOf(libraries)) {
+    const id = await send(db, way);
+    const waiting = [db, sequelize, em].map((client) => outcome(client, id, { wait: '1m' }));
+    const failing = transact(async (client) => {
+      await cancelIn(client, id);
+      await outcome(client, await send(client), { wait: '1m' });
+    });
+    await expect(failing, way).rejects.toThrow('Wait after the commit');
+    await transact(async (client) => {
+      expect((await findMessages(client, { kind: note, state: 'waiting' })).messages).toEqual([
+        await outcome(client, id),
+      ]);
+      await cancelIn(client, { kind: note, id });
+    });
+    for (const ended of await Promise.all(waiting)) expect(ended.reason, way).toBe('canceled');
+  }
+});
+
+test('an attached database cancels through its outbox, and has no outcomes', async () => {
+  const { url, db } = await open(createAttached);
+  const id = await send(db);
+  await db.transaction(async (tx) => {
+    await expect(outcome(tx, id)).rejects.toThrow('outcome needs a client of the destination');
+    await expect(cancelIn(tx, id)).rejects.toThrow('Pass { kind, id }');
+    await cancelIn(tx, { kind: note, id });
+  });
+  expect(await queryOnce(url, 'select kind, message_id as id from ingestion.outbox where cancels')).toEqual([
+    { kind: 'note', id },
+  ]);
 });
 
 test('a call that would miss its transaction is refused', async () => {

@@ -1,6 +1,6 @@
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { CamelCasePlugin, Kysely, PostgresDialect } from 'kysely';
-import { defineKind, sendIn, Type } from 'order-ingestion';
+import { cancelIn, defineKind, findMessages, outcome, sendIn, Type } from 'order-ingestion';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
@@ -64,6 +64,12 @@ test('a message exists if and only if the transaction of pg, Drizzle or Kysely c
   await client.query('commit');
   expect(await titles()).toEqual(['drizzle commits', 'kysely commits', 'pg commits', 'redone "é😀\\']);
   expect(await rowsOf(pool, 'table ingestion.sends')).toEqual([]);
+
+  for (const db of [drizzle(pool), kysely]) {
+    const id = await sendIn(db, note, { text: 'canceled' });
+    expect(await cancelIn(db, id)).toBe('accepted');
+    expect((await findMessages(db, { state: 'discarded' })).messages[0]).toEqual(await outcome(db, id, { wait: '1m' }));
+  }
 });
 
 test('invalid calls write nothing, and leave the transaction usable', async () => {

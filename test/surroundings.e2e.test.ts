@@ -121,7 +121,7 @@ test('after a switchover, every connection leaves the old primary, and a redrive
   await pair.switchOver();
   const left = `select application_name from pg_stat_activity where datname in ('app', 'shop') and backend_type = 'client backend'`;
   await eventually(async () => expect(await query(pair.first.url('postgres'), left)).toEqual([]));
-  await project.untilRows(`pg_stat_activity where query = 'listen ingestion_sent'`, 1);
+  await project.untilRows(`pg_stat_activity where query like 'listen %ingestion_sent'`, 1);
   project.refused.clear();
   expect(await web.ask(...REDRIVE)).toMatchObject({ status: 202 });
   await query(project.source, 'update items set price = 1');

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { defineConfig, defineKind, InvalidMessageError, RetryLater, sendIn, Type } from 'order-ingestion';
+import { defineConfig, defineKind, InvalidMessageError, outcome, RetryLater, sendIn, Type } from 'order-ingestion';
 import { startForTest } from 'order-ingestion/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connects } from '../local/services/process.ts';
@@ -9,7 +9,8 @@ const data = Type.Object({ email: Type.String() });
 const mail = defineKind({
   name: 'mail',
   data: Type.Object({ to: Type.String({ pattern: '@' }) }),
-  handle: () => undefined,
+  keep: { result: '1d' },
+  handle: ({ to }) => ({ to, at: new Date(0) }),
 });
 const account = defineKind({
   ...{ name: 'account', data, ordered: true },
@@ -76,6 +77,8 @@ test.each([true, false])(
         );
 
     const sent = await system.transaction((client) => sendIn(client, mail, { to: 'a@example.com' }));
+    const { result } = await system.transaction((client) => outcome(client, { kind: mail, id: sent }, { wait: '1m' }));
+    expect(result).toEqual({ to: 'a@example.com', at: '1970-01-01T00:00:00.000Z' });
     expect(await system.outcome(sent, slowly)).toEqual({ state: 'stored', attempts: 1 });
 
     const stored = await system.outcome(await system.send(deposit, { amount: 10 }), slowly);

@@ -71,6 +71,11 @@ export function createAttempts(context: AttemptsContext, features: Features) {
     return preparing.length === 0 ? commit() : Promise.all(preparing).then(commit);
   }
 
+  function afterLosing(attempts: readonly Attempt[], messageIds: ReadonlySet<string>): Promise<void>[] {
+    const lost = attempts.filter((attempt) => messageIds.has(idOf(attempt)));
+    return extensions.flatMap((extension) => extension.afterLosing?.(lost) ?? []);
+  }
+
   return {
     ...features,
 
@@ -112,6 +117,7 @@ export function createAttempts(context: AttemptsContext, features: Features) {
       const settled = moved.map(idOf);
       const others = moved.length === attempts.length ? [] : without(attempts.map(idOf), new Set(settled));
       const following = extensions.flatMap((extension) => extension.afterSettling?.(moved, others) ?? []);
+      if (others.length > 0) following.push(...afterLosing(attempts, new Set(others)));
       onSettled?.(settled);
       await Promise.all(following);
       return after(recordAttempts(moved, context), { settled, others });

@@ -19,5 +19,7 @@ export interface Extension {
   beforeSettling?(attempts: readonly Attempt[]): Promise<void> | undefined;
   /** `unsettled` lists the IDs of messages whose attempts did not take effect. */
   afterSettling?(settled: readonly Attempt[], unsettled: readonly string[]): Promise<void> | undefined;
+  /** Gets the attempts that did not take effect, before their messages are judged again. */
+  afterLosing?(attempts: readonly Attempt[]): Promise<void>;
   close?(): void;
 }

@@ -1,6 +1,7 @@
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { nextStep } from '../../messages/steps.ts';
+import type { Needs } from '../context.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import { addNeighbor } from '../quarantine/isolation.ts';
 import type { Activities } from './activities.ts';
@@ -13,7 +14,7 @@ import type { InFlight } from './in-flight.ts';
 import { createLimiter, type Hold } from './limiter.ts';
 import type { NextSteps } from './verdicts.ts';
 
-export interface RunnerContext extends AttemptsContext {
+export interface RunnerContext extends AttemptsContext, Needs<'wakeUps'> {
   lane: Lane;
   batchSize: BatchSize;
   ending?: AbortSignal;
@@ -52,6 +53,11 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
   function start(message: Message): void {
     if (isReturned(message.messageId)) {
       drop(message);
+      return;
+    }
+    if (context.wakeUps.takeCancel(message)) {
+      activities.run(Promise.resolve(again([message.messageId])));
+      limiter.dropped(message);
       return;
     }
     inFlight.noteRunning(message.messageId, message);

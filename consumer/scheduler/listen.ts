@@ -12,8 +12,8 @@ import type { WakeUps } from './wake-ups.ts';
 /** Concurrent senders share a notification, and some commit after it. So a lane polls again this many milliseconds after the last one. */
 const SECOND_POLL = 50;
 
-/** Receives the wake-ups of `sendIn`, which has no broker. A run lasts as long as its connection. */
-export const listenTask = (url: string, { wakeUp }: WakeUps, share: Share): Task => ({
+/** Receives the wake-ups of `sendIn` and the cancels of `cancelIn`, which have no broker. A run lasts as long as its connection. */
+export const listenTask = (url: string, { wakeUp, noteCancel }: WakeUps, share: Share): Task => ({
   name: 'listen',
   interval: POLL_INTERVAL,
   runOnce: (stop) =>
@@ -26,15 +26,18 @@ export const listenTask = (url: string, { wakeUp }: WakeUps, share: Share): Task
         keepAliveInitialDelayMillis: 10_000,
       });
       const timers = new Map<string, NodeJS.Timeout>();
-      client.on('notification', ({ payload: lane = '' }) => {
+      const onSent = (lane: string) => {
         wakeUp(lane);
         timers.set(lane, timers.get(lane)?.refresh() ?? setTimeout(wakeUp, SECOND_POLL, lane).unref());
-      });
+      };
+      client.on('notification', ({ channel, payload = '' }) =>
+        (channel === 'ingestion_sent' ? onSent : noteCancel)(payload),
+      );
       const ended = new Promise<void>((resolve) => client.on('end', resolve));
       const listening = client
         .connect()
         .then(() => applySettings(client))
-        .then(() => client.query('listen ingestion_sent'));
+        .then(() => client.query('listen ingestion_canceled; listen ingestion_sent'));
       try {
         await unlessAborted(Promise.all([listening, Promise.race([ended, client.expiry])]), stop);
       } finally {

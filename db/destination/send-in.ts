@@ -11,7 +11,7 @@ import { placementOfBody } from '../../messages/placement.ts';
 import { keptTitleOfBody } from '../../messages/title.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { faultOfOptions } from '../../runtime/options.ts';
-import { bindClient, type QueryValue, type SqlClient, UNKNOWN_CLIENT } from '../foreign-client.ts';
+import { bindClient, type QueryValue, type SqlClient, unknownClient } from '../foreign-client.ts';
 
 export interface SendInOptions<Key = string> extends When {
   /** A message with the same kind and key is processed once. For an array, pass a function that returns the key of each entry. */
@@ -39,11 +39,11 @@ export async function sendThrough(
   options: SendInOptions<unknown>,
   traceparent: string | undefined,
 ): Promise<string[]> {
-  const query = bindClient(client);
+  const query = bindClient(client, 'sendIn');
   try {
     const messages = prepareAll(kind, data, options);
     if (messages.length === 0) return [];
-    if (destinations.has(client) || (await isDestination(client, query))) {
+    if (destinations.sendIn.has(client) || (await isDestination(client, query, 'sendIn'))) {
       const entries = JSON.stringify(messages.map((message) => ({ ...forDestination(kind, message), traceparent })));
       const keys = options.key === undefined ? 0 : messages.length;
       await query(TO_DESTINATION, [kind.name, entries, String(keys)]);
@@ -93,13 +93,14 @@ function isTooLarge(entries: readonly unknown[]): boolean {
 }
 
 function prepare(kind: AnyKind, data: unknown, key: unknown, at: Date | undefined) {
-  const id = key === undefined ? randomUUID() : idOf(kind, typeof key === 'function' ? key.call(undefined, data) : key);
+  const id =
+    key === undefined ? randomUUID() : idOfSent(kind, typeof key === 'function' ? key.call(undefined, data) : key);
   return { id, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data })) };
 }
 type Prepared = ReturnType<typeof prepare>;
 
 /** Uses the keys of a publisher with the default `system`, so that it can cancel the message. */
-function idOf(kind: AnyKind, key: unknown): string {
+export function idOfSent(kind: AnyKind, key: unknown): string {
   if (typeof key !== 'string' || key === '') throw new BodyError('key must be a text that is not empty');
   return idOfKey({ system: DEFAULT_SYSTEM, kind: firstNameOf(kind), key });
 }
@@ -114,7 +115,8 @@ function forDestination(kind: AnyKind, { id, at, body }: Prepared) {
   return { ...timing, id, at, body: body.toString('base64'), group: quoted(group), title: quoted(title) };
 }
 
-const quoted = (text: string | undefined) => (text ? escapeUnicode(JSON.stringify(text)) : undefined);
+/** The argument for the SQL function `storable`. */
+export const quoted = (text: string | undefined) => (text ? escapeUnicode(JSON.stringify(text)) : undefined);
 
 /** Only a cancel can set the ID of an entry, so each entry becomes a cancel and then a message again. `case` enforces that order. */
 const TO_OUTBOX = `
@@ -130,28 +132,34 @@ function forOutbox({ id, at, body }: Prepared) {
 }
 
 /** Clients that need no further check. An attached database is checked every time, because it may become the destination. */
-const destinations = new WeakSet<SqlClient>();
+const destinations = { sendIn: new WeakSet<SqlClient>(), cancelIn: new WeakSet<SqlClient>() };
 
 /** Never fails because of missing objects or permissions, which would abort the caller's transaction. */
-const FIND_TARGET = `
+const findTarget = (needed: string) => `
   select case when not has_schema_privilege(to_regnamespace('ingestion')::oid, 'usage') then 'forbidden'
-              when has_table_privilege(to_regclass('ingestion.sends')::oid, 'insert') then 'destination'
+              when has_table_privilege(to_regclass('ingestion.sends')::oid, 'insert')
+                then case when to_regproc('ingestion.${needed}') is null then 'unprepared' else 'destination' end
               when to_regclass('ingestion.sends') is not null then 'forbidden'
               when to_regclass('ingestion.messages') is null and to_regproc('ingestion.complete_entry') is not null then 'outbox'
               else 'unprepared' end as target`;
 
 /** Resolves with false for an attached database, and rejects for one that is neither. */
-async function isDestination(client: SqlClient, query: QueryValue): Promise<boolean> {
-  const target = await query(FIND_TARGET, []);
+export async function isDestination(
+  client: SqlClient,
+  query: QueryValue,
+  caller: 'sendIn' | 'cancelIn',
+): Promise<boolean> {
+  if (destinations[caller].has(client)) return true;
+  const target = await query(findTarget(caller === 'sendIn' ? 'send_in' : 'cancel_in'), []);
   if (target === 'forbidden')
     throw new ConfigurationError(
-      'sendIn lacks a permission. Grant its database role usage on schema ingestion and, in the destination, insert on ingestion.sends',
+      `${caller} lacks a permission. Grant its database role usage on schema ingestion and, in the destination, insert on ingestion.sends`,
     );
   if (target === 'unprepared')
     throw new ConfigurationError(
-      'this database is not prepared for sendIn. If it is the destination, run order-ingestion migrate or start a consumer. Otherwise, run order-ingestion attach',
+      `this database is not prepared for ${caller}. If it is the destination, run order-ingestion migrate or start a consumer. Otherwise, run order-ingestion attach`,
     );
-  if (target === 'destination') destinations.add(client);
-  else if (target !== 'outbox') throw new TypeError(UNKNOWN_CLIENT);
+  if (target === 'destination') destinations[caller].add(client);
+  else if (target !== 'outbox') throw unknownClient(caller);
   return target === 'destination';
 }

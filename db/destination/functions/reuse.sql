@@ -33,12 +33,14 @@ create or replace function ingestion.reuse_id(
   id uuid, moment timestamptz, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, new_due_at timestamptz,
   new_title text, new_priority integer, new_debounce json
 ) returns void language plpgsql as $$
+declare
+  may_run constant boolean := exists (select from ingestion.commands where message_id = id and frees_key and action = 'abort');
 begin
   update ingestion.commands set frees_key = false where message_id = id and frees_key;
   update ingestion.messages
      set kind = new_kind, lane = new_lane, group_key = new_group, state = 'waiting', due_at = new_due_at,
-         -- The attempts of the canceled message keep their positions in the attempt log.
-         cycle = cycle + (attempt > 0)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = moment, changed_at = moment,
+         -- The attempts of the canceled message keep their positions in the attempt log, and one that still runs cannot be settled.
+         cycle = cycle + (attempt > 0 or may_run)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = moment, changed_at = moment,
          died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
          failures = null, follows_failure = null, operation = null, owner = null, request_hash = null, reused_as = null,
          title = new_title, priority = new_priority, debounce = new_debounce
@@ -53,6 +55,7 @@ $$;
 create or replace function ingestion.detach_entries(ids uuid[], old_lanes text[]) returns void language plpgsql as $$
 declare
   of_lane text collate "C";
+  unqueued uuid[];
 begin
   for of_lane in
     select lane from ingestion.line where message_id = any (ids)
@@ -71,6 +74,10 @@ begin
     )
     insert into ingestion.arrivals (lane, message_id) select of_lane, message_id from moved;
   end loop;
+  -- No poll has seen the cancel of these messages, so they still have their debounce keys.
+  with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
+  select array_agg(message_id) into unqueued from moved;
+  perform ingestion.free_debounce_keys(unqueued);
 end
 $$;
 

@@ -23,6 +23,7 @@ declare
   page constant text := 'ingestion.collected_' || earlier / page_size;
   spots tid[];
 begin
+  if new.kind = '' and earlier = 0 and current_setting('ingestion.settling', true) <> '' then perform ingestion.lock_for_store(); end if;
   perform set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true),
           set_config('ingestion.collected', (earlier + 1)::text, true);
   if earlier + 1 < concat('0', current_setting('ingestion.calls', true))::integer then return null; end if;
@@ -63,6 +64,11 @@ begin
      ) with ordinality as j (id, body, traceparent, title, "group", at, priority, debounce, nth)
      order by id, n
   loop
+    if s.kind = '' then
+      perform ingestion.cancel_at_commit(s.id);
+      if entry.message_id = s.id then entries[cardinality(entries)] := null; end if;
+      continue;
+    end if;
     verdict := case when s.has_keys then ingestion.state_of_key(s.id) else 'unused' end;
     if verdict = 'unused' then
       insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
@@ -91,10 +97,10 @@ begin
     if s.known_lane is not null and s.known_lane <> all (known_lanes) then known_lanes := known_lanes || s.known_lane; end if;
   end loop;
 
-  insert into ingestion.received_totals values ('ingestion:send-in', nextval('ingestion.send_slots'), created, repeated, 0);
+  insert into ingestion.received_totals select 'ingestion:send-in', nextval('ingestion.send_slots'), created, repeated, 0 where verdict is not null;
   delete from ingestion.sends where ctid = any (spots);
   if reused is not null then perform ingestion.detach_entries(reused, old_lanes); end if;
-  insert into ingestion.arrivals (lane, at, message_id) select lane, at, message_id from unnest(entries) order by n;
+  insert into ingestion.arrivals (lane, at, message_id) select lane, at, message_id from unnest(entries) where lane is not null order by n;
   -- Transactions that notify commit one at a time, so only one of several concurrent senders does. Consumers poll again for the others.
   perform pg_notify('ingestion_sent', lane) from unnest(known_lanes) lane
     where pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || lane, 0));

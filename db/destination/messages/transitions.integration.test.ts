@@ -109,6 +109,12 @@ const CASES: Record<string, Case> = {
     changes: { waiting: { deaths: 0 } },
     unless: [...MOVED, 'deaths = 0'],
   },
+  countAborted: {
+    run: apply(transitions.countAborted),
+    setUp: `update messages set reason = 'canceled', error_message = 'canceled by ann' where message_id = $1 and died_at is not null`,
+    changes: { discarded: { attempt: 4, error_message: 'aborted by ann' } },
+    unless: [...MOVED, `reason = 'erased'`],
+  },
   postpone: {
     run: apply(transitions.postpone(86_400_000.5)),
     changes: { waiting: { due_at: 'future' } },

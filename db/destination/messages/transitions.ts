@@ -6,6 +6,7 @@ import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { Arrived, Dead, Message } from '../../../messages/message.ts';
 import { DELETED_ROWS } from '../../../messages/placement.ts';
+import { ABORTED_BY } from '../../../messages/record.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { PLACEMENT } from '../scheduler/pending.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
@@ -29,6 +30,14 @@ const IN_FLIGHT = { from: ['waiting'], input: POSITION, where: AT_POSITION, noti
 
 export const countCrash: Transition<Message> = { ...IN_FLIGHT, set: { deaths: 'm.deaths + 1' } };
 export const uncountCrash: Transition<Message> = { ...IN_FLIGHT, set: { deaths: 'greatest(m.deaths - 1, 0)' } };
+
+/** Counts an attempt whose message was canceled before the attempt was known to have started. */
+export const countAborted: Transition<Message> = {
+  ...IN_FLIGHT,
+  from: ['discarded'],
+  where: `m.reason = 'canceled' and m.cycle = i.cycle and m.attempt = i.attempt`,
+  set: { attempt: 'm.attempt + 1', error_message: `replace(m.error_message, 'canceled by ', '${ABORTED_BY}')` },
+};
 
 /** Schedules the next attempt for `delay` ms from now. */
 export const postpone = (delay: number): Transition<Message> => ({

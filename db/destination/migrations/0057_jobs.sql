@@ -38,6 +38,19 @@ create table ingestion.running (
 ) with (fillfactor = 50, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
 call ingestion.copy_grants('ingestion.running');
 
+-- The last attempts of messages that `cancelIn` has discarded, until a consumer has made sure that the attempt log has them.
+create table ingestion.unrecorded (
+  message_id uuid,
+  cycle integer,
+  attempt integer,
+  ended_at timestamptz not null,
+  due_at timestamptz not null,
+  error_kind text,
+  error_message text,
+  primary key (message_id, cycle, attempt)
+);
+call ingestion.copy_grants('ingestion.unrecorded');
+
 -- The attempts of each kind, summed up by minute. See db/destination/history.ts for the histograms.
 create table ingestion.history (
   kind text not null,

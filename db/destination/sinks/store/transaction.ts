@@ -164,12 +164,15 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
   if (!first) return rollBack();
   const separate = () => written.forEach((job) => (job.isAlone = true));
 
+  const attempts = written.flatMap(completedOf);
+  // A `store` may have called `cancelIn`, which needs these IDs. See functions/cancel-in.sql.
+  const ids = client.escapeLiteral(`{${attempts.map(({ message }) => message.messageId).join()}}`);
   const { restore, forSettling } = await sessionOf(client);
   try {
     // Run deferred constraints and triggers now, because the statement timeout does not apply to COMMIT.
     await client.query(
-      `release ingestion_store; ${restore}; set local statement_timeout to ${options.timeout}; set constraints all immediate;
-       reset statement_timeout; ${forSettling}`,
+      `release ingestion_store; ${restore}; set local statement_timeout to ${options.timeout};
+       select from pg_catalog.set_config('ingestion.settling', ${ids}, true); set constraints all immediate; reset statement_timeout; ${forSettling}`,
     );
   } catch (error) {
     if (!isDatabaseError(error) || (isTemporary(error) && !isDatabaseError(error, 'query_canceled'))) throw error;
@@ -179,7 +182,6 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
     return [];
   }
 
-  const attempts = written.flatMap(completedOf);
   let settled: Attempt[];
   try {
     settled = await settleInTransaction(client, attempts, options.sinks);

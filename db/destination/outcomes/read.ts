@@ -1,0 +1,106 @@
+// Reads view `jobs` on an application's client. Each statement returns one JSON text, which no type parser or plugin changes.
+import { UUID_TEXT } from '../../../messages/body.ts';
+import type { JobState } from '../../../messages/job-state.ts';
+import { type AnyKind, type GroupKey, namesOf } from '../../../messages/message-kind.ts';
+import { type MessageOutcome, otherKindError, type Target } from '../../../messages/outcome.ts';
+import { hideInResult } from '../../../messages/result.ts';
+import { ConfigurationError } from '../../../runtime/configuration.ts';
+import { bindClient, type QueryValue, type SqlClient, textsIn, unknownClient } from '../../foreign-client.ts';
+import { quoted } from '../send-in.ts';
+
+/** Never fails because of missing objects or permissions, which would abort the caller's transaction. */
+const FIND_VIEW = `
+  select case when not has_schema_privilege(to_regnamespace('ingestion')::oid, 'usage') then 'forbidden'
+              when to_regclass('ingestion.messages') is null and to_regclass('ingestion.outbox') is not null then 'attached'
+              when to_regproc('ingestion.find_jobs') is null then 'unprepared'
+              when has_table_privilege(to_regclass('ingestion.jobs')::oid, 'select') then 'readable'
+              else 'forbidden' end as target`;
+const ADVICE: Record<string, string> = {
+  forbidden: 'lacks a permission. Grant its database role usage on schema ingestion and select on ingestion.jobs',
+  attached: 'needs a client of the destination, but this database is an attached source',
+  unprepared: 'needs a migrated destination. If this database is the destination, run order-ingestion migrate',
+};
+const readable = new WeakSet<object>();
+
+export async function requireView(query: QueryValue, caller: string): Promise<void> {
+  if (readable.has(query.scope)) return;
+  const found = await query(FIND_VIEW, []);
+  const advice = ADVICE[String(found)];
+  if (advice) throw new ConfigurationError(`${caller} ${advice}`);
+  if (found !== 'readable') throw unknownClient(caller);
+  readable.add(query.scope);
+}
+
+/** Joins the view to the IDs in `i`, as `j`. The limit makes PostgreSQL look up each one by its index. */
+export const JOIN_JOBS = 'left join lateral (select * from ingestion.jobs where id = i.id limit 1) j on true';
+/** The result stays a text, so that each caller parses a copy of its own. */
+export const JOB = `json_strip_nulls(json_build_object(
+  'id', i.id, 'kind', j.kind, 'state', j.state, 'attempt', j.attempt, 'progress', j.progress, 'dueAt', floor(extract(epoch from j.due_at) * 1000),
+  'result', j.result::text, 'error', j.error, 'reason', j.reason, 'resultNotKept', j.result_not_kept))`;
+export type JobRow = Partial<Omit<MessageOutcome<string>, 'dueAt'>> & { id: string; dueAt?: number };
+
+export function outcomeOf({ id, dueAt, result, ...row }: JobRow, kind: AnyKind | undefined): MessageOutcome {
+  if (kind && row.kind && !namesOf(kind).includes(row.kind)) throw otherKindError('outcome', { id, kind });
+  const parsed: unknown = JSON.parse(result ?? 'null');
+  return {
+    id,
+    state: 'unknown',
+    attempt: 0,
+    progress: null,
+    error: null,
+    ...row,
+    kind: kind?.name ?? row.kind ?? null,
+    dueAt: dueAt === undefined ? null : new Date(dueAt),
+    result: kind?.hide ? hideInResult(kind.hide, parsed) : parsed,
+  };
+}
+
+export const readJson = async <Value>(query: QueryValue, text: string, values: string[]): Promise<Value> =>
+  JSON.parse(String(await query(text, values))) as Value;
+
+const READ = `select ${JOB}::text from (select $1::text::uuid as id) i ${JOIN_JOBS}`;
+
+export async function readOutcome(client: SqlClient, { id, kind }: Target): Promise<MessageOutcome> {
+  const query = bindClient(client, 'outcome');
+  await requireView(query, 'outcome');
+  return outcomeOf(await readJson(query, READ, [id]), kind);
+}
+
+export interface FindMessagesOptions<Of extends AnyKind = AnyKind> {
+  kind?: Of | undefined;
+  state?: JobState | undefined;
+  group?: NonNullable<GroupKey> | undefined;
+  /** From 1 to 1,000. Defaults to 100. */
+  limit?: number | undefined;
+  /** The `next` of the previous page. */
+  after?: string | null | undefined;
+}
+
+export interface MessagesPage<Result = unknown> {
+  messages: MessageOutcome<Result>[];
+  /** Null on the last page. */
+  next: string | null;
+}
+
+const FIND = `
+  select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text
+    from ingestion.find_jobs(${textsIn('$1')}, nullif($2::text, ''), ingestion.storable(nullif($3::text, '')), $4::text::integer,
+                             nullif($5::text, '')::bigint, nullif($6::text, '')::uuid) with ordinality as i (id, at, n) ${JOIN_JOBS}`;
+/** A cursor names its state, because the states are sorted differently. */
+const CURSOR = new RegExp(`^([a-z]*)_(\\d{1,17})_(${UUID_TEXT})$`);
+
+export async function findThrough(client: SqlClient, options: FindMessagesOptions): Promise<MessagesPage> {
+  const { kind, state = '', group = '', limit = 100, after } = options;
+  const [, stateOfCursor, at = '', id = ''] = CURSOR.exec(after ?? '') ?? [];
+  if (typeof after === 'string' && stateOfCursor !== state)
+    throw new TypeError('findMessages: options.after must be the next of an earlier page with the same state');
+  const query = bindClient(client, 'findMessages');
+  await requireView(query, 'findMessages');
+  const filter = [JSON.stringify(kind ? namesOf(kind) : []), state, quoted(String(group)) ?? ''];
+  const rows = await readJson<[JobRow, string][]>(query, FIND, [...filter, String(limit + 1), at, id]);
+  const last = rows.length > limit && rows[limit - 1];
+  return {
+    messages: rows.slice(0, limit).map(([row]) => outcomeOf(row, kind)),
+    next: last ? `${state}_${last[1]}` : null,
+  };
+}

@@ -1,0 +1,80 @@
+// What an application can learn about a message.
+import type { JobState } from './job-state.ts';
+import type { AnyKind, Kind } from './message-kind.ts';
+import type { Ended, Row } from './steps.ts';
+
+export interface MessageOutcome<Result = unknown> {
+  id: string;
+  /** Null if the message is unknown and no kind was given. */
+  kind: string | null;
+  /** A message is `unknown` while it is only in the broker, and after retention has deleted it. */
+  state: JobState | 'unknown';
+  /** The number of the running attempt, or else of the last one. It is 0 before the first. */
+  attempt: number;
+  /** From 0 to 1, while a job with a `timeout` runs and reports it. */
+  progress: number | null;
+  /** Null once the message has ended. */
+  dueAt: Date | null;
+  /** Null unless the message is stored and its kind has `keep.result`. */
+  result: Result | null;
+  error: string | null;
+  /** Why the message is dead, discarded or replaced, such as `canceled`. */
+  reason?: string;
+  resultNotKept?: 'too_large' | 'unwritable';
+}
+
+/** A message's ID, or its kind with the ID or with the key that `sendIn` was given. */
+export type MessageRef<Of extends AnyKind = AnyKind> = string | { kind: Of; key: string } | { kind: Of; id: string };
+
+/** @internal */
+export interface Target {
+  id: string;
+  kind: AnyKind | undefined;
+}
+
+/** @internal */
+export const otherKindError = (caller: string, { id, kind }: Target): TypeError =>
+  new TypeError(
+    `${caller}: message ${id} is not of kind "${kind?.name ?? ''}". Check the ID. If you have renamed the kind, add its old name to aliases`,
+  );
+
+/** Carries the result type of a kind with steps or a table. No member uses that type, so such kinds stay assignable to each other. */
+export interface Returning<Result> {
+  /** Not present at runtime. */
+  readonly '~result'?: Returning<Result>;
+}
+
+/** TypeScript does not know which property comes last, so this is the result of any step. */
+export type ResultOfSteps<Steps> = {
+  [Name in keyof Steps]: Steps[Name] extends (...given: never[]) => infer Result ? OfStep<Awaited<Result>> : never;
+}[keyof Steps];
+type OfStep<Result> = Result extends symbol ? never : Result extends Ended ? Row : Result;
+
+/** The type of a kind's result after a round trip through JSON. */
+export type ResultOfKind<Of> = AsJson<
+  '~result' extends keyof Of
+    ? Of['~result'] extends Returning<infer Result> | undefined
+      ? Result
+      : unknown
+    : Of extends Kind<unknown, infer Result>
+      ? Result
+      : unknown
+>;
+
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- a handler may return nothing
+type Omitted = void | symbol | ((...given: never[]) => unknown);
+
+/** `Absent` is what becomes of a value that JSON omits. */
+export type AsJson<Value, Absent = null> = unknown extends Value
+  ? unknown
+  : Value extends string | number | boolean | null
+    ? Value
+    : Value extends { toJSON(): infer Json }
+      ? Json
+      : Value extends bigint
+        ? never
+        : Value extends Omitted
+          ? Absent
+          : Value extends readonly (infer Item)[]
+            ? AsJson<Item>[]
+            : { [Name in keyof Value]: AsJson<Value[Name], undefined> };

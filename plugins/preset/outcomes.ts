@@ -1,0 +1,106 @@
+// The public functions that look up and cancel messages through an application's database client.
+import { type CancelInResult, cancelThrough } from '../../db/destination/cancel-in.ts';
+import {
+  type FindMessagesOptions,
+  findThrough,
+  type MessagesPage,
+  readOutcome,
+} from '../../db/destination/outcomes/read.ts';
+import { waitForOutcome } from '../../db/destination/outcomes/wait.ts';
+import { idOfSent } from '../../db/destination/send-in.ts';
+import type { SqlClient } from '../../db/foreign-client.ts';
+import { fieldsOf, UUID_TEXT } from '../../messages/body.ts';
+import { JOB_STATES } from '../../messages/job-state.ts';
+import { type AnyKind, KIND } from '../../messages/message-kind.ts';
+import type { ResultOfKind, MessageOutcome, MessageRef, Target } from '../../messages/outcome.ts';
+import { textOfKey } from '../../messages/placement.ts';
+import {
+  checkArguments,
+  NAME,
+  OBJECT,
+  objectWith,
+  optional,
+  type Rule,
+  rule,
+  STRING,
+} from '../../runtime/arguments.ts';
+import { isDuration, parseDuration } from '../../runtime/configuration.ts';
+import { faultOfOptions } from '../../runtime/options.ts';
+
+export interface OutcomeOptions {
+  /** How long to wait for the message to end, such as `10s`. */
+  wait?: string | undefined;
+}
+
+const UUID = new RegExp(`^${UUID_TEXT}$`, 'i');
+const ID = rule('the UUID of a message', (value) => typeof value === 'string' && UUID.test(value));
+const MESSAGE = rule(`${ID.expected}, { kind, key } or { kind, id }`, (value) =>
+  OBJECT.accepts(value)
+    ? (fieldsOf(value).id === undefined) !== (fieldsOf(value).key === undefined)
+    : ID.accepts(value),
+);
+
+/** Unlike `optional`, this refuses null, because a filter that is null by mistake would match everything. */
+const omissible = (expected: string, accepts: Rule['accepts']) =>
+  rule(expected, (value) => value === undefined || accepts(value));
+const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: omissible('a duration such as 10s', isDuration) });
+const FIND_OPTIONS = objectWith<FindMessagesOptions>({
+  kind: omissible(KIND.expected, KIND.accepts),
+  state: omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value)),
+  group: omissible('a text of 1 to 255 bytes or an integer', (value) => textOfKey(value) !== undefined),
+  limit: omissible('an integer from 1 to 1000', (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= 1000),
+  after: optional(STRING),
+});
+
+/** A misspelled option would change the answer, so it is an error instead of a warning. */
+function checkOptions(caller: string, options: unknown, expected: Rule): void {
+  const fault = OBJECT.accepts(options) && faultOfOptions('options', options, Object.keys(expected.options ?? {}));
+  if (fault) throw new TypeError(`${caller}: ${fault}`);
+  checkArguments(caller, { options: [options, expected] });
+}
+
+function targetOf(caller: string, message: MessageRef): Target {
+  checkArguments(caller, { message: [message, MESSAGE] });
+  if (typeof message === 'string') return { id: message.toLowerCase(), kind: undefined };
+  const { kind, id, key } = message as { kind: AnyKind; id?: string; key?: string };
+  checkArguments(caller, { 'message.kind': [kind, KIND] });
+  checkArguments(caller, id === undefined ? { 'message.key': [key, NAME] } : { 'message.id': [id, ID] });
+  return { id: id?.toLowerCase() ?? idOfSent(kind, key), kind };
+}
+
+/**
+ * Reads the state and the result of a message from the destination. With `wait`, it resolves when the message has ended, or with the
+ * current state when the time is up.
+ */
+export function outcome<Of extends AnyKind = AnyKind>(
+  client: SqlClient,
+  message: MessageRef<Of>,
+  options?: OutcomeOptions,
+): Promise<MessageOutcome<ResultOfKind<Of>>>;
+export async function outcome(client: SqlClient, message: MessageRef, options: OutcomeOptions = {}) {
+  const target = targetOf('outcome', message);
+  checkOptions('outcome', options, OUTCOME_OPTIONS);
+  const wait = parseDuration(options.wait ?? '0s');
+  return wait > 0 ? waitForOutcome(client, target, wait) : readOutcome(client, target);
+}
+
+/** Lists a page of messages. Unfinished states are sorted by due time, earliest first. Other lists begin with the latest. */
+export function findMessages<Of extends AnyKind = AnyKind>(
+  client: SqlClient,
+  options?: FindMessagesOptions<Of>,
+): Promise<MessagesPage<ResultOfKind<Of>>>;
+export async function findMessages(client: SqlClient, options: FindMessagesOptions = {}) {
+  checkOptions('findMessages', options, FIND_OPTIONS);
+  return findThrough(client, options);
+}
+
+/**
+ * Discards a message if and only if the transaction of `client` commits before the message has ended. The result of a running attempt is
+ * dropped. The answer describes the message at the time of the call.
+ */
+export async function cancelIn(client: SqlClient, message: MessageRef): Promise<CancelInResult> {
+  const target = targetOf('cancelIn', message);
+  if (target.kind?.verbatim)
+    throw new TypeError(`cancelIn: kind "${target.kind.name}" copies a table. Change or delete the row at its source`);
+  return cancelThrough(client, target);
+}
