@@ -48,6 +48,7 @@ const selecting = (usage: string, description: string): Command =>
     .option('--source <name>', 'only this source', readFilter)
     .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
     .option('--title <words>', 'only titles with words that begin like these', readFilter)
+    .option('--search <words>', 'only letters with these words in their title, error or data', readFilter)
     .option('--since <time>', 'only messages that died since then, such as 1h or 2026-01-31T12:00Z', readTime)
     .option('--until <time>', 'only messages that died before then', readTime);
 

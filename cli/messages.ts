@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { JOB_STATES } from '../messages/job-state.ts';
 import type { FindOptions } from './desk/messages.ts';
 import { EXIT_CODES, inTerminal, refusingMistakes, subcommand, type WebOptions, withLimit } from './web-command.ts';
 
@@ -8,14 +9,27 @@ export const messages = refusingMistakes(
   new Command('messages').description('finds and shows messages in any state, and cancels or runs waiting ones'),
 ).addHelpText('afterAll', EXIT_CODES);
 
-withLimit(subcommand(messages, 'find [words...]', 'finds messages by their ID, their key or words of their title'))
+withLimit(subcommand(messages, 'list', 'lists messages by kind and state'))
   .option('--kind <name>', 'only this kind of message')
-  .option('--state <state>', 'only this state: waiting, stored, deleted, dead or discarded')
+  .option('--state <state>', `only this state: ${JOB_STATES.join(', ')}`)
+  .action((options: FindOptions) =>
+    inTerminal(options, async (terminal) => (await load()).findMessages(terminal, [], options, 'job_state')),
+  );
+
+withLimit(
+  subcommand(
+    messages,
+    'find [words...]',
+    'finds messages by their ID, their key or words of their title, error or data',
+  ),
+)
+  .option('--kind <name>', 'only this kind of message')
+  .option('--state <state>', 'a state of list, or deleted. Here, waiting includes all unfinished messages')
   .action((words: string[], options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).findMessages(terminal, words, options)),
   );
 
-subcommand(messages, 'show <id>', 'shows the state of a message and its attempts').action(
+subcommand(messages, 'show <id>', 'shows the state of a message, its data, its result and its attempts').action(
   (id: string, options: WebOptions) =>
     inTerminal(options, async (terminal) => (await load()).showMessage(terminal, id)),
 );
@@ -26,7 +40,7 @@ withLimit(subcommand(messages, 'scheduled', 'lists the messages that were sent f
     inTerminal(options, async (terminal) => (await load()).listScheduled(terminal, options)),
   );
 
-withLimit(subcommand(messages, 'running', 'lists the running jobs of kinds that have a timeout, with their progress'))
+withLimit(subcommand(messages, 'running', 'lists the running handlers, with their progress'))
   .option('--kind <name>', 'only this kind of message')
   .action((options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).listRunning(terminal, options)),

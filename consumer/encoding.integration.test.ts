@@ -83,3 +83,17 @@ test('the attempt log keeps such a record as it is', async () => {
   expect(await log.attemptsOf(letter.messageId)).toMatchObject([{ title: '🍵', error: { message: 'no €' } }]);
   await log.close();
 });
+
+test('a result with such a character is marked, and its message is stored', async () => {
+  const attempts = ['"café"', '"🍵"'].map((json) => {
+    const attempt = stored();
+    Object.assign(attempt.outcome, { keptResult: { json } });
+    return attempt;
+  });
+  await settle(...attempts);
+  const text = 'select state, result, result_not_kept from ingestion.jobs where id = any ($1) order by 3';
+  expect((await pool.query(text, [attempts.map(({ messageId }) => messageId)])).rows).toEqual([
+    { state: 'stored', result: null, result_not_kept: 'unwritable' },
+    { state: 'stored', result: 'café', result_not_kept: null },
+  ]);
+});

@@ -34,6 +34,8 @@ export const isMessageId = (text: string): boolean => MESSAGE_ID.test(text);
 /** Validators for each type of cursor component. */
 const SORTS = {
   id: isMessageId,
+  /** An ID, a number or nothing. */
+  part: (text: string) => isMessageId(text) || /^\d{0,18}$/.test(text),
   number: (text: string) => /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)),
   bigint: (text: string) => /^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text),
   /** Uses PostgreSQL's timestamp format, because a JavaScript date would lose the microseconds. */
@@ -46,13 +48,13 @@ export const writeCursor = (...parts: readonly (string | number)[]): string => p
 export function readCursor<Place>(
   text: string | undefined,
   sorts: readonly (keyof typeof SORTS)[],
-  placeOf: (first: string, second: string) => Place,
+  placeOf: (first: string, second: string, ...others: (string | undefined)[]) => Place,
 ): Place | undefined {
   if (text === undefined) return undefined;
   const parts = text.split('~');
   const [first = '', second = ''] = parts;
   if (parts.length === sorts.length && sorts.every((sort, n) => SORTS[sort](parts[n] ?? '')))
-    return placeOf(first, second);
+    return placeOf(first, second, ...parts.slice(2));
   throw invalidRequest(
     'query parameter "after" must be the "next" of the previous page. Leave it out to start at the first page.',
   );

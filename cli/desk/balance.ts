@@ -92,7 +92,7 @@ export function balanceTable({ sources, unknown, queues, broker }: Balance): str
     broker === false
       ? `waiting or running: ${queues.retries}`
       : `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
-        `retries: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,
+        `waiting or running in the destination: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,
     ...sources.flatMap(({ source, verified = [] }) =>
       verified.map(
         ({ at, result, ...one }) =>

@@ -1,8 +1,9 @@
 // Finds, shows and changes messages in any state.
 import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
-import { EXIT } from './client.ts';
+import { EXIT, WebError } from './client.ts';
 import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/details.ts';
+import type { JobContent } from '../../apis/web/messages/job.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
 import type { RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
@@ -18,19 +19,23 @@ export interface FindOptions extends ListOptions {
   state?: string;
 }
 
+/** For `find`, these states mean those of the table `messages`. */
+const RELEASED_STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'];
+
 export async function findMessages(
   terminal: Terminal,
   words: readonly string[],
   { kind, state, limit }: FindOptions,
+  stateField = RELEASED_STATES.includes(state ?? '') ? 'state' : 'job_state',
 ): Promise<number> {
-  const query = { q: words.length > 0 ? words.join(' ') : undefined, kind, state };
+  const query = { q: words.length > 0 ? words.join(' ') : undefined, kind, [stateField]: state };
   const found = await readList<FoundMessage, FoundPage>(
     terminal,
     { path: '/v0/messages', field: 'messages', query, limit },
     ({ searched }) => terminal.progress.show(`searched ${Math.floor(searched * 100)}% of the messages`, searched),
   );
   if (query.q !== undefined && !found.last.keys_searched)
-    terminal.note('Keys and groups were not searched, because that requires a login. Set INGESTION_TOKEN.');
+    terminal.note('Data, keys and groups were not searched, because that requires a login. Set INGESTION_TOKEN.');
   return printList(terminal, found, {
     field: 'messages',
     none: 'No message matches.',
@@ -38,16 +43,42 @@ export async function findMessages(
       { title: 'ID', of: ({ message_id: id }) => id },
       { title: 'changed', of: ({ changed_at: at }) => ago(at), isRight: true },
       { title: 'kind', of: (message) => message.kind },
-      { title: 'state', of: ({ state, reason }) => (reason === 'replaced' ? reason : state) },
+      { title: 'state', of: stateOf },
       { title: 'matched', of: ({ matched }) => matched, isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+      { title: 'error', of: ({ job }: Partial<FoundMessage>) => job?.error, isText: true, isOptional: true },
     ],
   });
 }
 
-export async function showMessage({ web, print, command, width }: Terminal, id: string): Promise<number> {
-  const message = await web.get<MessageDetails>(`/v0/messages/${readId(id)}`);
-  const { state, settled_at: settled, next_attempt_at: due } = message;
+/** A web process of release 1.4.0 sends no `job`. */
+const stateOf = ({ job, state }: Pick<MessageDetails, 'job' | 'state'>): string =>
+  state === 'deleted' && job?.state === 'stored' ? 'stored (row deleted)' : (job?.state ?? state);
+
+const percentOf = (progress: number | null = null) => (progress === null ? null : `${Math.round(progress * 100)}%`);
+
+function contentLines(part: 'data' | 'result', content: JobContent | undefined): string[] {
+  if (!content || content.missing === 'not_yet') return [];
+  const reasons = {
+    not_kept: `It was not kept. See keep.${part} in the config.`,
+    expired: `It was deleted after keep.${part}.`,
+    erased: 'It was erased.',
+    too_large: 'It was too large.',
+    unwritable: 'It could not be kept as JSON.',
+  };
+  const heading = `${part.toUpperCase()}${content.cut ? ' (truncated)' : ''}`;
+  return section(heading, [content.missing ? reasons[content.missing] : (content.text ?? '')]);
+}
+
+export async function showMessage({ web, print, note, command, width }: Terminal, id: string): Promise<number> {
+  const path = `/v0/messages/${readId(id)}`;
+  const message = await web.get<MessageDetails>(path, { content: 'true' }).catch(async (error: unknown) => {
+    if (!(error instanceof WebError && (error.status === 401 || error.status === 403))) throw error;
+    const reduced = await web.get<MessageDetails>(path);
+    note('The data and the result require the login of a viewer. Set INGESTION_TOKEN.');
+    return reduced;
+  });
+  const { state, job, settled_at: settled, next_attempt_at: due } = message;
   print(message, () => [
     ...fields(
       [
@@ -55,7 +86,9 @@ export async function showMessage({ web, print, command, width }: Terminal, id: 
         ['kind', message.kind],
         ['source', message.source && titleOfSource(message.source)],
         ['title', message.title],
-        ['state', state],
+        ['state', stateOf(message)],
+        ['started', job?.started_at && `${moment(job.started_at)} (${ago(job.started_at)})`],
+        ['progress', percentOf(job?.progress)],
         ['line', queuePositionOf(message.line)],
         ['changed', settled && `${moment(settled)} (${ago(settled)})`],
         ['due', due && moment(due)],
@@ -65,6 +98,8 @@ export async function showMessage({ web, print, command, width }: Terminal, id: 
       width,
     ),
     '',
+    ...contentLines('data', message.data),
+    ...contentLines('result', message.result),
     ...stackLines(message.stack),
     ...attemptLines(message.timeline, width),
     ...relativeLines(message, width),
@@ -94,12 +129,12 @@ export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions):
 
 export const listRunning = (terminal: Terminal, { kind, limit }: FindOptions): Promise<number> =>
   list<Static<typeof RunningPage>['jobs'][number]>(terminal, {
-    ...{ path: '/v0/running-jobs', field: 'jobs', query: { kind }, limit, none: 'No job with a timeout is running.' },
+    ...{ path: '/v0/running-jobs', field: 'jobs', query: { kind }, limit, none: 'No handler is running.' },
     columns: [
       { title: 'ID', of: ({ message_id: id }) => id },
       { title: 'started', of: ({ started_at: at }) => ago(at), isRight: true },
       { title: 'kind', of: (job) => job.kind },
-      { title: 'progress', of: ({ progress }) => (progress === null ? null : `${Math.round(progress * 100)}%`) },
+      { title: 'progress', of: ({ progress }) => percentOf(progress) },
       { title: 'state', of: ({ canceled }) => (canceled ? 'stopping' : null), isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
     ],
@@ -138,7 +173,7 @@ export const attemptLines = (timeline: readonly TimelineAttempt[], width: number
 const RELATIVE_COLUMNS: Column<Relative>[] = [
   { title: 'ID', of: ({ message_id: id }) => id },
   { title: 'kind', of: ({ kind }) => kind },
-  { title: 'state', of: ({ state }) => state },
+  { title: 'state', of: ({ job_state, state }) => job_state ?? state },
 ];
 
 export const relativeLines = (

@@ -178,7 +178,7 @@ function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview)
     .filter(({ code }) => code !== 'dead_letters' && code !== 'unbalanced')
     .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
   if (waitsFor !== null) delays.push(['broker', `The operation waits for the broker: ${waitsFor}`]);
-  if (own.some(({ retries }) => retries > 0))
+  if (own.some(({ retrying }) => retrying > 0))
     delays.push(['retries', 'Some messages wait for a retry. A redriven message gets all its attempts again.']);
   return delays;
 }

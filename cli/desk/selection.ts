@@ -12,6 +12,7 @@ export interface FilterOptions {
   source?: string;
   reason?: string;
   title?: string;
+  search?: string;
   /** In ISO 8601. */
   since?: string;
   until?: string;
@@ -37,8 +38,8 @@ export const CAUSE_COLUMNS: Column<Cause>[] = [
 export const readCauses = (terminal: Terminal, query: Filter, limit: number): Promise<Listed<Cause>> =>
   readList(terminal, { path: '/v0/dead-letters/groups', field: 'groups', query, limit });
 
-export const hasFilter = ({ kind, cause, source, reason, title, since, until }: FilterOptions): boolean =>
-  [kind, cause, source, reason, title, since, until].some((value) => value !== undefined);
+export const hasFilter = ({ kind, cause, source, reason, title, search, since, until }: FilterOptions): boolean =>
+  [kind, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
 
 /** Validates and deduplicates the IDs. Throws if filters are also given, because the selection would be ambiguous. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
@@ -48,7 +49,7 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
-  const { kind, cause, source, reason, title, since, until, discarded } = options;
+  const { kind, cause, source, reason, title, search, since, until, discarded } = options;
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
@@ -56,6 +57,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
     source: source && sourceOfTitle(source),
     reason,
     title,
+    q: search,
     died_from: since,
     died_before: until,
   };

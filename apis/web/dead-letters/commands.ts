@@ -30,7 +30,7 @@ import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
 import { dryRun, DryRunAnswer } from './dry-run.ts';
-import { LetterFilter, readLetterFilter } from './filter.ts';
+import { LetterFilter, readLetterFilter, resolveLetterFilter } from './filter.ts';
 import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
@@ -161,6 +161,16 @@ export function registerCommands(
         throw invalidRequest(
           'Letters that were sent back have no cause or reason. Select them by kind, title or time.',
         );
+      // The operation stores the matches of `q`. Workers of release 1.4.0 would ignore that field, and it may name a person.
+      if ('filter' in asked.selection && asked.selection.filter.q !== undefined) {
+        if (command.again)
+          throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
+        const found = await resolveLetterFilter(
+          { ...asked.selection.filter, state: TAKES[act] },
+          { pool, kinds, readsData: true },
+        );
+        command.selection = { messageIds: found?.message_ids ?? [] };
+      }
       if (asked.dry_run !== true) return reply.code(202).send(await start(command));
       const givenUp = new AbortController();
       reply.raw.once('close', () => givenUp.abort());
@@ -222,7 +232,7 @@ async function nothingFits(pool: Pool, { act, selection, again }: Command, kinds
     const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
     return nothingSelected(`Only ${which} can be sent again, and none is selected.`);
   }
-  if ('filter' in selection)
+  if (!selection.messageIds?.length)
     return nothingSelected(`No letter in state ${TAKES[act]} matches the filter. Change the filter.`);
   const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
   if (states.length === 0)

@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import {
   countLetters,
@@ -16,7 +17,7 @@ import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
-import { filterFields, readLetterFilter } from './filter.ts';
+import { filterFields, resolveLetterFilter } from './filter.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
 const tags = ['desk'];
@@ -96,6 +97,7 @@ type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'r
 export function registerDeadLetters(app: HttpServer, services: DeadLetterServices): void {
   const { kinds, pool, queues, guard } = services;
   const onRequest = guard.reading;
+  const readerOf = async (request: FastifyRequest) => ({ pool, kinds, readsData: await guard.isViewer(request) });
 
   app.get('/v0/dead-letters/summary', { onRequest, schema: summarySchema }, async ({ query }) => {
     const [counts, queue] = await Promise.all([
@@ -118,26 +120,27 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     };
   });
 
-  app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async ({ query }) => {
-    const { after, limit, ...asked } = query;
+  app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async (request) => {
+    const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const filter = readLetterFilter(asked, kinds);
+    const filter = await resolveLetterFilter(asked, await readerOf(request));
     if (filter === undefined) return { groups: [], next: null };
     const groups = await onDestination(() => readLetterGroups(pool, filter, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
     return { groups: page.map((group) => shownGroup(group, kinds)), next };
   });
 
-  app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async ({ query }) => {
-    const { message_id, order, after, limit, ...asked } = query;
+  app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async (request) => {
+    const { message_id, order, after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
-    const filter = readLetterFilter(asked, kinds);
+    const range = { order, limit: limit + 1, after: place };
+    const filter = await resolveLetterFilter(asked, await readerOf(request), { ...range, only: message_id });
     if (filter === undefined) return { dead_letters: [], next: null };
     if (message_id !== undefined) {
       const letter = await onDestination(() => findDeadLetter(pool, message_id, filter));
       return { dead_letters: letter === undefined ? [] : [shownLetter(letter)], next: null };
     }
-    const letters = await onDestination(() => readDeadLetters(pool, filter, { order, limit: limit + 1, after: place }));
+    const letters = await onDestination(() => readDeadLetters(pool, filter, range));
     const { page, next } = pageOf(letters, limit, (last) => writeCursor(last.died, last.messageId));
     return { dead_letters: page.map(shownLetter), next };
   });

@@ -7,7 +7,7 @@ import { withoutHidden } from '../messages/content.ts';
 import { titled } from '../released/fields.ts';
 import { onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
-import { filterFields, readLetterFilter } from './filter.ts';
+import { filterFields, resolveLetterFilter } from './filter.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
 /** Page limits: the maximum number of dead letters and their maximum total body size. */
@@ -43,12 +43,11 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
   app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
     const { message_id: id, after, ...asked } = query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
-    const filter = readLetterFilter(asked, kinds);
+    const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
+    const filter = await resolveLetterFilter(asked, { pool, kinds, readsData: true }, { ...range, only: id });
     if (filter === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(async () =>
-      id === undefined
-        ? readDeadLetters(pool, filter, { order: 'newest', limit: PAGE.letters, after: place })
-        : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
+      id === undefined ? readDeadLetters(pool, filter, range) : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
     );
     const ids = found.map(({ messageId }) => messageId);
     const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));

@@ -1,11 +1,16 @@
 // The dead-letter filter shared by list routes and operations.
 import Type, { type Static } from 'typebox';
-import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
+import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { searchLetters } from '../../../db/destination/dead-letters/search.ts';
+import type { Pool } from '../../../db/pool.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
-import { invalidRequest } from '../../http/errors.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
+import { wordsOf } from '../messages/keys.ts';
 import { RELEASED } from '../released/fields.ts';
+import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
@@ -29,6 +34,14 @@ export const filterFields = {
   title: Type.Optional(
     Type.String({ minLength: 1, maxLength: 256, description: 'Beginnings of words in the title of a message.' }),
   ),
+  q: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: 256,
+      pattern: '\\S',
+      description: 'Like `title`, but also finds these words in the error, and with a login in the values of the data.',
+    }),
+  ),
   ...RELEASED.filter,
   died_from: Type.Optional(TimeAsked('Only messages dead-lettered at this time or later')),
   died_before: Type.Optional(TimeAsked('Only messages dead-lettered before this time')),
@@ -38,12 +51,15 @@ export type LetterFilter = Static<typeof LetterFilter>;
 
 const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{2}:?\d{2}))?$/i;
 
-/** Normalizes a filter. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
-export function readLetterFilter({ title, kind, ...asked }: LetterFilter, kinds: Kinds): DeadLetterFilter | undefined {
+/** Normalizes a filter, except for `q`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
+export function readLetterFilter(
+  { title, kind, q, ...asked }: LetterFilter,
+  kinds: Kinds,
+): DeadLetterFilter | undefined {
   if (title !== undefined && title !== (asked.product ?? title))
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
   const { source, product = title, cause_key, died_from, died_before } = asked;
-  if (![source, kind, product].every((text = '') => isPlain(text))) return undefined;
+  if (![source, kind, product, q].every((text = '') => isPlain(text))) return undefined;
   const names = namesAsked(kind, kinds);
   return {
     ...asked,
@@ -53,6 +69,41 @@ export function readLetterFilter({ title, kind, ...asked }: LetterFilter, kinds:
     ...(died_from !== undefined && { died_from: readTime('died_from', died_from) }),
     ...(died_before !== undefined && { died_before: readTime('died_before', died_before) }),
   };
+}
+
+const MAX_MATCHES = 20_000;
+/** In milliseconds. */
+const SEARCH_TIME = 20_000;
+
+/** Like `readLetterFilter`, but also resolves `q` to the IDs of all its matches, or of those on one `page`. */
+export async function resolveLetterFilter(
+  asked: LetterFilter,
+  { pool, kinds, readsData }: { pool: Pool; kinds: Kinds; readsData: boolean },
+  page?: LetterOrder & { limit: number; only?: string | undefined },
+): Promise<Condition | undefined> {
+  const filter = readLetterFilter(asked, kinds);
+  if (!filter || asked.q === undefined) return filter;
+  const search = { kinds, words: wordsOf(asked.q), readsData };
+  const letters = page?.only
+    ? searchLetters(pool, { ...filter, message_ids: [page.only] }, search, {})
+    : searchLetters(pool, filter, search, page ?? {});
+  const until = performance.now() + responseTimeout(SEARCH_TIME);
+  const advice = 'Narrow the search by kind, cause or time.';
+  const ids: string[] = [];
+  await onDestination(async () => {
+    for await (const id of letters) {
+      if (id !== undefined && ids.push(id) === page?.limit) return;
+      if (ids.length > MAX_MATCHES)
+        throw new ApiError(
+          400,
+          'TOO_MANY_MATCHES',
+          `More than ${MAX_MATCHES.toLocaleString('en-US')} letters match. ${advice}`,
+        );
+      if (performance.now() > until)
+        throw new ApiError(503, 'ENDPUT_TOO_SLOW', `There are too many letters to search. ${advice}`);
+    }
+  });
+  return { ...filter, message_ids: ids };
 }
 
 function readTime(name: string, text: string): string {

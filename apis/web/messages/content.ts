@@ -47,7 +47,7 @@ export const ReceivedField = Type.Optional(
   ),
 );
 
-function shownBytes(all: Buffer, most: number, size = all.length): ShownBody {
+export function shownBytes(all: Buffer, most: number, size = all.length): ShownBody {
   const bytes = all.subarray(0, most);
   const cut = size > most;
   try {
@@ -105,6 +105,11 @@ interface Sized {
   size: number | null;
 }
 
+export const sizedOf = (message: KeptMessage): Sized => ({
+  message,
+  size: message.largeBytes ?? message.body()?.length ?? null,
+});
+
 /** Resolves with undefined if the body was deleted or replaced, or is too large to be read. */
 export async function readWholeBody(pool: Pool, { message, size }: Sized): Promise<Buffer | undefined> {
   if (size === null || message.body()?.length === size) return message.body();
@@ -115,7 +120,7 @@ export async function readWholeBody(pool: Pool, { message, size }: Sized): Promi
 
 type Named = Pick<KeptMessage, 'messageId' | 'kind'>;
 
-/** Redacts hidden fields from a message body. Every body returned by the API passes through here. */
+/** Redacts hidden fields from a message body. Every whole body returned by the API passes through here. */
 export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Buffer): Buffer {
   if (!mayHide(kinds, kind)) return body;
   const parsed = parsedOfKept(messageId, body);

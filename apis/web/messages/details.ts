@@ -2,6 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
 import { type FailedAttempt, readTrail, type Trail } from '../../../db/destination/messages/failures.ts';
+import { type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { AttemptOutcome, StepRecord, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import {
@@ -27,7 +28,8 @@ import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable, Time } from '../schemas.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
-import { createContentReader, ReceivedField } from './content.ts';
+import { createContentReader, ReceivedField, sizedOf } from './content.ts';
+import { actionsOf, JobDetails, jobOf, readJobContents } from './job.ts';
 import { readRelatives, Relatives } from './relatives.ts';
 
 export const TimelineAttempt = named('TimelineAttempt', {
@@ -65,10 +67,10 @@ export const MessageDetails = named('MessageDetails', {
   message_id: Type.String(),
   state: Type.Enum(['stored', 'waiting', 'dead', 'discarded', 'deleted', 'unsettled'], {
     description:
-      'deleted: its row was deleted at the source, or a newer message has replaced it. unsettled: the log has attempts of this message, but the destination has no row.',
+      'deleted: its row was deleted at the source, or a newer message has replaced it. unsettled: its first attempt is running, or the log has attempts of it, but the destination has no row.',
   }),
   source: nullable(Type.String(), 'Null if the message could not be parsed.'),
-  kind: nullable(Type.String(), 'The kind of message. Null in state unsettled.'),
+  kind: nullable(Type.String(), 'The kind of message. Null if only the log knows it.'),
   title: nullable(Type.String(), 'The display name of the message. Null if it could not be parsed.'),
   position: nullable(Position, 'The last settled attempt.'),
   settled_at: nullable(Type.String(), 'When that attempt was settled; ISO 8601, UTC.'),
@@ -90,13 +92,13 @@ export const MessageDetails = named('MessageDetails', {
   timeline: Type.Array(TimelineAttempt, { description: 'Sorted by cycle and attempt.' }),
   ...Relatives.properties,
 });
-export type MessageDetails = Static<typeof MessageDetails>;
+export type MessageDetails = Static<typeof MessageDetails> & Static<typeof JobDetails>;
 
 export const detailsSchema = <Details extends TSchema>(details: Details) => ({
   tags: ['messages'],
   summary: 'Show the state of a message and all its attempts',
   description:
-    'Works for every message with at least one finished attempt. State and position come from the destination database, the ' +
+    'Works for every message that has reached the destination. State and position come from the destination database, the ' +
     'timeline from the attempt log, which deletes old records. Until a message succeeds, the destination keeps its latest failed attempts, too. ' +
     'If the log is unavailable, the rest is still returned. ' +
     'With `DESK_READING=login`, anonymous users only see stored messages that were never dead letters, and neither their parents nor their follow-ups.',
@@ -121,6 +123,7 @@ export type ReadDetails = (
   request: FastifyRequest<{ Params: { message_id: string } }>,
   reply: FastifyReply,
   unknownCode: string,
+  withJob?: boolean,
 ) => Promise<{ known: KnownMessage; details: MessageDetails }>;
 
 export function registerMessageDetails(
@@ -133,8 +136,10 @@ export function registerMessageDetails(
 ): ReadDetails {
   const { kinds, pool, attemptLog, attemptLogTtl: ttl, maxAttempts, logger, guard } = services;
 
-  const read: ReadDetails = async (request, reply, unknownCode) => {
+  const read: ReadDetails = async (request, reply, unknownCode, withJob) => {
     const messageId = request.params.message_id.toLowerCase();
+    // The view comes first, so that a job that has ended never lacks its result.
+    const [found] = withJob ? await onDestination(() => readFound(pool, [messageId])) : [];
     const [[messages, trail], records] = await Promise.all([
       onDestination(async () => [await readMessages(pool, [messageId]), await readTrail(pool, messageId)] as const),
       readHistory(attemptLog, messageId, logger),
@@ -142,7 +147,7 @@ export function registerMessageDetails(
     const message = messages.get(messageId);
     // Dead letters require read access. Only a message stored in its first cycle is certain not to involve one, so only such messages are public.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
-    const known = { kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() };
+    const known = { kinds, messageId, message, found, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     if (details !== undefined) {
       // Require read access for related messages. Knowing one ID must not reveal other IDs, which may belong to someone else.
@@ -162,21 +167,34 @@ export function registerMessageDetails(
 
   const added: object = additions.reduce<TProperties>((all, { fields }) => ({ ...all, ...fields }), {});
   const schema = {
-    ...detailsSchema(named('MessageDetails', { ...MessageDetails.properties, received: ReceivedField, ...added })),
+    ...detailsSchema(
+      named('MessageDetails', {
+        ...MessageDetails.properties,
+        ...JobDetails.properties,
+        received: ReceivedField,
+        ...added,
+      }),
+    ),
     querystring: Type.Object({
       received: Type.Optional(Type.Boolean({ description: 'Adds the field `received`. Always requires a login.' })),
+      content: Type.Optional(
+        Type.Boolean({ description: 'Adds the fields `data` and `result`. Always requires a login.' }),
+      ),
     }),
   };
   const readContent = createContentReader(pool, kinds);
   app.get('/v0/messages/:message_id', { schema }, async (request, reply) => {
-    const isAsked = request.query.received === true;
-    if (isAsked) await guard.requireRole('viewer').call(app, request, reply);
-    const { known, details } = await read(request, reply, 'MESSAGE_UNKNOWN');
-    const { message } = known;
-    if (!isAsked || !message) return details;
-    const size = message.largeBytes ?? message.body()?.length ?? null;
-    const { received } = await onDestination(() => readContent({ message, size }));
-    return { ...details, received };
+    const { received, content } = request.query;
+    if (received || content) await guard.requireRole('viewer').call(app, request, reply);
+    const { known, details } = await read(request, reply, 'MESSAGE_UNKNOWN', true);
+    const { message, found } = known;
+    return onDestination(async () => ({
+      ...details,
+      ...(found && { job: jobOf(found) }),
+      actions: actionsOf(kinds, message, found),
+      ...(received && message && { received: (await readContent(sizedOf(message))).received }),
+      ...(content && (await readJobContents(pool, kinds, message))),
+    }));
   });
   return read;
 }
@@ -198,6 +216,8 @@ export interface KnownMessage {
   kinds: Kinds;
   messageId: string;
   message: KeptMessage | undefined;
+  /** Its row in the view, which a running first attempt already has. */
+  found?: Found | undefined;
   trail?: Trail;
   records: readonly AttemptRecord[] | undefined;
   maxAttempts: number;
@@ -208,10 +228,10 @@ export interface KnownMessage {
 
 /** A pure function that merges a message's row with its log records. Returns undefined if neither exists. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
-  const { messageId, message, records } = known;
+  const { messageId, message, found, records } = known;
   // Log records can outlive a message that retention has deleted. If there is no row and only old records, treat the message as unknown.
   const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
-  if (!message && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
+  if (!message && !found && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
   const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
@@ -220,9 +240,9 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
   return {
     message_id: messageId,
     state: message?.state ?? 'unsettled',
-    source: message?.source ?? (record ? sourceOf(record) : null),
-    kind: message?.kind ?? null,
-    title: title ?? titleOfKey(known) ?? (isPruned ? message.kind : null),
+    source: (message ?? found)?.source ?? (record ? sourceOf(record) : null),
+    kind: (message ?? found)?.kind ?? null,
+    title: title ?? found?.title ?? titleOfKey(known) ?? (isPruned ? message.kind : null),
     position: message ? { cycle: message.cycle, attempt: message.attempt } : null,
     settled_at: message?.settledAt.toISOString() ?? null,
     next_attempt_at: message?.dueAt?.toISOString() ?? null,
@@ -230,7 +250,7 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     error: message?.error ?? null,
     ...(stack !== undefined && { stack }),
     ...(message?.isErased && { erased: true }),
-    max_attempts: maxAttemptsOf(known.kinds, message?.kind ?? '', known.maxAttempts),
+    max_attempts: maxAttemptsOf(known.kinds, (message ?? found)?.kind ?? '', known.maxAttempts),
     history: historyOf(known, timeline),
     timeline,
   };

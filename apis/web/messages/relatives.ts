@@ -1,9 +1,11 @@
 // Links between follow-ups and their parent messages.
 import Type, { type Static } from 'typebox';
 import { readFollowUps, readParent, type Relative as Found } from '../../../db/destination/messages/follow-ups.ts';
+import { readFound } from '../../../db/destination/messages/found.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import { named, nullable, Time } from '../schemas.ts';
+import { PublicState } from './job.ts';
 
 const MAX_LISTED = 100;
 
@@ -11,6 +13,7 @@ const Relative = named('Relative', {
   message_id: Type.String(),
   kind: Type.String(),
   state: Type.Enum(['stored', 'waiting', 'dead', 'discarded', 'deleted']),
+  job_state: Type.Optional(PublicState),
   next_attempt_at: nullable(Time('When its next attempt is due'), 'Null unless it is waiting.'),
   sent_by: Type.Object(
     { cycle: Type.Integer(), attempt: Type.Integer() },
@@ -36,6 +39,12 @@ export async function readRelatives(
 ): Promise<Relatives> {
   const parent = source === FOLLOW_UP_SOURCE ? await readParent(pool, messageId) : undefined;
   const followUps = await readFollowUps(pool, messageId, MAX_LISTED + 1);
+  const ids = [parent ?? [], followUps].flat().map((one) => one.messageId);
+  const jobs = ids.length > 0 ? await readFound(pool, ids) : [];
+  const shown = (one: Found): Relative => {
+    const job = jobs.find((other) => other.messageId === one.messageId);
+    return { ...relativeOf(one), ...(job && { job_state: job.jobState }) };
+  };
   return {
     ...(parent && { parent: shown(parent) }),
     ...(followUps.length > 0 && { follow_ups: followUps.slice(-MAX_LISTED).map(shown) }),
@@ -43,7 +52,7 @@ export async function readRelatives(
   };
 }
 
-const shown = ({ messageId, kind, state, dueAt, cycle, attempt }: Found): Relative => ({
+const relativeOf = ({ messageId, kind, state, dueAt, cycle, attempt }: Found): Relative => ({
   message_id: messageId,
   kind,
   state,

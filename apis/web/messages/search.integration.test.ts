@@ -99,8 +99,8 @@ test('a message is found by its ID, its key or its title, in any state', async (
   expect(await find('invoices A-1')).toEqual(['key deleted invoices A-1']);
   expect(await find('tenant 1')).toEqual(['group waiting Reminder']);
   expect(await find('ana')).toEqual([
-    'title dead Goodbye, Ana',
     'title waiting Ana has 100% more',
+    'title dead Goodbye, Ana',
     'title stored Welcome, Ana',
   ]);
   expect(await find('ana WELC')).toEqual(['title stored Welcome, Ana']);
@@ -113,28 +113,28 @@ test('a message is found by its ID, its key or its title, in any state', async (
   expect((await anonymous('invoices 42 2')).messages).toHaveLength(1);
 });
 
-test('a search that runs out of time or room continues where it has stopped', async () => {
+test('a search reads small kinds and dead letters first, and continues where it ran out of time or room', async () => {
   const { pool, endput } = await setUp();
   await endput(
-    `insert into messages (message_id, kind, source, state, title)
-     select gen_random_uuid(), 'mail', 'app', 'stored', case when n <= 5 then 'old ' || n else repeat('x', 1500) end
-       from generate_series(1, 6000) n`,
+    `insert into messages (message_id, kind, source, state, died_at, title)
+     select lpad(n::text, 32, '0')::uuid, case when n = 1 then 'ping' when n between 3 and 2500 then 'medium' else 'mail' end, 'app',
+            case when n = 2 then 'dead' else 'stored' end, case when n = 2 then now() end,
+            case when n <= 3 or n between 3001 and 3005 then 'old' end
+       from generate_series(1, 53000) n`,
   );
-  const search = {
-    ...{ kinds: undefined, state: undefined, words: ['old'], group: undefined },
-    ...{ row: { values: [], kinds: [] }, except: [] },
-  };
+  const search = { words: ['old'], readsData: true, group: undefined, row: { values: [], kinds: [] }, except: [] };
   const pages = [];
   let from: Place | undefined;
   do {
-    const { found, next, share } = await searchMessages(pool, search, { from, limit: 3, time: 0 });
-    pages.push({ titles: found.map(({ title }) => title), isWhole: share === 1 });
+    const { found, next, share } = await searchMessages(pool, kinds, search, { from, limit: 3, time: 0 });
+    pages.push([...found.keys()].map((id) => Number(id.slice(-12))));
+    expect(share === 1).toBe(next === undefined);
     from = next;
   } while (from);
-  expect(pages).toEqual([
-    { titles: [], isWhole: false },
-    { titles: ['old 5', 'old 4', 'old 3'], isWhole: false },
-    { titles: ['old 2', 'old 1'], isWhole: true },
+  expect(pages.slice(0, 5)).toEqual([[1], [2], [], [3], []]);
+  expect(pages.slice(5).filter(({ length }) => length > 0)).toEqual([
+    [3005, 3004, 3003],
+    [3002, 3001],
   ]);
 });
 

@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
-import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/messages/search.ts';
+import { findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
+import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -7,10 +8,11 @@ import { KindAsked, namesAsked } from '../by-kind.ts';
 import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
+import { Job, jobOf, PublicState } from './job.ts';
 import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
 
-/** The time limit for each request's table scan, in milliseconds. */
-const SEARCH_TIME = 1_000;
+/** A request starts no further chunk after this many milliseconds. */
+const SEARCH_TIME = 600;
 
 const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
@@ -20,11 +22,12 @@ const SearchQuery = strict('SearchQuery', {
       minLength: 1,
       maxLength: 512,
       description:
-        'An ID, a key, the key of a group, or parts of a title. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
+        'An ID, a key, the key of a group, or parts of a title, an error or the data. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
     }),
   ),
   kind: KindAsked,
   state: Type.Optional(Type.Enum([...STATES])),
+  job_state: Type.Optional(PublicState),
   after: After,
   limit: Type.Integer({ default: 20, minimum: 1, maximum: 100, description: 'Messages per page.' }),
 });
@@ -35,32 +38,37 @@ export const FoundMessage = named('FoundMessage', {
   source: Type.String(),
   state: Type.Enum([...STATES]),
   title: nullable(Type.String(), 'Null if the destination has kept none.'),
-  matched: nullable(Type.Enum(['id', 'key', 'group', 'title']), 'The part that matches `q`. Null without `q`.'),
+  matched: nullable(
+    Type.Enum(['id', 'key', 'group', 'title', 'data', 'error']),
+    'The part that matches `q`. Null without `q`.',
+  ),
   attempt: Type.Integer({ description: 'The last finished attempt of this cycle, or 0.' }),
   changed_at: Time('When it last changed'),
   next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
   reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`, `erased` or `replaced`.'),
+  job: Job,
 });
 export type FoundMessage = Static<typeof FoundMessage>;
 
 export const FoundPage = named('FoundPage', {
   messages: Type.Array(FoundMessage, {
-    description: 'Matches by ID and key come first. The others are roughly newest first.',
+    description:
+      'Matches by ID and key come first. Small kinds and dead letters follow, and then the rest. Each part is roughly newest first, but an unfinished `job_state` is sorted by due time.',
   }),
   next: nullable(Type.String(), 'Pass it as `after` to continue. Null when all messages have been searched.'),
   searched: Type.Number({ description: 'The share of all messages that has been searched so far, from 0 to 1.' }),
   keys_searched: Type.Boolean({
     description:
-      'False without the login of a viewer. The search then leaves out groups, and all keys except those of copied rows.',
+      'False without the login of a viewer. The search then leaves out data, groups, and all keys except those of copied rows.',
   }),
 });
 export type FoundPage = Static<typeof FoundPage>;
 
 const schema = {
   tags: ['messages'],
-  summary: 'Find messages in any state by ID, key or title',
+  summary: 'List messages by kind and state, or find them by ID, key, title, error or data',
   description:
-    'A request searches for about a second, so a page may be empty although it has a `next`. A message that is still in the broker ' +
+    'A request searches for up to a second, so a page may be empty although it has a `next`. A message that is still in the broker ' +
     'cannot be found yet, and one that changes during the search may be missed.',
   querystring: SearchQuery,
   response: { 200: FoundPage },
@@ -80,13 +88,10 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
   }
 
   app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request): Promise<FoundPage> => {
-    const { kind, state, limit } = request.query;
+    const { kind, state, job_state: jobState, limit } = request.query;
     const text = plainText('q', request.query.q)?.trim() ?? '';
-    const from = readCursor(request.query.after, ['number', 'number'], (page, item) => ({
-      page: Number(page),
-      item: Number(item),
-    }));
-    const filter = { kinds: namesAsked(kind, kinds), state };
+    const from = readPlace(request.query.after);
+    const filter = { kinds: namesAsked(kind, kinds), state, jobState };
     // Keys come from message data, so searching them requires a login. A copied row's key is exempt, because it is already visible as the title.
     const mayReadKeys = await guard.isViewer(request);
     const words = wordsOf(text);
@@ -106,18 +111,34 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
     const first = from ? [] : [...known.values()];
     if (first[0]?.matched === 'id') return { messages: first, next: null, searched: 1, keys_searched: mayReadKeys };
 
-    const search = { ...filter, words, group: mayReadKeys ? text : undefined, row, except: [...known.keys()] };
+    const search = {
+      ...filter,
+      words,
+      readsData: mayReadKeys,
+      group: mayReadKeys ? text : undefined,
+      row,
+      except: [...known.keys()],
+    };
     const { found, next, share } = await onDestination(() =>
-      searchMessages(pool, search, { from, limit: limit - first.length, time: SEARCH_TIME }),
+      searchMessages(pool, kinds, search, { from, limit: limit - first.length, time: SEARCH_TIME }),
     );
+    const others = await onDestination(() => readFound(pool, [...found.keys()], filter));
     return {
-      messages: [...first, ...found.map((one) => shown(one, text === '' ? null : one.matched, kinds))],
-      next: next ? writeCursor(next.page, next.item) : null,
+      messages: [...first, ...others.map((one) => shown(one, (text && found.get(one.messageId)) || null, kinds))],
+      next: next ? writeCursor(next.stage, next.seen, next.at, next.id) : null,
       searched: Math.floor(share * 1000) / 1000,
       keys_searched: mayReadKeys,
     };
   });
 }
+
+const readPlace = (after: string | undefined): Place | undefined =>
+  readCursor(after, ['number', 'number', 'part', 'part'], (stage, seen, at = '', id = '') => ({
+    stage: Number(stage),
+    seen: Number(seen),
+    at,
+    id,
+  }));
 
 /** Parses the search words as a source row key. The first word may be a kind name, as in a copied row's title. */
 function rowOf(words: readonly string[], kinds: Kinds, mayReadKeys: boolean) {
@@ -134,6 +155,7 @@ function shown(found: Found, matched: FoundMessage['matched'], kinds: Kinds): Fo
   return {
     ...{ message_id: messageId, kind, source, state, matched, attempt, reason },
     title: title ?? (isCopy ? titleOf(kind, { key: JSON.parse(rowKey) as unknown }, kinds) : undefined) ?? null,
+    job: jobOf(found),
     changed_at: changedAt.toISOString(),
     next_attempt_at: dueAt?.toISOString() ?? null,
   };

@@ -56,7 +56,7 @@ export const RunningPage = named('RunningPage', {
 });
 const runningSchema = {
   ...listSchema,
-  summary: 'List the running jobs of kinds that have a timeout, oldest first',
+  summary: 'List the running handlers, oldest first',
   response: { 200: RunningPage },
 };
 

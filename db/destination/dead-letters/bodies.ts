@@ -26,17 +26,19 @@ export const readLetterBodies = (
     [messageIds, bytes.each, bytes.all],
   );
 
-/** Yields each message with its body. Reads a few megabytes at a time, and lets other work run while the caller parses them. */
+/** Yields each message, with its body if it needs one. Reads a few megabytes at a time, and lets other work run while the caller parses them. */
 export async function* withBodies<Some extends { messageId: string }>(
   pool: Pool,
   messages: readonly Some[],
+  needsBody: (message: Some) => boolean = () => true,
 ): AsyncGenerator<[Some, Buffer | undefined]> {
+  const unread = messages.filter(needsBody).map(({ messageId }) => messageId);
   let bodies: LetterBody[] = [];
   for (const [n, message] of messages.entries()) {
-    if (bodies.length === 0) {
-      const ids = messages.slice(n, n + 500).map(({ messageId }) => messageId);
-      bodies = await readLetterBodies(pool, ids, { each: MAX_KEPT_BYTES, all: 4 * 1024 * 1024 });
-    } else await setImmediate();
-    yield [message, bodies.shift()?.body ?? undefined];
+    if (needsBody(message) && bodies.length === 0) {
+      bodies = await readLetterBodies(pool, unread.slice(0, 500), { each: MAX_KEPT_BYTES, all: 4 * 1024 * 1024 });
+      unread.splice(0, bodies.length);
+    } else if (n % 10 === 0) await setImmediate();
+    yield [message, (needsBody(message) && bodies.shift()?.body) || undefined];
   }
 }

@@ -21,7 +21,10 @@ export interface DeadLetterFilter {
   died_before?: string;
 }
 
-type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
+export type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
+
+export const hasTitle = (words: string): string =>
+  `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
 
 const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
   state: (value) => `m.state = ${value}`,
@@ -30,7 +33,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
-  product: (value) => `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${value})`,
+  product: hasTitle,
   died_from: (value) => `m.died_at >= ${value}::timestamptz`,
   died_before: (value) => `m.died_at < ${value}::timestamptz`,
   message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
@@ -105,7 +108,7 @@ export interface DeadLetterRow extends Death {
 }
 
 /** A pagination cursor. Its timestamp is a string of epoch microseconds, because a `Date` would lose precision. */
-interface LetterPlace {
+export interface LetterPlace {
   died: string;
   messageId: string;
 }
@@ -114,19 +117,30 @@ const COLUMNS = `m.message_id as "messageId", m.state, m.source, m.kind, m.reaso
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt,
   m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died`;
 
-export async function readDeadLetters(
-  pool: Pool,
-  filter: DeadLetterFilter,
-  { order, limit, after }: { order: 'newest' | 'oldest'; limit: number; after: LetterPlace | undefined },
-): Promise<DeadLetterRow[]> {
-  const condition = conditionOf(filter, 4);
+export interface LetterOrder {
+  order: 'newest' | 'oldest';
+  after: LetterPlace | undefined;
+}
+
+/** Like `firstLetters`, for the `$3` letters that follow the place in `$1` and `$2`. */
+export function pageOfLetters(condition: LetterCondition, order: LetterOrder['order']): string {
   const [beyond, sort] = order === 'newest' ? (['<', 'desc'] as const) : (['>', 'asc'] as const);
   const range = `($1::text is null
     or (m.died_at, m.message_id) ${beyond} (timestamptz 'epoch' + $1::float8 * interval '1 microsecond', $2::uuid))`;
+  return firstLetters(condition, { sort, limit: '$3', range });
+}
+
+export async function readDeadLetters(
+  pool: Pool,
+  filter: Condition,
+  { order, limit, after }: LetterOrder & { limit: number },
+): Promise<DeadLetterRow[]> {
+  const condition = conditionOf(filter, 4);
+  const sort = order === 'newest' ? 'desc' : 'asc';
   // The index covers most filters, so rows that do not match are not read.
   return rowsOf(
     pool,
-    `with page as materialized (${firstLetters(condition, { sort, limit: '$3', range })})
+    `with page as materialized (${pageOfLetters(condition, order)})
      select ${COLUMNS} from page p join ingestion.messages m using (message_id) where m.died_at is not null
       order by p.died_at ${sort}, p.message_id ${sort}`,
     [after?.died ?? null, after?.messageId ?? null, limit, ...condition.values],
@@ -136,7 +150,7 @@ export async function readDeadLetters(
 export async function findDeadLetter(
   pool: Pool,
   messageId: string,
-  filter: DeadLetterFilter,
+  filter: Condition,
 ): Promise<DeadLetterRow | undefined> {
   const { sql, values } = conditionOf(filter, 2);
   const text = `select ${COLUMNS} from ingestion.messages m where m.message_id = $1::uuid and ${sql}`;
@@ -175,14 +189,16 @@ interface GroupPlace {
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a time range or title search. */
+/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a time range or a search. */
 export async function readLetterGroups(
   pool: Pool,
-  filter: DeadLetterFilter,
+  filter: Condition,
   limit: number,
   after: GroupPlace | undefined,
 ): Promise<LetterGroup[]> {
-  const isTotal = [filter.product, filter.died_from, filter.died_before].every((field) => field === undefined);
+  const isTotal = [filter.product, filter.died_from, filter.died_before, filter.message_ids].every(
+    (field) => field === undefined,
+  );
   const { sql, values } = conditionOf(filter, 4);
   const counted = isTotal
     ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
@@ -201,11 +217,7 @@ export async function readLetterGroups(
 }
 
 /** Returns undefined if the group has become empty since it was counted. */
-async function describeGroup(
-  pool: Pool,
-  group: CountedGroup,
-  filter: DeadLetterFilter,
-): Promise<LetterGroup | undefined> {
+async function describeGroup(pool: Pool, group: CountedGroup, filter: Condition): Promise<LetterGroup | undefined> {
   const condition = conditionOf({ ...filter, cause_key: group.causeKey }, 1);
   const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
   const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"

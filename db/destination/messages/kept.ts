@@ -4,7 +4,7 @@ import type { Hide } from '../../../messages/hide.ts';
 import type { Attempt, KeptResult, Message } from '../../../messages/message.ts';
 import { hashOfHide, maskStoredResult } from '../../../messages/result.ts';
 import { bulkOf, columnsVia } from '../../bulk.ts';
-import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { runTogether } from '../../together.ts';
 import { withBodies } from '../dead-letters/bodies.ts';
 import { keepBodies } from './bodies.ts';
@@ -52,6 +52,15 @@ export async function keepContents(client: PoolClient, settled: readonly Attempt
     return items.length === 0 ? [] : [{ name: `insert_${table}`, text, values: rows.values(items) }];
   };
   await runTogether(client, [...insert('kept_data', DATA, withData), ...insert('results', RESULTS, results)]);
+}
+
+export async function readKept(pool: Pool, { messageId, cycle }: Owner) {
+  const [result] = await rowsOf<{ json: string | null; notKept: 'too_large' | 'unwritable' | null; hidden: number }>(
+    pool,
+    'select result::text as json, not_kept as "notKept", hidden from ingestion.results where message_id = $1 and cycle = $2',
+    [messageId, cycle],
+  );
+  return { result, hasData: await hasRow(pool, 'select from ingestion.kept_data where message_id = $1', [messageId]) };
 }
 
 /** The data of a kind, or those of its results that were written with the same `hide`. */

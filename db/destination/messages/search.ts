@@ -1,115 +1,198 @@
-// Searches all messages. A title index would slow down every write, so the search scans the table backward in chunks.
-import type { MessageState } from '../../../messages/message.ts';
+// Searches all messages. An index of their texts would slow down every write, so a search reads them in chunks, the small sets first.
+import type { JobState } from '../../../messages/job-state.ts';
+import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
+import { matchOf } from '../../../messages/shown-data.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
+import { withBodies } from '../dead-letters/bodies.ts';
+import { TOTALS_NOW } from '../totals.ts';
+import type { Filter } from './found.ts';
+import { readKeptSets } from './kept.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
-
-export interface Found {
-  messageId: string;
-  kind: string;
-  source: string;
-  state: MessageState;
-  title: string | null;
-  /** As JSON text. */
-  rowKey: string | null;
-  attempt: number;
-  changedAt: Date;
-  dueAt: Date | null;
-  reason: string | null;
-}
-
-const FOUND = `m.message_id as "messageId", m.kind, m.source, m.state, m.title, m.row_key as "rowKey", m.attempt,
-  coalesce(m.died_at, m.changed_at) as "changedAt", m.due_at as "dueAt", m.reason`;
-
-export interface Filter {
-  kinds: readonly string[] | undefined;
-  state: MessageState | undefined;
-}
-const FILTER = '($1::text[] is null or m.kind = any ($1)) and ($2::text is null or m.state = $2)';
-
-/** Reads the messages in the order given, skipping any that do not match the filter. */
-export const readFound = (pool: Pool, ids: readonly string[], { kinds, state }: Filter): Promise<Found[]> =>
-  rowsOf(
-    pool,
-    `select ${FOUND} from ingestion.messages m where m.message_id = any ($3::uuid[]) and ${FILTER}
-      order by array_position($3, m.message_id)`,
-    [kinds, state, ids],
-  );
-
-/** Resolves with the IDs of up to `limit` messages waiting under this group key, in any lane. */
-export async function findInGroups(pool: Pool, key: string, limit: number): Promise<string[]> {
-  const text = `
-    select e.message_id from ingestion.lanes l cross join lateral (
-      select message_id from ingestion.line
-       where lane = l.name collate "C" and group_key = $1 and lease is null order by place limit $2
-    ) e limit $2`;
-  return (await rowsOf<[string]>(pool, { rowMode: 'array', text, values: [key, limit] })).flat();
-}
+import { containing, ifMayContain, mayContain } from './text-filter.ts';
 
 export interface Search extends Filter {
-  /** The title must contain all of these words. An empty list matches every message. */
+  /** The title, the error or the data must contain all of these words. An empty list matches every message. */
   words: readonly string[];
+  readsData: boolean;
   group: string | undefined;
   /** The row key values to look for, and the kinds whose keys may be searched (default: all). */
   row: { values: readonly string[]; kinds: readonly string[] | undefined };
   except: readonly string[];
 }
 
-/** A search cursor, given as a physical table position (ctid). The scan resumes backward from here. */
+/** A cursor. `at` and `id` are those of `find_jobs`, or a page and an item of the table. They are empty at the start of a stage. */
 export interface Place {
-  page: number;
-  item: number;
+  stage: number;
+  /** Roughly how many messages come before it. */
+  seen: number;
+  at: string;
+  id: string;
 }
 
-interface Searched {
-  found: (Found & { matched: 'title' | 'group' | 'key' })[];
-  /** Undefined once the scan has reached the start of the table. */
-  next: Place | undefined;
-  /** The fraction of the table scanned so far. */
-  share: number;
+export type Matched = 'title' | 'group' | 'key' | 'error' | 'data';
+
+interface Stage {
+  kinds: readonly string[];
+  jobState: JobState | undefined;
+  skipsDead?: true;
 }
 
-/** Table pages scanned per statement (8 MiB). */
-const PAGES_AT_ONCE = 1_024;
+/** The most messages that a small and a medium kind have ever had. These counts only grow, so no kind moves to a stage that a search has passed. */
+const SIZES = { small: 2_000, medium: 50_000 };
+/** Large kinds are read in one of these two stages: through the index, or by a backward scan of the table, which is faster if they fill much of it. */
+const [LARGE, SCAN] = [3, 4];
+const AT_ONCE = { messages: 2_000, pages: 128 };
+/** In bytes. Larger bodies are checked one by one, so that no statement takes long. */
+const LARGE_BODY = 8_192;
 
-const containing = (text: string): string => `%${text.replace(/[\\%_]/g, '\\$&')}%`;
+async function planOf(pool: Pool, known: Kinds, { kinds, state, words, ...search }: Search) {
+  const text = `select kind, sum(messages)::float8 from ${TOTALS_NOW} t group by kind`;
+  const sizes = new Map(await rowsOf<[string, number]>(pool, { rowMode: 'array', text }));
+  const sizeOf = (names: Iterable<string>) => [...names].reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0);
+  const all = kinds ?? [...new Set([...sizes.keys(), ...[...known.values()].flatMap(namesOf)])];
+  const between = (least: number, most = Infinity) =>
+    all.filter((name) => sizeOf([name]) > least && sizeOf([name]) <= most);
+  const jobState = search.jobState ?? (state === 'waiting' || state === 'deleted' ? undefined : state);
+  const large: Stage = { kinds: jobState === 'dead' ? [] : between(SIZES.medium), jobState, skipsDead: true };
+  const isList = words.length === 0 && (!state || state === jobState);
+  const stages: Stage[] = isList
+    ? [{ kinds: all, jobState }]
+    : [
+        { kinds: between(-Infinity, SIZES.small), jobState },
+        { kinds: (jobState ?? state ?? 'dead') === 'dead' ? between(SIZES.small) : [], jobState: 'dead' },
+        { ...large, kinds: jobState === 'dead' ? [] : between(SIZES.small, SIZES.medium) },
+        large,
+        large,
+      ];
+  const scans = (jobState ?? 'stored') === 'stored' && sizeOf(large.kinds) > sizeOf(sizes.keys()) / 10;
+  /** Returns the start of the next stage that has any kinds. */
+  const following = (done: number, seen: number): Place | undefined => {
+    const stage = stages.findIndex((one, n) => n > done && n <= LARGE && one.kinds.length > 0);
+    return stage < 0 ? undefined : { stage: stage === LARGE && scans ? SCAN : stage, seen, at: '', id: '' };
+  };
+  return { stages, isList, following, total: sizeOf(all) };
+}
 
-/** Searches until `limit` messages are found or about `time` ms have passed. Always makes progress unless `limit` is 0. */
+/** Some messages as SQL with the parameters `$1` to `$3`. `n` sorts them. `end` is undefined if they are the last of their stage. */
+interface Chunk {
+  sql: string;
+  values: unknown[];
+  size: number;
+  end: Pick<Place, 'at' | 'id'> | undefined;
+}
+
+async function listedChunk(pool: Pool, { kinds, jobState }: Stage, { at, id }: Place, most: number): Promise<Chunk> {
+  const text = 'select at::text, id from ingestion.find_jobs($1, $2, null, $3, $4, $5)';
+  const rows = await rowsOf<Pick<Place, 'at' | 'id'>>(pool, text, [kinds, jobState, most, at || null, id || null]);
+  return {
+    sql: `select i.id as message_id, kind, coalesce(state, 'waiting') as state, group_key, row_key, error_message, n, i.at, i.id::text,
+                 case when state is null then (select title from ingestion.running where message_id = i.id) else title end as title
+            from unnest($1::uuid[], $2::text[]) with ordinality as i (id, at, n) left join ingestion.messages on message_id = i.id
+           where kind is null or kind = any ($3)`,
+    values: [rows.map((row) => row.id), rows.map((row) => row.at), kinds],
+    size: rows.length,
+    end: rows[most - 1],
+  };
+}
+
+async function scannedChunk(pool: Pool, { kinds, jobState }: Stage, { at, id }: Place, total: number): Promise<Chunk> {
+  const text = `select (pg_relation_size('ingestion.messages') / current_setting('block_size')::int)::float8 as pages`;
+  const [{ pages } = { pages: 0 }] = await rowsOf<{ pages: number }>(pool, text);
+  const page = Math.min(at ? Number(at) : Infinity, pages);
+  const first = Math.max(0, page - AT_ONCE.pages);
+  return {
+    sql: `select *, ctid as n, (ctid::text::point)[0]::text as at, (ctid::text::point)[1]::text as id from ingestion.messages
+           where ctid >= $1::tid and ctid < $2::tid and kind = any ($3) ${jobState ? `and ingestion.phase_of(state, reason, error_kind, attempt) = 'stored'` : ''}`,
+    values: [`(${first},0)`, `(${page},${id || 0})`, kinds],
+    size: Math.floor((total * (page - first)) / (pages + 1)),
+    end: first > 0 ? { at: String(first), id: '0' } : undefined,
+  };
+}
+
+interface Candidate extends Pick<Place, 'at' | 'id'> {
+  messageId: string;
+  kind: string;
+  matched: Matched | null;
+  error: string | null;
+  hasData: boolean;
+}
+
+/** Reads the messages of a chunk that match, or whose error or data may. `keeping` lists the kinds that have kept data. */
+function readCandidates(
+  pool: Pool,
+  chunk: Chunk,
+  search: Search,
+  { stage, isScan, keeping }: { stage: Stage; isScan: boolean; keeping: string[] },
+) {
+  const { state, words, group, row, except, readsData } = search;
+  const matched = `case
+    when $4::text[] = '{}' or m.title ilike all ($4) then 'title'
+    when m.group_key = $5 then 'group'
+    -- The pattern saves parsing nearly all keys.
+    when m.row_key like $6 and ($7::text[] is null or m.kind = any ($7)) then case when ${ROW_KEY_TEXT} = $8 then 'key' end end`;
+  const error = ifMayContain('m.error_message', words);
+  const isOpen = `m.state not in ('stored', 'deleted')`;
+  const hasData = `($9 and (${isOpen} or m.kind = any ($10))
+    and (select octet_length(body) > ${LARGE_BODY} or ${mayContain('body', words)} from ingestion.message_bodies where message_id = m.message_id)
+    and (${isOpen} or exists (select from ingestion.kept_data where message_id = m.message_id offset 0)))`;
+  return rowsOf<Candidate>(
+    pool,
+    `select message_id as "messageId", kind, at, id, ${matched} as matched, ${error} as error, ${hasData} as "hasData" from (${chunk.sql}) m
+      where ($11::text is null or m.state = $11) and ${stage.skipsDead ? `m.state <> 'dead'` : 'true'} and message_id <> all ($12::uuid[])
+        and (${matched} is not null or ${error} is not null or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
+    [
+      ...chunk.values,
+      ...[
+        words.map(containing),
+        group,
+        containing(JSON.stringify(row.values[0] ?? '').slice(0, -1)),
+        row.kinds,
+        row.values.join(' '),
+      ],
+      ...[readsData && words.length > 0, keeping, state, except],
+    ],
+  );
+}
+
+/**
+ * Searches until `limit` messages are found or about `time` ms have passed. Always makes progress unless `limit` is 0. It only stops at a
+ * match, a large body or the end of a chunk, so `next` never points at a message because of a hidden value.
+ */
 export async function searchMessages(
   pool: Pool,
-  { kinds, state, words, group, row, except }: Search,
+  kinds: Kinds,
+  search: Search,
   { from, limit, time }: { from: Place | undefined; limit: number; time: number },
-): Promise<Searched> {
+): Promise<{ found: Map<string, Matched>; next: Place | undefined; share: number }> {
   const until = performance.now() + time;
-  const [{ pages } = { pages: 0 }] = await rowsOf<{ pages: number }>(
-    pool,
-    `select (pg_relation_size('ingestion.messages') / current_setting('block_size')::int)::float8 as pages`,
-  );
-  const text = `
-    select * from (
-      select ${FOUND}, m.ctid, case
-               when $5::text[] = '{}' or m.title ilike all ($5) then 'title'
-               when m.group_key = $6 then 'group'
-               -- The pattern saves parsing nearly all keys.
-               when m.row_key like $7 and ($8::text[] is null or m.kind = any ($8)) then case when ${ROW_KEY_TEXT} = $9 then 'key' end
-             end as matched
-        from ingestion.messages m where m.ctid >= $3::tid and m.ctid < $4::tid and ${FILTER}
-    ) m where matched is not null and "messageId" <> all ($10::uuid[]) order by ctid desc limit $11`;
-  const ofKey = containing(JSON.stringify(row.values[0] ?? '').slice(0, -1));
-  const wanted = [words.map(containing), group, ofKey, row.kinds, row.values.join(' '), except];
-  const found: Searched['found'] = [];
-  let place = from && from.page < pages ? from : { page: pages, item: 0 };
-  const isAtEnd = () => place.page === 0 && place.item <= 1;
-  while (found.length < limit && !isAtEnd()) {
-    const first = Math.max(0, place.page - PAGES_AT_ONCE);
-    const range = [`(${first},0)`, `(${place.page},${place.item})`];
-    const values = [kinds, state, ...range, ...wanted, limit - found.length];
-    const rows = await rowsOf<Searched['found'][number] & { ctid: string }>(pool, text, values);
-    found.push(...rows);
-    const [page = first, item = 0] = found.length < limit ? [] : (rows.at(-1)?.ctid.match(/\d+/g)?.map(Number) ?? []);
-    place = { page, item };
+  const { stages, isList, following, total } = await planOf(pool, kinds, search);
+  const keeping = (await readKeptSets(pool)).flatMap(({ part, kind }) => (part === 'data' ? kind : []));
+  const found = new Map<string, Matched>();
+
+  async function searchChunk(place: Place): Promise<Place | undefined> {
+    const [stage, isScan] = [stages[place.stage], place.stage === SCAN];
+    if (!stage) return undefined;
+    const chunk = await (isScan
+      ? scannedChunk(pool, stage, place, total)
+      : listedChunk(pool, stage, place, isList ? limit + 1 : AT_ONCE.messages));
+    const candidates = await readCandidates(pool, chunk, search, { stage, isScan, keeping });
+    let last = place;
+    for await (const [one, body] of withBodies(pool, candidates, ({ matched }) => !matched)) {
+      const matched = one.matched ?? matchOf(kinds, search.words, one, body);
+      if (!matched && !(one.hasData && body && body.length > LARGE_BODY)) continue;
+      if (found.size === limit) return last;
+      if (matched) found.set(one.messageId, matched);
+      last = { ...place, at: one.at, id: one.id };
+      if (!matched && performance.now() > until) return last;
+    }
+    const seen = place.seen + chunk.size;
+    return chunk.end ? { ...place, ...chunk.end, seen } : following(place.stage, seen);
+  }
+
+  let next = from ?? following(-1, 0);
+  while (next && found.size < limit) {
+    next = await searchChunk(next);
     if (performance.now() > until) break;
   }
-  return isAtEnd()
-    ? { found, next: undefined, share: 1 }
-    : { found, next: place, share: 1 - (place.page + 1) / (pages + 1) };
+  return { found, next, share: next ? Math.min(next.seen / (total + 1), 0.999) : 1 };
 }

@@ -1,4 +1,4 @@
-// Reports and lists the running attempts of kinds with `timeout`. See ../functions/jobs.sql.
+// Reports the attempts of kinds with `timeout`, and lists all running handlers. See ../functions/jobs.sql.
 import type { Position } from '../../../messages/steps.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
@@ -32,18 +32,19 @@ interface RunningJob extends ListedMessage, TimePlace {
   isCanceled: boolean;
 }
 
-/** Oldest first. Omit `kinds` to list all kinds. */
+/** Includes canceled jobs whose handlers have not ended yet. Oldest first. Omit `kinds` to list all kinds. */
 export const readRunningJobs = (
   pool: Pool,
   { kinds, limit, after }: { kinds: readonly string[] | undefined; limit: number; after: TimePlace | undefined },
 ): Promise<RunningJob[]> =>
   rowsOf(
     pool,
-    `select ${LISTED_COLUMNS}, e.job_started_at as "startedAt", ${microsecondsOf('e.job_started_at')} as at,
-            e.job_progress as progress, m.state = 'discarded' as "isCanceled"
-       from ingestion.line e join ingestion.messages m using (message_id)
-      where ${IS_RUNNING_JOB} and (m.state = 'discarded' or m.state = 'waiting' and m.attempt <= e.job_attempt)
-        and ($3::text[] is null or m.kind = any ($3)) and (e.job_started_at, e.message_id) > ${AFTER}
-      order by e.job_started_at, e.message_id limit $4`,
+    `select ${LISTED_COLUMNS}, started_at as "startedAt", ${microsecondsOf('started_at')} as at, progress, state = 'discarded' as "isCanceled"
+       from (select r.message_id, j.kind, j.source, coalesce(j.title, r.title) as title, j.created_at as first_seen_at, j.started_at, j.progress, j.state
+               from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j where j.state = 'running'
+              union all
+             select message_id, m.kind, m.source, m.title, m.first_seen_at, e.job_started_at, e.job_progress, m.state
+               from ingestion.line e join ingestion.messages m using (message_id) where ${IS_RUNNING_JOB} and m.state = 'discarded') m
+      where ($3::text[] is null or kind = any ($3)) and (started_at, message_id) > ${AFTER} order by started_at, message_id limit $4`,
     [...valuesOf(after), kinds ?? null, limit],
   );

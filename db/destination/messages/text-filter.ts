@@ -1,0 +1,27 @@
+// Lets the database rule out the bodies and errors that cannot contain some words. It knows neither JSON nor `hide`, so `matchOf` decides.
+import pg from 'pg';
+import { escapeUnicode } from '../../../messages/failure.ts';
+
+export const containing = (text: string): string => `%${text.replace(/[\\%_]/g, '\\$&')}%`;
+
+const patterns = (texts: readonly string[]) =>
+  `(array[${texts.map((text) => pg.escapeLiteral(containing(text))).join()}]::text[])`;
+const octal = (text: string) => [...Buffer.from(text)].map((byte) => `\\${byte.toString(8)}`).join('');
+
+/** SQL condition: these UTF-8 bytes may contain all the words, in any case and with any JSON escapes. It works in every encoding and locale. */
+export function mayContain(bytes: string, words: readonly string[]): string {
+  const asked = words.join(' ');
+  const conditions = [`t like all ${patterns(asked.toLowerCase().match(/[a-z\d]+(?!\p{M})/gu) ?? [])}`];
+  // These letters have more than two forms.
+  for (const letter of asked.match(/[^\p{ASCII}σςΣßẞ]/gu)?.slice(0, 4) ?? []) {
+    const forms = [letter, letter.toLowerCase(), letter.toUpperCase()];
+    // A JSON escape is recognized by its last code unit.
+    conditions.push(`t like any ${patterns(forms.flatMap((form) => [octal(form), escapeUnicode(form).slice(-5)]))}`);
+  }
+  const hasEscapedLetter = `t like '%u00%' and t ~ 'u00(3[0-9]|[46][1-9a-f]|[57][0-9a])'`;
+  return `(select ${conditions.join(' and ')} or ${hasEscapedLetter} from (select lower(encode(${bytes}, 'escape') collate "C") as t offset 0) t)`;
+}
+
+/** SQL for a text column, or null if it cannot contain the words. */
+export const ifMayContain = (column: string, words: readonly string[]): string =>
+  `case when ${column} is not null and ${mayContain(`convert_to(${column}, 'UTF8')`, words)} then ${column} end`;
