@@ -25,6 +25,7 @@ import { tick } from './features/tick.ts';
 import { createVerdict } from './features/verdict.ts';
 import { seed as seedOfAllFaults, wantedGround } from './form.ts';
 import { groundsHere } from './transports.ts';
+import { JOB_STATES } from '../../messages/job-state.ts';
 
 const seed = Number(process.env.TEST_SEED ?? seedOfAllFaults);
 /** CI runs this seed, so it has to cover every feature. Another one may miss a rare fate. */
@@ -85,6 +86,7 @@ for (const { title, broker, transport } of groundsHere()) {
       ({ name, end }) => started.has(name) || end === 'scheduled' || end === 'canceled',
     );
     if (seed === FIXED_SEED) expect(missingFeatures(plan, tried), 'features that no message has used').toEqual([]);
+    if (seed === FIXED_SEED) expect(verdict.shownStates, 'the states of the view').toEqual(new Set(JOB_STATES));
 
     // No fault has lost data or lasted a minute, so a last one puts the rule for standstills to the test.
     await eventually(async () =>

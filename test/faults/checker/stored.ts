@@ -9,6 +9,7 @@ export interface SentMessage extends Sent {
   secret: string;
   isHidden: boolean;
   isErased: boolean;
+  keepsResult?: boolean;
   /** The retention of its kind in milliseconds, or `Infinity`. */
   keep: number;
 }
@@ -17,6 +18,8 @@ export interface StoredMessage {
   name: string;
   kind: string;
   state: string;
+  /** Its state in the view. */
+  publicState?: string;
   title: string | null;
 }
 
@@ -46,6 +49,10 @@ export function* judgeStates({ lanes, effects, runs, sent, messages, readAt, del
     if (!row && state === 'stored') yield { kind: 'deleted_early', about, detail: `within ${age} ms` };
     else if (row?.state !== state)
       yield { kind: 'wrong_state', about, detail: `${row?.state ?? 'missing'} instead of ${state}` };
+    else if (row.publicState !== undefined && row.publicState !== publicStateOf(state, message, readAt))
+      yield { kind: 'wrong_state', about, detail: `the view calls it ${row.publicState}` };
+    else if (isErased && state === 'stored' && row.title !== null)
+      yield { kind: 'not_erased', about, detail: 'it has a title' };
     else if (!isErased && !row.title?.startsWith(about))
       yield { kind: 'title_missing', about, detail: `it is ${state} with the title ${String(row.title)}` };
   }
@@ -60,6 +67,9 @@ export function* judgeStates({ lanes, effects, runs, sent, messages, readAt, del
   if (expiring.length > 0 && expiring.every(({ name }) => rows.has(name)))
     yield { kind: 'not_deleted', about: 'retention', detail: `all ${expiring.length} stored messages are left` };
 }
+
+const publicStateOf = (state: string, { notBefore = 0 }: Sent, now: number): string =>
+  state === 'deleted' ? 'replaced' : state === 'waiting' && notBefore > now ? 'scheduled' : state;
 
 function stateWithoutEffect(end: Sent['end'], isBlocked: boolean): string {
   if (end === 'replaced') return 'deleted';

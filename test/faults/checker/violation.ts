@@ -16,6 +16,7 @@ const FINAL = {
   wrongly_replaced: 'the message was replaced although it had started, or was the last of its key',
   priority_ignored: 'the message started before others that were ahead of it',
   wrong_cleanup: 'the writes or the error of storeDead do not match the deaths of the message',
+  wrong_outcome: 'the view or `outcome` differs from what has happened',
   time_doubled: 'the schedule has created several messages for one time',
   row_reverted: 'an older version of the row was stored after a newer one',
 } as const;

@@ -63,6 +63,7 @@ export function kindOf(plan: KindPlan, broker = true) {
   const storeMany = async (batch: StoreEntry<unknown>[]) => {
     for (const { result, context } of batch) await store(result, context);
   };
+  const kept = plan.keep ? KEEP.stored : '1d';
   const sinks = { store: { store }, storeMany: { storeMany }, table: { table: 'effects', columns: COLUMNS } };
   return defineKind({
     name,
@@ -79,7 +80,7 @@ export function kindOf(plan: KindPlan, broker = true) {
     ...(onDead ? { ordered: true as const, onDead } : timingOf(plan)),
     ...(plan.steps ? { steps } : { handle }),
     ...sinks[plan.sink],
-    ...(plan.keep && { keep: KEEP }),
+    keep: { ...(plan.keep && KEEP), ...(plan.keepsResult && { data: kept, result: kept }) },
     ...(plan.timeout && { timeout: `${TIMES.timeout}ms` }),
     ...(plan.storeDead && { storeDead }),
     ...(plan.hide && { hide: ['secret'] }),

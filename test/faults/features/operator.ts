@@ -5,18 +5,19 @@ import { PROGRESS } from './kinds.ts';
 import type { Fate, Planned } from './plan.ts';
 import { allow } from './reports.ts';
 import type { Stage } from './stage.ts';
+import { cancelIn } from 'order-ingestion';
 
 interface Row {
   id: string;
   name: string;
-  state: 'waiting' | 'dead' | 'discarded' | 'deleted';
+  state: 'waiting' | 'dead' | 'discarded' | 'deleted' | 'stored';
   cycle: number;
   attempt: number;
 }
 
 const UNFINISHED = `
   select message_id as id, split_part(title, ' ', 1) as name, state, cycle, attempt
-    from ingestion.messages where state in ('waiting', 'dead', 'discarded') or reason = 'replaced'`;
+    from ingestion.messages where state in ('waiting', 'dead', 'discarded') or reason = 'replaced' or split_part(title, ' ', 1) = any ($1)`;
 
 /** Works until the test ends. A request that fails is repeated for as long as the state of its message calls for it. */
 export function startOperator({ desk, pools, reports }: Stage, sent: readonly Planned[]) {
@@ -45,6 +46,10 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
       message.discardedAt ??= Date.now();
       return desk('POST', `/v0/messages/${id}/cancel`);
     },
+    cancelIn({ id }, message) {
+      if (message.end === 'discarded') message.discardedAt ??= Date.now();
+      return cancelIn(pools.destination, id);
+    },
     redriveInVain: ({ id }) => desk('POST', '/v0/dead-letters/redrive', select(id)),
     run({ id }, message) {
       if (message.notBefore !== undefined) message.notBefore = Math.min(message.notBefore, Date.now());
@@ -71,6 +76,7 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
   function actionFor(fate: Fate, { id, state, cycle, attempt }: Row) {
     const byFate: Partial<Record<Fate, Partial<Record<Row['state'], keyof typeof actions>>>> = {
       'canceled at the desk': { waiting: 'cancel' },
+      'canceled with cancelIn': { waiting: 'cancelIn' },
       'run now at the desk': { waiting: 'run' },
       'held until released': attempt === 1 ? { waiting: 'run' } : {},
       redriven: { dead: 'redrive' },
@@ -80,6 +86,8 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
       restored: { dead: wereDiscarded.has(id) ? 'redrive' : 'discard', discarded: 'restore' },
       erased: { dead: 'erase', deleted: 'erase' },
       'canceled while running': wereRunning.has(id) ? { waiting: 'abort' } : {},
+      'aborted with cancelIn': wereRunning.has(id) ? { waiting: 'cancelIn' } : {},
+      'erased when stored': { stored: 'erase' },
       'erased while running': wereRunning.has(id) ? { waiting: 'erase' } : {},
     };
     return byFate[fate]?.[state];
@@ -115,7 +123,8 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
   const working = (async () => {
     while (!stop.signal.aborted) {
       await watchJobs().catch(() => undefined);
-      const { rows } = await pools.destination.query<Row>(UNFINISHED).catch(() => ({ rows: [] }));
+      const toErase = sent.flatMap(({ name, fate }) => (fate === 'erased when stored' ? name : []));
+      const { rows } = await pools.destination.query<Row>(UNFINISHED, [toErase]).catch(() => ({ rows: [] }));
       const messages = new Map(sent.map((message) => [message.name, message]));
       for (const row of rows) {
         const message = messages.get(row.name);

@@ -21,6 +21,7 @@ const KIND_OPTIONS = {
   steps: [false, false, true],
   followUps: ['none', 'handler', 'store'],
   keep: [false, false, true],
+  keepsResult: [true, true, false],
   hide: [false, true],
   timeout: [false, true, false],
   storeDead: [true, false],

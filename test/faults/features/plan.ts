@@ -40,6 +40,8 @@ const FATES = {
   'canceled by the publisher': { end: 'canceled', due: 'in a month', needs: byPublisher },
   'canceled in SQL': { end: 'canceled', due: 'in a month', needs: (way) => way === 'outbox' },
   'canceled at the desk': { end: 'canceled', due: 'in a month' },
+  'canceled with cancelIn': { end: 'canceled', due: 'in a month' },
+  'cancel rolled back': { end: 'stored', due: 'soon', needs: (way) => way === 'sendIn' },
   'run now by the publisher': { end: 'stored', due: 'in a month', needs: byPublisher },
   'run now at the desk': { end: 'stored', due: 'in a month' },
   'brought forward': { end: 'stored', due: 'in a month', isEdited: true, needs: byPublisher },
@@ -59,7 +61,9 @@ const FATES = {
   restored: { end: 'restored', needs: (_, { keep }) => !keep },
   erased: { end: 'discarded' },
   'canceled while running': ABORTED,
+  'aborted with cancelIn': ABORTED,
   'erased while running': ABORTED,
+  'erased when stored': { end: 'stored', needs: (_, { keep, followUps }) => !keep && followUps === 'none' },
 } satisfies Record<string, FateRule>;
 export type Fate = keyof typeof FATES;
 
@@ -150,7 +154,7 @@ export function drawPlan(seed: number) {
   const firstHalf = {
     calm,
     long: single(pick(random, withTimeout), 'stored', { untilAllowed: 'waits' }),
-    aborted: (['canceled while running', 'erased while running'] as const).map((fate) =>
+    aborted: (['canceled while running', 'aborted with cancelIn', 'erased while running'] as const).map((fate) =>
       single(pick(random, withTimeout), fate),
     ),
     uncommitted: uniform(pick(random, keptForever), [{}, {}], 'sendIn'),
@@ -243,6 +247,7 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
       content: contentOf({ ...job, isEdited }),
       secret: job.secret,
       isHidden: kind.hide,
+      keepsResult: kind.keepsResult,
       isErased: fate.startsWith('erased'),
       priority: job.priority ?? 0,
       ...(job.debounceKey && { debounceKey: job.debounceKey }),

@@ -11,6 +11,8 @@ import { allow, readRuns } from './reports.ts';
 import type { Senders } from './senders.ts';
 import type { Stage } from './stage.ts';
 import { MAX_STALL } from './verdict.ts';
+import { outcome } from 'order-ingestion';
+import { PROGRESS } from './kinds.ts';
 
 const until = <T>(check: () => T | Promise<T>) => eventually(check, MAX_STALL, 250);
 const insertRows = ({ pools }: Stage, tenant: string, count: number) =>
@@ -90,7 +92,13 @@ export async function runLongJob(stage: Stage, senders: Senders, job: Planned): 
     const { start = Infinity, end = Date.now() } = runsOf(stage, job).at(-1) ?? {};
     expect(end - start, `the duration of ${job.name}`).toBeGreaterThan(longEnough);
   });
+  const [{ destination }, { id = '' }] = [stage.pools, job];
+  await until(async () =>
+    expect(await outcome(destination, id)).toMatchObject({ state: 'running', progress: PROGRESS }),
+  );
+  const ending = outcome(destination, id, { wait: `${MAX_STALL}ms` });
   allow(stage.reports, job.name);
+  expect(await ending, `the outcome of ${job.name}`).toMatchObject({ state: 'stored' });
 }
 
 /** The operator ends this job once the desk shows its progress. Without faults, nothing else aborts its signal. */

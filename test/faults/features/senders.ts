@@ -1,7 +1,7 @@
 /** The applications that send messages and change rows. They repeat what fails during an outage, as the manual asks. */
 import { createHmac } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createPublisher, sendIn } from 'order-ingestion';
+import { cancelIn, createPublisher, sendIn } from 'order-ingestion';
 import type pg from 'pg';
 import { expect, onTestFinished } from 'vitest';
 import { withChannel } from '../../harness/vhosts.ts';
@@ -82,6 +82,17 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
     'sent twice': send,
     'canceled by the publisher': cancel,
     'canceled in SQL': ({ kind, id }) => pools.source.query('select ingestion.cancel($1, $2)', [kind, id]),
+    'cancel rolled back': (message) =>
+      despiteOutage(async () => {
+        const client = await pools.destination.connect();
+        try {
+          await client.query('begin; savepoint before');
+          await cancelIn(client, { kind: kindFor(message), key: message.name });
+          await client.query('rollback to before; commit');
+        } finally {
+          client.release(true);
+        }
+      }),
     'brought forward': reschedule(1_000),
     postponed: reschedule(60 * 86_400_000),
     'run now by the publisher'(message) {

@@ -36,6 +36,7 @@ import type { Planned } from './plan.ts';
 import { readIndex, readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
 import { TICK_TIMEOUT } from './tick.ts';
+import { watchOutcomes } from './outcomes.ts';
 
 /** A run gives up after this many milliseconds without progress. Retention may wait two minutes for a consumer that was killed. */
 export const MAX_STALL = 180_000;
@@ -46,7 +47,8 @@ const WAITS = ['/v0/lanes', '/v0/held-groups'];
 const EFFECTS = `select name, attempt, content, run, sent_by as "sentBy", extract(epoch from at)::float8 * 1000 as at from effects order by n`;
 const MESSAGES = `
   select message_id as id, kind, state, cycle, title, error_message as error, concat_ws(' ', title, error_message, error_stack) as shown,
-         (select count(*)::int from cleanups where message_id = m.message_id) as writes
+         (select count(*)::int from cleanups where message_id = m.message_id) as writes,
+         (select state from ingestion.jobs where id = m.message_id) as "publicState"
     from ingestion.messages m`;
 const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
 
@@ -59,6 +61,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   };
   /** The names of messages and rows, by message ID. */
   const names = new Map<string, string>();
+  const outcomes = watchOutcomes(stage, sent);
   const plannedAs = (name: string | undefined) => sent.find((message) => message.name === name);
 
   async function judgeMessages(): Promise<Violation[]> {
@@ -86,6 +89,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     const replaced = messages.flatMap(({ name, state }) => (state === 'deleted' ? [name] : []));
     return [
       ...judgeHistory(history),
+      ...outcomes.found,
       ...judgeDebounce(history, replaced),
       ...judgePriorities(history),
       ...judgeDeaths(sent, messages),
@@ -118,6 +122,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
 
   /** Reads every store in full, so it only runs once all messages and rows are in place. */
   async function judgeStores(): Promise<Violation[]> {
+    await outcomes.lookAtAll();
     const options = readOptions([...whereabouts({ urls, systemName: () => 'shop' }), ...SETTLED_ONCE], {});
     if (options === 'help') throw new Error('the checker has not read its options');
     const runs = readRuns(reports);
@@ -195,6 +200,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   }
 
   return {
+    shownStates: outcomes.states,
     /** Waits for a part of the run. Rejects if that fails, or if something has happened that no further work can correct. */
     async checkAfter(work: readonly Promise<unknown>[]): Promise<void> {
       const errors = (await Promise.allSettled(work.map(unlessHung))).flatMap((result) =>
