@@ -52,6 +52,8 @@ const TABLES = {
   'send-in': 'Sending in a transaction, with and without a broker',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
+  keeping: 'Keeping data and results',
+  lookups: 'Looking up jobs',
   costs: 'What a message costs in each store',
   growth: 'A growing destination',
   'page-at-rest': 'Storefront page, idle system',
@@ -64,7 +66,16 @@ const TABLES = {
 } as const;
 
 /** docs/performance.md has a marker for each of these tables. */
-const IN_PERFORMANCE: readonly TableResult['name'][] = ['peers', 'send-in', 'groups', 'triggers', 'costs', 'growth'];
+const IN_PERFORMANCE: readonly TableResult['name'][] = [
+  'peers',
+  'send-in',
+  'groups',
+  'triggers',
+  'keeping',
+  'lookups',
+  'costs',
+  'growth',
+];
 
 const TITLES = {
   full: 'From source rows to stored orders',
@@ -241,7 +252,7 @@ export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
 
 const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  name === 'peers' || name === 'send-in' || name === 'triggers'
+  ['peers', 'send-in', 'triggers', 'keeping', 'lookups'].includes(name)
     ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
     : [];
 
