@@ -1,6 +1,7 @@
 // Support for migrations that build an index concurrently, which PostgreSQL cannot do inside a transaction.
 import type pg from 'pg';
-import { rowsOf } from './pool.ts';
+import { isDatabaseError } from './errors.ts';
+import { hasRow, rowsOf } from './pool.ts';
 
 /** `name` and `table` are SQL identifiers, exactly as written in the statement. */
 interface ConcurrentIndex {
@@ -35,7 +36,7 @@ export async function buildIndex(client: pg.Client, index: ConcurrentIndex, sear
   });
   try {
     await dropIfInvalid(client, index);
-    await client.query(index.sql);
+    if (!(await buildAtOnce(client, index))) await client.query(index.sql);
   } catch (error) {
     // A failed build leaves an invalid index, which can slow down or even reject writes. If we cannot drop it now, the next run will.
     await dropIfInvalid(client, index).catch(() => undefined);
@@ -43,6 +44,27 @@ export async function buildIndex(client: pg.Client, index: ConcurrentIndex, sear
     throw error;
   }
   await changeSettings(client, previous);
+}
+
+/** A table of up to this many bytes is indexed in a fraction of a second. */
+const SMALL = 4 * 1024 * 1024;
+
+/** Indexes a small, idle table of ours under a lock. Otherwise, a first start would wait for every dump or report in its database. */
+async function buildAtOnce(client: pg.Client, { sql, table }: ConcurrentIndex): Promise<boolean> {
+  if (
+    !table.startsWith('ingestion.') ||
+    !(await hasRow(client, `select where pg_relation_size($1::regclass) <= ${SMALL}`, [table]))
+  )
+    return false;
+  try {
+    await client.query(
+      `lock table ${table} in share mode nowait; ${withoutComments(sql).replace(/\bconcurrently\b/i, '')}`,
+    );
+    return true;
+  } catch (error) {
+    if (!isDatabaseError(error, 'lock_not_available')) throw error;
+    return false;
+  }
 }
 
 /** Drops the invalid index that an interrupted build leaves behind. Otherwise `if not exists` would skip the rebuild. */

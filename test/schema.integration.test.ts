@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { FUNCTION_SOURCES } from '../build/build.ts';
@@ -56,4 +57,15 @@ test('the functions of a migrated destination match their sources (update them w
   await queryOnce(database.url, `set search_path to ingestion; ${[...sources.values()].join('\n')}`);
   expect(migrated).toEqual(await readFunctions());
   expect(migrated.length, 'a function without a source has to be dropped in a migration').toBe(sources.size);
+});
+
+test('a first start does not wait for a long report in the same database', async () => {
+  const database = await createDatabase();
+  const report = new pg.Client(database.url);
+  onTestFinished(() => report.end().then(() => database.drop()));
+  await report.connect();
+  await report.query('begin isolation level repeatable read; select from pg_class');
+  await prepareDestination(database.url, new Map(), logger);
+  const text = `select indisvalid from pg_index where indexrelid = 'ingestion.messages_by_phase'::regclass`;
+  expect(await queryOnce(database.url, text)).toEqual([{ indisvalid: true }]);
 });
