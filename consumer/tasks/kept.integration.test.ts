@@ -34,7 +34,7 @@ const erase = ({ messageId }: Message) =>
     by: { actor: 'ada', comment: '' },
   });
 
-test.each([
+test.each<[string, object, string[]]>([
   ['a plain handler', {}, ['ana', 'to ana']],
   [
     'a store that changes the result',

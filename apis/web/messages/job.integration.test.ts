@@ -19,7 +19,7 @@ import { type FoundPage, registerSearch } from './search.ts';
 
 const beforeHiding = defineKind({
   name: 'charge',
-  data: Type.Unknown(),
+  data: Type.Object({}),
   keep: { data: '1h', result: '1h' },
   handle: () => undefined,
 });
@@ -130,7 +130,7 @@ test('searches find values in errors and data, but nothing that the reader canno
   const escaped = await add(String.raw`["\u0063us_2000"]`, death());
   const large = await add(`["${'x'.repeat(9_000)} cus_3000"]`, death());
   const search = async (q: string) => {
-    const query = `q=${encodeURIComponent(q)}&limit=1`;
+    const query = `q=${encodeURIComponent(q)}&limit=2`;
     const { messages, next } = await get<FoundPage>(`/v0/messages?${query}`);
     expect(next).toBeNull();
     expect(await get(`/v0/dead-letters?${query}`)).toMatchObject({
@@ -159,7 +159,7 @@ test('searches find values in errors and data, but nothing that the reader canno
     await add(json, { ...stored, keepsData: true }),
   ];
   await endput('delete from ingestion.kept_data where message_id = $1', [unkept]);
-  expect(idsOf((await get<FoundPage>('/v0/messages?q=cus_1013')).messages)).toEqual([waiting, kept, letter]);
+  expect(idsOf((await get<FoundPage>('/v0/messages?q=cus_1013')).messages)).toEqual([letter, waiting, kept]);
   expect(idsOf((await get<FoundPage>('/v0/messages?q=cus_1013&job_state=stored')).messages)).toEqual([kept]);
 
   // The letter is now beyond the first chunk.

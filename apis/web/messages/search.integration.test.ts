@@ -99,8 +99,8 @@ test('a message is found by its ID, its key or its title, in any state', async (
   expect(await find('invoices A-1')).toEqual(['key deleted invoices A-1']);
   expect(await find('tenant 1')).toEqual(['group waiting Reminder']);
   expect(await find('ana')).toEqual([
-    'title waiting Ana has 100% more',
     'title dead Goodbye, Ana',
+    'title waiting Ana has 100% more',
     'title stored Welcome, Ana',
   ]);
   expect(await find('ana WELC')).toEqual(['title stored Welcome, Ana']);
@@ -117,10 +117,10 @@ test('a search reads small kinds and dead letters first, and continues where it 
   const { pool, endput } = await setUp();
   await endput(
     `insert into messages (message_id, kind, source, state, died_at, title)
-     select lpad(n::text, 32, '0')::uuid, case when n = 1 then 'ping' when n between 3 and 2500 then 'medium' else 'mail' end, 'app',
+     select lpad(n::text, 32, '0')::uuid, case when n = 1 then 'ping' when n between 3 and 5500 then 'medium' else 'mail' end, 'app',
             case when n = 2 then 'dead' else 'stored' end, case when n = 2 then now() end,
-            case when n <= 3 or n between 3001 and 3005 then 'old' end
-       from generate_series(1, 53000) n`,
+            case when n <= 3 or n between 6001 and 6005 then 'old' end
+       from generate_series(1, 56000) n`,
   );
   const search = { words: ['old'], readsData: true, group: undefined, row: { values: [], kinds: [] }, except: [] };
   const pages = [];
@@ -131,10 +131,10 @@ test('a search reads small kinds and dead letters first, and continues where it 
     expect(share === 1).toBe(next === undefined);
     from = next;
   } while (from);
-  expect(pages.slice(0, 5)).toEqual([[1], [2], [], [3], []]);
+  expect(pages.slice(0, 5)).toEqual([[2, 1], [], [], [3], []]);
   expect(pages.slice(5).filter(({ length }) => length > 0)).toEqual([
-    [3005, 3004, 3003],
-    [3002, 3001],
+    [6005, 6004, 6003],
+    [6002, 6001],
   ]);
 });
 

@@ -53,7 +53,7 @@ export type FoundMessage = Static<typeof FoundMessage>;
 export const FoundPage = named('FoundPage', {
   messages: Type.Array(FoundMessage, {
     description:
-      'Matches by ID and key come first. Small kinds and dead letters follow, and then the rest. Each part is roughly newest first, but an unfinished `job_state` is sorted by due time.',
+      'Matches by ID and key come first. Dead letters and small kinds follow, and then the rest. Each part is roughly newest first, but an unfinished `job_state` is sorted by due time.',
   }),
   next: nullable(Type.String(), 'Pass it as `after` to continue. Null when all messages have been searched.'),
   searched: Type.Number({ description: 'The share of all messages that has been searched so far, from 0 to 1.' }),

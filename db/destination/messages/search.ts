@@ -37,33 +37,37 @@ interface Stage {
   skipsDead?: true;
 }
 
-/** The most messages that a small and a medium kind have ever had. These counts only grow, so no kind moves to a stage that a search has passed. */
-const SIZES = { small: 2_000, medium: 50_000 };
+/** The most messages that a small and a medium kind have ever had. Retention does not lower these counts, which would move a kind to an earlier stage. */
+const SIZES = { small: 5_000, medium: 50_000 };
 /** Large kinds are read in one of these two stages: through the index, or by a backward scan of the table, which is faster if they fill much of it. */
-const [LARGE, SCAN] = [3, 4];
+const [LARGE, SCAN] = [4, 5];
 const AT_ONCE = { messages: 2_000, pages: 128 };
 /** In bytes. Larger bodies are checked one by one, so that no statement takes long. */
 const LARGE_BODY = 8_192;
 
 async function planOf(pool: Pool, known: Kinds, { kinds, state, words, ...search }: Search) {
-  const text = `select kind, sum(messages)::float8 from ${TOTALS_NOW} t group by kind`;
-  const sizes = new Map(await rowsOf<[string, number]>(pool, { rowMode: 'array', text }));
+  const totals = await rowsOf<{ kind: string; size: number; dead: number | null }>(
+    pool,
+    `select kind, sum(messages)::float8 as size, sum(messages) filter (where state = 'dead')::float8 as dead from ${TOTALS_NOW} t group by kind`,
+  );
+  const sizes = new Map(totals.map(({ kind, size }) => [kind, size]));
   const sizeOf = (names: Iterable<string>) => [...names].reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0);
   const all = kinds ?? [...new Set([...sizes.keys(), ...[...known.values()].flatMap(namesOf)])];
-  const between = (least: number, most = Infinity) =>
-    all.filter((name) => sizeOf([name]) > least && sizeOf([name]) <= most);
   const jobState = search.jobState ?? (state === 'waiting' || state === 'deleted' ? undefined : state);
-  const large: Stage = { kinds: jobState === 'dead' ? [] : between(SIZES.medium), jobState, skipsDead: true };
+  const letters = (least: number, most = Infinity): Stage => {
+    const some = totals.filter(({ kind, dead }) => all.includes(kind) && dead && dead > least && dead <= most);
+    return { kinds: (jobState ?? state ?? 'dead') === 'dead' ? some.map(({ kind }) => kind) : [], jobState: 'dead' };
+  };
+  const others = (least: number, most = Infinity): Stage => {
+    const some = all.filter((name) => sizeOf([name]) > least && sizeOf([name]) <= most);
+    return { kinds: jobState === 'dead' ? [] : some, jobState, skipsDead: true };
+  };
+  const { small, medium } = SIZES;
+  const large = others(medium);
   const isList = words.length === 0 && (!state || state === jobState);
   const stages: Stage[] = isList
     ? [{ kinds: all, jobState }]
-    : [
-        { kinds: between(-Infinity, SIZES.small), jobState },
-        { kinds: (jobState ?? state ?? 'dead') === 'dead' ? between(SIZES.small) : [], jobState: 'dead' },
-        { ...large, kinds: jobState === 'dead' ? [] : between(SIZES.small, SIZES.medium) },
-        large,
-        large,
-      ];
+    : [letters(0, small), others(-Infinity, small), letters(small), others(small, medium), large, large];
   const scans = (jobState ?? 'stored') === 'stored' && sizeOf(large.kinds) > sizeOf(sizes.keys()) / 10;
   /** Returns the start of the next stage that has any kinds. */
   const following = (done: number, seen: number): Place | undefined => {
@@ -180,7 +184,7 @@ export async function searchMessages(
     for await (const [one, body] of withBodies(pool, candidates, ({ matched }) => !matched)) {
       const matched = one.matched ?? matchOf(kinds, search.words, one, body);
       if (!matched && !(one.hasData && body && body.length > LARGE_BODY)) continue;
-      if (found.size === limit) return last;
+      if (matched && found.size === limit) return last;
       if (matched) found.set(one.messageId, matched);
       last = { ...place, at: one.at, id: one.id };
       if (!matched && performance.now() > until) return last;
@@ -192,7 +196,8 @@ export async function searchMessages(
   let next = from ?? following(-1, 0);
   while (next && found.size < limit) {
     next = await searchChunk(next);
-    if (performance.now() > until) break;
+    // The start of the small kinds is always searched, even on a busy machine.
+    if (performance.now() > until && !(next?.stage === 1 && next.at === '')) break;
   }
   return { found, next, share: next ? Math.min(next.seen / (total + 1), 0.999) : 1 };
 }
