@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { cancelIn, defineKind, outcome, sendIn, Type } from 'order-ingestion';
 import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { redisUrl } from '../test/harness/context.ts';
-import { createDatabase, queryOnce } from '../test/harness/databases.ts';
+import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { startSource } from '../test/harness/processes.ts';
 import { requireSession } from './pooler.ts';
@@ -47,6 +48,18 @@ test.skipIf(pgbouncer === undefined)(
        union all select 'ours' where current_setting('ingestion.session', true) is not null
        union all select 'lock' from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`;
     expect(await queryOnce(shared, left)).toEqual([]);
+  },
+);
+
+test.skipIf(pgbouncer === undefined)(
+  `an application waits and cancels through PgBouncer in transaction mode${pgbouncer ? '' : ' (SKIPPED: no pgbouncer)'}`,
+  async () => {
+    const pool = new pg.Pool({ connectionString: await startPgbouncer('transaction', createEndput) });
+    onTestFinished(() => pool.end());
+    const kind = defineKind({ name: 'note', data: Type.Object({}), handle: () => undefined });
+    const waiting = outcome(pool, { kind, key: 'k' }, { wait: '1m' });
+    await cancelIn(pool, await sendIn(pool, kind, {}, { key: 'k' }));
+    expect(await waiting).toMatchObject({ state: 'discarded' });
   },
 );
 

@@ -26,13 +26,11 @@ export interface MessageOutcome<Result = unknown> {
 /** A message's ID, or its kind with the ID or with the key that `sendIn` was given. */
 export type MessageRef<Of extends AnyKind = AnyKind> = string | { kind: Of; key: string } | { kind: Of; id: string };
 
-/** @internal */
 export interface Target {
   id: string;
   kind: AnyKind | undefined;
 }
 
-/** @internal */
 export const otherKindError = (caller: string, { id, kind }: Target): TypeError =>
   new TypeError(
     `${caller}: message ${id} is not of kind "${kind?.name ?? ''}". Check the ID. If you have renamed the kind, add its old name to aliases`,

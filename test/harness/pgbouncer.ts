@@ -11,9 +11,9 @@ import { LONGEST_WAIT } from './eventually.ts';
 export const pgbouncer = findOnPath('pgbouncer', `${process.env.PATH ?? ''}:/usr/sbin`);
 
 /** Starts PgBouncer in front of a new database until the end of the test, and returns the URL of the database behind it. */
-export async function startPgbouncer(mode: string): Promise<string> {
+export async function startPgbouncer(mode: string, create = createDatabase): Promise<string> {
   if (pgbouncer === undefined) throw new Error('PgBouncer is not installed');
-  const { url, drop } = await createDatabase();
+  const { url, drop } = await create();
   const folder = await mkdtemp(join(tmpdir(), 'pgbouncer-test-'));
   const server = new URL(url);
   const port = await freePort();

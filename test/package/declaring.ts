@@ -16,6 +16,9 @@ const KINDS = `
   });
   export const job = api.defineKind({ name: 'job', data, handle: (given) => given });
   export const row = api.defineKind({ name: 'row', data, table: 'rows', columns: ['text'], handle: (given) => given });
+  export const steps = api.defineKind({ name: 'steps', data, steps: {
+    first: ({ text }) => (text ? api.notYet : new api.Ended({})), second: async () => 1, last: () => ({ at: new Date() }) } });
+  export const outcomes = [{ ...(await api.outcome(null!, { kind: steps, key: 'a' })) }, await api.findMessages(null!, { kind: row })] as const;
   export const hook = api.defineKind({ name: 'hook', on: { paid: (_, context) => ({ ...context }) } });
   export const parts = [{ ...job }, { ...row.http }, { ...job.read({}).data }, { ...api.createPublisher('') }] as const;
   export const wrapper = (given: Parameters<typeof api.defineKind>[0]) => [{ ...given }, api.defineKind(given)] as const;
