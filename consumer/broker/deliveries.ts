@@ -138,9 +138,10 @@ function readMembers(
     // If any entry lacks an ID, the whole list is stored as a single unreadable message.
     const ids = list.map(claimedMessageId);
     if (list.length > 0 && list.length <= MAX_IN_LIST && !ids.includes(undefined)) {
+      const bodyOf = bodiesIn(body, limit);
       return list.map((one, n) => {
         const own = takeOwnHeaders(one);
-        const bytes = () => Buffer.from(writeJson(one));
+        const bytes = () => bodyOf(n);
         const trace = readTraceparent(own) ?? traceparent;
         const member = readMember(ids[n], kind, one, bytes, trace, kinds, version, isPassedOn);
         if (own) member.issued = readCount(own, HEADERS.issued);
@@ -155,6 +156,16 @@ function readMembers(
   const member = readMember(claimed, kind, parsed, () => body, traceparent, kinds, version, isPassedOn);
   member.issued = readCount(headers, HEADERS.issued);
   return [member];
+}
+
+/** Most members never need a body of their own. When one does, its handler may have changed the data, so the list is parsed again. */
+function bodiesIn(list: Buffer, limit: number | undefined): (index: number) => Buffer {
+  let members: unknown[] | undefined;
+  return (index) => {
+    members ??= parseBody(list, limit) as unknown[];
+    takeOwnHeaders(members[index]);
+    return Buffer.from(writeJson(members[index]));
+  };
 }
 
 /** The version fields from the headers. */

@@ -177,3 +177,9 @@ test('a message of a list keeps its numbers for its next attempt', () => {
   const kept = read(list).members[0]?.message?.body() ?? '';
   expect(parseBody(kept)).toMatchObject({ id: '820982911946154508', double: 1.2345678901234567e19 });
 });
+
+test('a member of a list keeps the body that was sent, even if its handler changes the data', () => {
+  const message = read([{ ...ORDER, 'ingestion:headers': { issued: '1' } }], { type: 'order' }).members[0]?.message;
+  Object.assign((message?.content as { message: typeof ORDER }).message.order, { changed: true });
+  expect(message?.body()?.toString()).toBe(JSON.stringify(ORDER));
+});

@@ -153,10 +153,8 @@ export function createHandlers(options: HandlerOptions) {
       // Check for long numbers only once per message, because the handler may mutate the data before later steps run.
       content.withLongNumbers = undefined;
     }
-    // The handler may change its data, from which masks and the bodies of lists are built on first use.
-    const kept = keptBy(kind);
-    if (kept.result > 0) content.mask?.('');
-    if (kept.data > 0 && message.state === 'new') message.body = constant(message.body());
+    // The handler may change its data, from which masks are built on first use.
+    if (keptBy(kind).result > 0) content.mask?.('');
     const deletion = 'deletion' in content ? content.deletion : undefined;
     if (deletion && !kind.onDelete) return attemptOf(message, { state: 'deleted', kind, deletion });
     const joinOwn = ownTimeout && createDeadlines(ownTimeout, lost ? [cutOff, lost] : [cutOff]);
@@ -284,7 +282,6 @@ const LAZY_SIGNAL: PropertyDescriptor & ThisType<{ [SIGNAL]: () => AbortSignal }
 const withSignal = (context: Omit<JobContext, 'signal'> & { [SIGNAL]: () => AbortSignal }) =>
   Object.defineProperty(context, 'signal', LAZY_SIGNAL) as typeof context & JobContext;
 
-const constant = (body: Buffer | undefined) => () => body;
 const ignoreProgress = () => undefined;
 
 /** An invalid fraction, such as that of 0 / 0, is only logged, because it must not cost hours of work. */
