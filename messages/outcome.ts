@@ -43,9 +43,9 @@ export interface Returning<Result> {
 }
 
 /** TypeScript does not know which property comes last, so this is the result of any step. */
-export type ResultOfSteps<Steps> = {
-  [Name in keyof Steps]: Steps[Name] extends (...given: never[]) => infer Result ? OfStep<Awaited<Result>> : never;
-}[keyof Steps];
+export type ResultOfSteps<Steps> = Steps[keyof Steps] extends (...given: never[]) => infer Result
+  ? OfStep<Awaited<Result>>
+  : unknown;
 type OfStep<Result> = Result extends symbol ? never : Result extends Ended ? Row : Result;
 
 /** The type of a kind's result after a round trip through JSON. */
