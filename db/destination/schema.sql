@@ -123,6 +123,12 @@ CREATE TABLE ingestion.horizons (
   CONSTRAINT horizons_pkey PRIMARY KEY (lane, source)
 );
 
+CREATE TABLE ingestion.kept_data (
+  message_id uuid NOT NULL, kind text NOT NULL, stored_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT kept_data_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX kept_data_by_age ON ingestion.kept_data USING btree (kind, stored_at);
+
 CREATE TABLE ingestion.kinds (
   name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone,
   CONSTRAINT kinds_pkey PRIMARY KEY (name)
@@ -272,9 +278,11 @@ CREATE TABLE ingestion.replaced_keys (
 );
 
 CREATE TABLE ingestion.results (
-  message_id uuid NOT NULL, cycle integer NOT NULL, result json, not_kept text,
+  message_id uuid NOT NULL, cycle integer NOT NULL, result json, not_kept text, kind text NOT NULL,
+  hidden integer NOT NULL DEFAULT 0, stored_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT results_pkey PRIMARY KEY (message_id)
 );
+CREATE INDEX results_by_age ON ingestion.results USING btree (kind, hidden, stored_at);
 
 CREATE TABLE ingestion.retention (
   rules uuid NOT NULL, part text NOT NULL, page bigint NOT NULL, due_at timestamp with time zone NOT NULL,
@@ -337,6 +345,13 @@ CREATE TABLE ingestion.totals_changes (
   operation uuid, messages bigint NOT NULL DEFAULT 0, amount numeric NOT NULL DEFAULT 0
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
 ALTER TABLE ingestion.totals_changes REPLICA IDENTITY FULL;
+
+CREATE TABLE ingestion.unrecorded (
+  message_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL,
+  ended_at timestamp with time zone NOT NULL, due_at timestamp with time zone NOT NULL, error_kind text,
+  error_message text,
+  CONSTRAINT unrecorded_pkey PRIMARY KEY (message_id, cycle, attempt)
+);
 
 CREATE TABLE ingestion.untrusted (
   message_id uuid NOT NULL, publisher bytea NOT NULL, body_hash bytea NOT NULL,
