@@ -1,5 +1,6 @@
 import { escaped } from '../http/error-page.ts';
 import { deskTexts } from './browser/text/desk-texts.js';
+import { kindTexts } from './browser/text/kind-texts.js';
 import { createText } from './browser/text/language.js';
 import { liveTexts } from './browser/text/live-texts.js';
 import type { Texts } from './browser/text/texts.js';
@@ -44,7 +45,11 @@ export interface PageAdditions extends Pages {
     /** `listHead` is inserted into the message list's header, and `listEnd` below the list. */
     listHead?: string;
     listEnd?: string;
+    /** `tools` is inserted into the page's header, and `end` after its main content. */
+    tools?: string;
+    end?: string;
   };
+  /** Every page that shows messages runs these scripts. */
   desk: Pick<Parts, 'scripts'>;
 }
 
@@ -121,7 +126,7 @@ export const icon = (name: string, className = '') =>
 const brandMark = (width: number) =>
   html`<svg width="${width}" viewBox="0 0 24 24" aria-hidden="true"><use href="/icons.svg#brand-mark" /></svg>`;
 
-const iconButton = (id: string, label: string, symbol: string, className = '') =>
+export const iconButton = (id: string, label: string, symbol: string, className = '') =>
   html`<button type="button" class="icon-button ${className}" id="${id}" data-label="${label}">
     ${icon(symbol)}
   </button>`;
@@ -140,7 +145,9 @@ const tile = (name: string, tone: string, symbol: string) => html`
   <div class="surface stack tile" ${tone}>
     <dt class="line small">${icon(symbol, 'toned')}<span data-text="totals.${name}"></span></dt>
     <dd>
-      <span class="tile-number" id="total-${name}"><span class="bone"></span></span>
+      <a class="tile-number" id="total-${name}" href="/kind${name === 'rate' ? '' : `?state=${name}`}"
+        ><span class="bone"></span><span class="unseen" data-text="totals.${name}"></span
+      ></a>
       <span class="note" id="total-${name}-note"></span>
     </dd>
   </div>
@@ -156,10 +163,11 @@ const sampleCommand = (command: string) => html`
 const OVERVIEW = html`<section id="overview" data-label="overview.title" hidden></section>`;
 
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
-  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts });
+  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts, ...kindTexts });
 
 function livePage(sample: string | undefined, additions: readonly PageAdditions[]): string {
-  const added = (place: 'column' | 'listHead' | 'listEnd') => additions.map(({ live }) => live[place] ?? '').join('');
+  const added = (place: 'column' | 'listHead' | 'listEnd' | 'tools' | 'end') =>
+    additions.map(({ live }) => live[place] ?? '').join('');
   const links = additions.flatMap(({ live }) => Object.entries(live.links));
   // If a plugin adds a column, that column is the main content, so the kinds table moves below it.
   const isWide = added('column') === '';
@@ -168,7 +176,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
     ...(isWide && { data: { layout: 'wide' } }),
     texts: textsOf(additions),
     styles: [...additions.flatMap(({ live }) => live.styles ?? []), '/styles/live.css', '/styles/overview.css'],
-    scripts: [...additions.flatMap(({ live }) => live.scripts), '/main.js'],
+    scripts: [...additions.flatMap(({ live, desk }) => [...live.scripts, ...desk.scripts]), '/main.js'],
     links: {
       ...Object.fromEntries(links.filter(([href]) => href.startsWith('#'))),
       '#messages': 'messages.title',
@@ -177,7 +185,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
       '/desk': 'nav.desk',
       '/docs': 'nav.api',
     },
-    tools: CONNECTION + iconButton('notify-switch', 'notify.switch', 'bell') + WHO,
+    tools: CONNECTION + added('tools') + WHO,
     main: html`
       <div class="overview-head cluster">
         <div id="verdict"><p class="verdict bone"></p></div>
@@ -233,7 +241,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
         </div>
       </section>
     `,
-    end: html`<section data-label="notify.region"><ul class="toasts" id="toasts"></ul></section>`,
+    end: added('end'),
   });
 }
 
@@ -273,10 +281,22 @@ const deskPage = (additions: readonly PageAdditions[]) =>
     `,
   });
 
+const kindPage = (additions: readonly PageAdditions[]) =>
+  pageOf({
+    name: 'jobs',
+    texts: textsOf(additions),
+    styles: ['/styles/desk.css', '/styles/kind.css'],
+    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/kind/main.js'],
+    links: { '/': 'nav.messages', '/desk': 'nav.desk', '/docs': 'nav.api' },
+    tools: CONNECTION + WHO,
+    main: BLOCK,
+  });
+
 /** Builds the web process's pages. `sample` is an example shell command for sending a message, with `{origin}` as the server URL placeholder. */
 export const webPages = (sample: string | undefined, additions: readonly PageAdditions[]): Pages => ({
   html: {
     '/': livePage(sample, additions),
+    '/kind': kindPage(additions),
     '/desk': deskPage(additions),
     ...Object.fromEntries(additions.flatMap((one) => Object.entries(one.html))),
   },

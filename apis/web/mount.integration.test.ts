@@ -67,7 +67,17 @@ const VIEWER = { cookie: 'viewer' };
 
 test('the desk works under a prefix for the users of its host, and for nobody else', async () => {
   const { call, firstFrame, sql } = await startHost(() => Promise.resolve());
-  for (const path of ['/', '/desk', '/main.js', '/metrics', '/docs/json', '/v0/totals', '/v0/messages', '/none'])
+  for (const path of [
+    '/',
+    '/kind',
+    '/desk',
+    '/main.js',
+    '/metrics',
+    '/docs/json',
+    '/v0/totals',
+    '/v0/messages',
+    '/none',
+  ])
     expect((await call('GET', `/ops${path}`)).status, path).toBe(401);
   expect((await call('POST', '/ops/notes', {}, { text: 'a' })).status).toBe(401);
   expect((await call('POST', '/ops/v0/login', {}, { name: 'operator', password: 'any' })).status).toBe(401);

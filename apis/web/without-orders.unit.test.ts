@@ -37,7 +37,7 @@ test('its pages have none of their words, in any language', async () => {
   const texts = Object.values(LIBRARY_TEXTS).flat().join('\n');
   // These are about sequence, not about purchases.
   expect(wordsIn(texts.replaceAll(/in this order|ordered groups/g, ''))).toEqual([]);
-  for (const path of ['/', '/desk']) {
+  for (const path of ['/', '/kind', '/desk']) {
     const { statusCode, body } = await app.inject(path);
     expect([path, statusCode, wordsIn(body)]).toEqual([path, 200, []]);
   }

@@ -208,7 +208,7 @@ test('the log of a refused request leaves out the headers that its kind hides', 
 test('the intake port serves only webhooks and health checks, and the main port documents them', async () => {
   const { paths } = (await (await fetch(`${web.url}/docs/json`)).json()) as { paths: Record<string, object> };
   expect(paths['/hooks/stripe']).toMatchObject({ post: { tags: ['webhooks'] } });
-  const hidden = ['/', '/desk', '/ws', '/docs', '/docs/json', '/lit-html/lit-html.js', ...Object.keys(paths)];
+  const hidden = ['/', '/kind', '/desk', '/ws', '/docs', '/docs/json', '/lit-html/lit-html.js', ...Object.keys(paths)];
   for (const path of hidden.filter((path) => !/^\/(hooks|health)\//.test(path)))
     for (const method of ['GET', 'POST'])
       expect(await (await fetch(intake(path), { method })).text(), path).toContain('only accepts webhooks');

@@ -87,7 +87,7 @@ describeInChromium('with a system behind it, the desk', (chromium) => {
     await edit.getByLabel('Product').fill('Found again');
     await edit.getByLabel('Comment').fill('its name was on the receipt');
     await edit.getByRole('button', { name: 'Save and redrive' }).click();
-    await letter.getByText('Message stored').waitFor();
+    await letter.locator('.message-state', { hasText: 'Stored' }).waitFor();
     await letter.getByText('its name was on the receipt').waitFor();
     await page.keyboard.press('Escape');
     const { token } = await logIn(storefront);

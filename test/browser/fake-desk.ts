@@ -21,7 +21,7 @@ export async function startMadeUpDesk(letters: MadeUpLetter[] = []) {
     letters,
     operations: [],
     lanes: [calmLane('primary', ['order'])],
-    line: { blocked: [], behind: [], held: [], scheduled: [] },
+    line: { blocked: [], behind: [], held: [] },
     books: new Map([
       ['system_1', { rows: 5_480, stored: 5_400, missing: 0 }],
       ['system_2', { rows: 3_540, stored: 3_500, missing: 0 }],
@@ -51,7 +51,7 @@ export async function startMadeUpDesk(letters: MadeUpLetter[] = []) {
       );
     if (state.tooSlow !== undefined && request.url.includes(state.tooSlow))
       throw new ApiError(503, 'ENDPUT_TOO_SLOW', 'The destination database took too long to respond.');
-    if (state.needsLoginToRead && /^\/v0\/(dead-letters|lanes|operations|balance)/.test(request.url))
+    if (state.needsLoginToRead && /^\/v0\/(dead-letters|messages|lanes|operations|balance)/.test(request.url))
       login.actorOf(request);
     done();
   });

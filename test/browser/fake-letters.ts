@@ -12,9 +12,10 @@ import {
 } from '../../apis/web/dead-letters/dead-letters.ts';
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
-import type { TimelineAttempt } from '../../apis/web/messages/details.ts';
+import { MessageDetails, type TimelineAttempt } from '../../apis/web/messages/details.ts';
 import { causeKey, causeOf } from '../../messages/cause.ts';
 import { order } from '../../plugins/orders/kind.ts';
+import { fakeJob } from './fake-orders.ts';
 import { pageAt } from './fake-page.ts';
 import type { MadeUpDesk, MadeUpLetter } from './fake-state.ts';
 
@@ -129,7 +130,7 @@ export const fakeLetters = (): MadeUpLetter[] =>
 
 /** Filters letters like the real desk. */
 export function listed(letters: readonly MadeUpLetter[], filter: Static<typeof LetterFilter> = {}): ListedLetter[] {
-  const { state, source, kind, reason, cause_key, title, product = title, died_from, died_before } = filter;
+  const { state, source, kind, reason, cause_key, q, title = q, product = title, died_from, died_before } = filter;
   return letters
     .filter((letter): letter is ListedLetter => letter.state === 'dead' || letter.state === 'discarded')
     .filter(
@@ -218,21 +219,35 @@ export function registerMadeUpLetters(app: HttpServer, state: MadeUpDesk): void 
     },
   );
 
-  /** The last response for each letter. */
-  const told = new Map<string, MadeUpLetter>();
+  const params = Type.Object({ id: Type.String() });
   app.get(
-    '/v0/dead-letters/:id',
-    { schema: { params: Type.Object({ id: Type.String() }), response: { 200: LetterDetails } } },
-    ({ params: { id } }) => {
+    '/v0/messages/:id',
+    { schema: { params, response: { 200: MessageDetails } } },
+    ({ params: { id } }): MessageDetails => {
       const letter = state.letters.find(({ message_id }) => message_id === id);
-      if (!letter) throw new ApiError(404, 'DEAD_LETTER_UNKNOWN', `There is no dead letter ${id}.`);
-      const before = told.get(id);
-      if (before && state.tornReads > 0 && before.history.length < letter.history.length) {
-        state.tornReads -= 1;
-        return { ...before, history: letter.history };
-      }
-      told.set(id, structuredClone(letter));
-      return letter;
+      if (!letter) throw new ApiError(404, 'MESSAGE_UNKNOWN', 'There is no such message.');
+      const { state: now, source, kind, title, cycle, attempt, reason, timeline, error_kind, error_message } = letter;
+      return {
+        ...{ message_id: id, state: now, source, kind, title, reason, timeline, position: { cycle, attempt } },
+        ...{ settled_at: letter.died_at, next_attempt_at: null, max_attempts: 5, history: letter.log },
+        error: error_kind === null ? null : { kind: error_kind, message: error_message ?? '' },
+        job: fakeJob(now === 'deleted' ? 'stored' : now),
+        actions: now === 'dead' ? ['redrive', 'discard'] : now === 'discarded' ? ['restore'] : [],
+      };
     },
   );
+
+  /** The last response for each letter. */
+  const told = new Map<string, MadeUpLetter>();
+  app.get('/v0/dead-letters/:id', { schema: { params, response: { 200: LetterDetails } } }, ({ params: { id } }) => {
+    const letter = state.letters.find(({ message_id }) => message_id === id);
+    if (!letter) throw new ApiError(404, 'DEAD_LETTER_UNKNOWN', `There is no dead letter ${id}.`);
+    const before = told.get(id);
+    if (before && state.tornReads > 0 && before.history.length < letter.history.length) {
+      state.tornReads -= 1;
+      return { ...before, history: letter.history };
+    }
+    told.set(id, structuredClone(letter));
+    return letter;
+  });
 }

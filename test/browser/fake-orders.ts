@@ -1,12 +1,24 @@
 import { randomUUID } from 'node:crypto';
 import type { OrderDetails } from '../../apis/web/released/routes.ts';
+import type { JobState } from '../../messages/job-state.ts';
 import type { StoredOrder } from '../../plugins/orders/web/orders.ts';
 import { ID } from './fake-id.ts';
+
+export const fakeJob = (state: JobState) => ({
+  state,
+  attempt: 1,
+  progress: null,
+  due_at: null,
+  started_at: null,
+  ended_at: null,
+  error: null,
+});
 
 /** An order that failed once and waits for its second attempt. */
 export const waitingOrder = (of: Partial<OrderDetails> = {}): OrderDetails => ({
   message_id: ID,
   state: 'waiting',
+  job: fakeJob(of.state === 'dead' || of.state === 'stored' ? of.state : 'retrying'),
   source: 'system_1',
   kind: 'order',
   title: of.order === undefined ? 'White mug' : (of.order?.product ?? null),

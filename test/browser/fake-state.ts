@@ -9,7 +9,6 @@ import type { LaneList } from '../../apis/web/lanes/lanes.ts';
 import type { AuditPage } from '../../apis/web/access/audit.ts';
 import type { Operation as KnownOperation } from '../../db/destination/dead-letters/operations.ts';
 import type { BlockedGroupPage, BlockedMessagePage, HeldGroupPage } from '../../apis/web/scheduler/groups.ts';
-import type { RunningPage, ScheduledPage } from '../../apis/web/scheduler/scheduled.ts';
 
 /** The state of a fake desk, which tests can change. */
 export interface MadeUpDesk {
@@ -66,6 +65,4 @@ interface MadeUpLine {
   blocked: Static<typeof BlockedGroupPage>['groups'];
   held: Static<typeof HeldGroupPage>['groups'];
   behind: Static<typeof BlockedMessagePage>['messages'];
-  running?: Static<typeof RunningPage>['jobs'];
-  scheduled: Static<typeof ScheduledPage>['messages'];
 }

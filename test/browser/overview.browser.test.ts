@@ -5,7 +5,7 @@ import { webPages } from '../../apis/pages/markup.ts';
 import { eventually } from '../harness/eventually.ts';
 import { expectAccessible, expectNothingCutOff } from './browser.ts';
 import { ID } from './fake-id.ts';
-import { waitingOrder } from './fake-orders.ts';
+import { fakeJob, waitingOrder } from './fake-orders.ts';
 import { fakeKind, fakeTable } from './fake-overview.ts';
 import { fakeAttempt, fakeTotals } from './fake-shop.ts';
 import { startMadeUpStorefront } from './fake-storefront.ts';
@@ -44,7 +44,7 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     const causeKey = randomUUID();
     web.overview.verdict = 'problem';
     web.overview.kinds[49] = fakeKind('welcome_mail', {
-      ...{ verdict: 'problem', rate: 12_345, backlog: 2_345_678, retries: 83_612, dead: 1_000_000 },
+      ...{ verdict: 'problem', rate: 12_345, waiting: 2_345_678, running: 7, retrying: 83_612, dead: 1_000_000 },
       oldest_waiting_at: new Date(Date.now() - 7_200_000).toISOString(),
       problems: [{ code: 'dead_letters', severity: 'problem', text: 'Dead letters.', count: 1_000_000 }],
       top_cause: { cause_key: causeKey, cause: CAUSE, count: 999_000 },
@@ -58,19 +58,22 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
       '12,345/s',
       '2,345,678',
       '2 hr',
+      '7',
       '83,612',
       '1,000,000',
     ]);
     expect(await page.getByRole('link', { name: CAUSE }).getAttribute('href')).toBe(
       `desk?kind=welcome_mail&cause_key=${causeKey}#groups`,
     );
+    await page.locator('#total-waiting', { hasText: '2,345,678' }).waitFor();
+    await page.getByText('7 running · 83,612 retrying').waitFor();
     const attempts = page.locator('#message-stream .row');
     await attempts.getByText('Rejected by destination').waitFor();
     await attempts.getByText('customers · ').waitFor();
     await expectNothingCutOff(page);
     await expectAccessible(page);
 
-    await page.getByRole('button', { name: 'Show 44 more, all without problems' }).click();
+    await page.getByRole('button', { name: 'Show 35 more, all without problems' }).click();
     await eventually(async () => expect(await names.count()).toBe(50));
     await page.getByRole('searchbox', { name: 'Filter by kind or table' }).fill('public.');
     await eventually(async () => expect(await names.allInnerTexts()).toEqual(['customers']));
@@ -88,7 +91,12 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
   test('finds a waiting message, and shows its stack and the attempts that have left the log', async () => {
     const web = await startWeb();
     const found = { kind: 'welcome_mail', source: 'crm', state: 'waiting', matched: 'title', attempt: 1 } as const;
-    const times = { changed_at: new Date().toISOString(), next_attempt_at: null, reason: null };
+    const times = {
+      changed_at: new Date().toISOString(),
+      next_attempt_at: null,
+      reason: null,
+      job: fakeJob('retrying'),
+    };
     web.overview.findable = [
       { ...found, ...times, message_id: randomUUID(), title: 'Welcome, Rui' },
       { ...found, ...times, message_id: ID, title: 'Welcome, Ana' },
@@ -100,9 +108,10 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     const box = page.getByRole('searchbox', { name: 'Find any message' });
     await box.fill('Ana');
     await box.press('Enter');
-    await page.getByText('1 found so far, after searching 66% of all messages.').waitFor();
+    await page.getByText('1 on this page, after searching 66% of the messages.').waitFor();
     await page.getByRole('button', { name: 'Continue the search' }).click();
-    await page.getByText('2 messages found.').waitFor();
+    await page.getByRole('link', { name: 'Goodbye, Ana' }).waitFor();
+    await page.goBack();
     await expectNothingCutOff(page);
     await expectAccessible(page);
     await page.getByRole('link', { name: 'Welcome, Ana' }).click();

@@ -58,7 +58,7 @@ describeInChromium('the pages of a project with only its own kind of message', (
     await edit.locator('.field', { hasText: 'data.celsius must be number' }).waitFor();
     await json.fill(body.replace('-300', '-3'));
     await edit.getByRole('button', { name: 'Save and redrive' }).click();
-    await letter.getByText('Message stored').waitFor();
+    await letter.locator('.message-state', { hasText: 'Stored' }).waitFor();
     expect(await system.endput('select sensor, celsius::float8 from readings order by celsius')).toEqual([
       { sensor: 'attic', celsius: -3 },
       { sensor: 'cellar', celsius: 11.5 },

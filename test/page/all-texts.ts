@@ -3,7 +3,7 @@ import { commandTexts } from '../../apis/pages/browser/text/command-texts.js';
 import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
-import { searchTexts } from '../../apis/pages/browser/text/search-texts.js';
+import { kindTexts } from '../../apis/pages/browser/text/kind-texts.js';
 import { schedulerTexts } from '../../apis/pages/browser/text/line-texts.js';
 
 /** All texts of the library's pages, without those of plugins. */
@@ -14,5 +14,5 @@ export const LIBRARY_TEXTS = {
   ...letterTexts,
   ...schedulerTexts,
   ...liveTexts,
-  ...searchTexts,
+  ...kindTexts,
 };

@@ -28,7 +28,7 @@ describe('the filter of the desk', () => {
       source: 'system_1',
       reason: 'invalid_message',
       cause_key: KEY,
-      title: 'mug &',
+      q: 'mug &',
       died_from: '2026-01-01T00:00:00.000Z',
     });
     expect(filterOfAddress(addressOfFilter(filter))).toEqual(filter);

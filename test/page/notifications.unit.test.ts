@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createNotificationGroups } from '../../apis/pages/browser/live/notifications.js';
+import { createNotificationGroups } from '../../plugins/orders/pages/browser/live/notifications.js';
 
 const message = (id: string) => ({ message_id: id, title: `Title ${id}` });
 const seen = (groups: ReturnType<typeof createNotificationGroups>, now: number) =>

@@ -2,13 +2,13 @@ import { startCharts } from './live/charts.js';
 import { startConnection } from './live/connection.js';
 import { extension } from './live/extension.js';
 import { startFlow } from './live/flow.js';
-import { startNotifications } from './live/notifications.js';
-import { startLiveMessages, startMessageDialog } from './live/messages.js';
+import { startLiveMessages } from './live/messages.js';
 import { startOverview } from './live/overview.js';
 import { createFeedState } from './live/state.js';
 import { startTotals } from './live/totals.js';
+import { followMessageLinks } from './message/links.js';
 import { liveTexts } from './text/live-texts.js';
-import { messageLink } from './view/hash-link.js';
+import { messageLink, openedMessage } from './view/hash-link.js';
 import { draw } from './view/html.js';
 import { startPage } from './view/page.js';
 import { createSearchBox } from './view/search-box.js';
@@ -34,17 +34,12 @@ const page = {
 };
 
 startDrawing(page);
-const linkOf = (/** @type {{ message_id: string }} */ found) => messageLink.hashOf(found.message_id);
 const searchPlace = document.getElementById('find');
-if (searchPlace) draw(searchPlace, createSearchBox(page, linkOf));
+if (searchPlace) draw(searchPlace, createSearchBox(page));
 const kinds = startOverview(page);
 startTotals(page);
-const listeners = [
-  startLiveMessages(page, kinds),
-  startNotifications(page),
-  startMessageDialog(page),
-  ...extension.parts.map((start) => start(page)),
-];
+const listeners = [startLiveMessages(page, kinds), ...extension.parts.map((start) => start(page))];
+const refreshMessage = followMessageLinks(page);
 startFlow(page);
 startCharts(page);
 startConnection(page, (frame) => {
@@ -53,6 +48,8 @@ startConnection(page, (frame) => {
   page.clock.saw(frame.at);
   apply(frame);
   for (const listener of listeners) listener(frame);
+  const open = openedMessage();
+  if (frame.type === 'delta' && frame.attempts?.list.some(({ message_id: id }) => id === open)) refreshMessage();
   if (frame.type === 'snapshot') page.draw();
   else page.refresh();
 });

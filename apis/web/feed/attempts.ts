@@ -122,7 +122,8 @@ export function showAttempts(records: readonly AttemptRecord[], audience: Audien
       feed.attempt(sourceOf(record), outcome, isShown ? make : undefined, position, weight);
     } else if (cycle === 0 && processing.processing_attempts === 1) {
       const { message_id, processed_at: at } = record;
-      feed.arrived({ message_id, source: sourceOf(record), ...shortTitleOf(record), at });
+      const kind = record.kind !== undefined && { kind: shortened(record.kind) };
+      feed.arrived({ message_id, ...kind, source: sourceOf(record), ...shortTitleOf(record), at });
     }
   }
 }

@@ -116,7 +116,7 @@ export const Delta = named('Delta', {
     }),
   ),
   arrivals: Type.Optional(
-    Type.Array(Type.Pick(AttemptEvent, ['message_id', 'source', 'title', 'product', 'at']), {
+    Type.Array(Type.Pick(AttemptEvent, ['message_id', 'kind', 'source', 'title', 'product', 'at']), {
       maxItems: DELTA_ATTEMPTS,
       description: 'New messages with several steps, as soon as their first step is finished.',
     }),

@@ -1,4 +1,4 @@
-import { bones, icon, type PageAdditions } from '../../../apis/pages/markup.ts';
+import { bones, icon, iconButton, type PageAdditions } from '../../../apis/pages/markup.ts';
 import { orderTexts } from './browser/text/order-texts.js';
 import { FILES, FOLDERS } from './files.ts';
 
@@ -54,6 +54,8 @@ export const STOREFRONT: PageAdditions = {
     scripts: [`${FILES}live/extension.js`],
     styles: [`${FILES}styles/products.css`],
     links: { '#products': 'products.title' },
+    tools: iconButton('notify-switch', 'notify.switch', 'bell'),
+    end: html`<section data-label="notify.region"><ul class="toasts" id="toasts"></ul></section>`,
     column: PRODUCTS,
     listHead: search('order-search', 'orders.search', 'orders.search.hint', 'wide'),
     listEnd: FOUND_ORDERS,

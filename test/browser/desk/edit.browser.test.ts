@@ -50,7 +50,7 @@ describeDesk((desk) => {
     expect(await edit.getByLabel('Price').inputValue()).toBe('19.90');
     await send.click();
     await edit.waitFor({ state: 'hidden' });
-    await letter.getByText('Message stored').waitFor();
+    await letter.locator('.message-state', { hasText: 'Stored' }).waitFor();
     await letter.getByText('price from the shop').waitFor();
     expect(await letter.locator('[data-diff=removed] code').allInnerTexts()).toEqual([
       '    "product": "White mug",',

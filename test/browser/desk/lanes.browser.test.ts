@@ -56,7 +56,7 @@ describeDesk((desk) => {
     expect(allErrors()).toEqual([]);
   });
 
-  test('shows a blocked group with the messages behind it, and lets an operator release a held group and cancel or run messages', async () => {
+  test('shows a blocked group with the messages behind it, and lets an operator release a held group', async () => {
     const at = '2026-01-01T10:00:00Z';
     const group = `<img src=x>${'k'.repeat(240)}`;
     const message = (title: string) => ({
@@ -72,14 +72,7 @@ describeDesk((desk) => {
       held: [
         { lane: 'accounts', group: 'acme', message_id: randomUUID(), service: null, since: at, until: at, waiting: 1 },
       ],
-      running: [0.4, null].map((progress, n) => ({
-        ...message(`Export ${n}`),
-        started_at: at,
-        progress,
-        canceled: false,
-      })),
       behind: [message('Account closed')],
-      scheduled: ['First', 'Second'].map((title) => ({ ...message(title), lane: 'accounts', group, due_at: at })),
     });
     const line = {
       ...{ ordered: true, total: { concurrency: 50, rate: '100/s' }, per_group: { concurrency: null, rate: null } },
@@ -98,19 +91,9 @@ describeDesk((desk) => {
     await loggedIn(page);
     await page.getByRole('button', { name: 'Release group acme' }).click();
     await page.locator('#held').waitFor({ state: 'detached' });
-    expect(await page.getByRole('progressbar', { name: 'Export 0' }).getAttribute('aria-valuenow')).toBe('40');
-    await page.getByRole('button', { name: 'Cancel Export 1' }).click();
-    await page.getByRole('button', { name: 'Cancel message' }).click();
-    await page.locator('#running').getByText('Stopping').waitFor();
-    await page.locator('#scheduled').getByRole('button', { name: 'Show' }).click();
-    await page.getByRole('button', { name: 'Run now First' }).waitFor();
+    for (const state of ['running', 'scheduled'])
+      expect(await page.locator(`#${state} a`).getAttribute('href')).toBe(`kind?state=${state}`);
     await expectAccessible(page);
-    await page.getByRole('button', { name: 'Run now First' }).click();
-    await page.getByRole('link', { name: 'First' }).waitFor({ state: 'detached' });
-    await page.getByRole('button', { name: 'Cancel Second' }).click();
-    await page.getByRole('button', { name: 'Cancel message' }).click();
-    await page.getByRole('link', { name: 'Second' }).waitFor({ state: 'detached' });
-    expect(desk.state.audited.map(({ action }) => action).slice(0, 2)).toEqual(['cancel_message', 'run_now']);
     expect(allErrors()).toEqual([]);
   });
 

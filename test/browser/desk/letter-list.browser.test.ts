@@ -45,7 +45,7 @@ describeDesk((desk) => {
     await eventually(async () => expect(await rows(page).count()).toBe(40));
     await page.getByLabel('Reason').selectOption('invalid_message');
     await eventually(async () => expect(await rows(page).count()).toBe(10));
-    const search = page.getByRole('searchbox', { name: 'Filter by name or message ID' });
+    const search = page.getByRole('searchbox', { name: 'Filter by title, data, error or message ID' });
     await search.fill('oak');
     await eventually(async () => expect(await rows(page).count()).toBe(2));
     await page.getByLabel('Died before').fill('2020-01-01T00:00');
@@ -64,7 +64,7 @@ describeDesk((desk) => {
     Object.assign(first ?? {}, { ...ALIVE, state: 'stored', cycle: 1, attempt: 1 });
     await search.fill(first?.message_id ?? '');
     await page.getByRole('button', { name: 'Open the timeline of this message' }).click();
-    await page.getByRole('dialog', { name: 'Dead letter' }).getByText('Message stored').waitFor();
+    await page.getByRole('dialog', { name: 'Dead letter' }).locator('.message-state', { hasText: 'Stored' }).waitFor();
     await page.keyboard.press('Escape');
     await search.press('Escape');
     await page.getByRole('button', { name: 'Discarded' }).click();

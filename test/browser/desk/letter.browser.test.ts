@@ -62,13 +62,12 @@ describeDesk((desk) => {
     const history = [{ ...redriven, before, body_before: null, body_after: null }];
     const alive: MadeUpLetter = { ...dead, ...ALIVE, state: 'waiting', cycle: 1, attempt: 0, history };
     desk.state.letters = [alive];
-    await letter.getByText('Being processed again').waitFor();
-    await letter.getByText('rerun 1, not attempted yet').waitFor();
+    await letter.locator('.message-state', { hasText: 'Waiting' }).waitFor();
     // Outdated details disappear, and there are no actions.
     expect(await letter.locator('.message-reason, .letter-why, .letter-actions').count()).toBe(0);
     desk.state.letters = [{ ...alive, state: 'stored', attempt: 1, title: null, died_at: null, body: null }];
-    await letter.getByText('Message stored').waitFor();
-    expect(await letter.locator('.message-title, #letter-body').count()).toBe(0);
+    await letter.locator('.message-state', { hasText: 'Stored' }).waitFor();
+    expect(await letter.locator('.is-unread, #letter-body').count()).toBe(0);
     expect(await letter.locator('dt', { hasText: 'Died' }).count()).toBe(0);
     await letter.getByText('bea').waitFor();
     expect(await letter.locator('.attempt[data-record=recorded]').count()).toBe(5);
@@ -98,7 +97,7 @@ describeDesk((desk) => {
     // It was redriven and is waiting for its second attempt.
     const timeline = [...dead.timeline, attemptOf(1, 1, 'retrying', new Date().toISOString(), dead.error_message)];
     desk.state.letters = [{ ...dead, state: 'waiting', cycle: 1, attempt: 1, reason: null, timeline }];
-    await letter.getByText('Being processed again').waitFor();
+    await letter.locator('.message-state', { hasText: 'Waiting' }).waitFor();
     expect(await letter.locator('.attempt').count()).toBe(6);
     expect(await letter.getByRole('button', { name: 'Discard' }).count()).toBe(0);
     expect(await place()).toEqual(before);
@@ -165,7 +164,7 @@ describeDesk((desk) => {
     desk.state.letters = [fakeLetter({ message_id: ID })];
     const { page } = await desk.open({ locale }, `/desk#letter=${ID}`);
     const letter = page.getByRole('dialog', { name: title });
-    const stale = letter.locator('#letter-stale');
+    const stale = letter.locator('#message-stale');
     await letter.locator('.message-title').waitFor();
     expect(await stale.count()).toBe(0);
     await letter.locator('.letter-message').focus();
@@ -184,9 +183,7 @@ describeDesk((desk) => {
     const letter = page.getByRole('dialog', { name: 'Dead letter' });
     await letter.locator('.message-title').waitFor();
     desk.state.letters = [];
-    await letter
-      .locator('#letter-stale', { hasText: /Update failed: There is no dead letter with this ID\. Retrying/ })
-      .waitFor();
+    await letter.locator('#message-stale', { hasText: /Update failed: There is no such message\. Retrying/ }).waitFor();
     expect(await letter.locator('.message-title').innerText()).toBe('White mug');
   });
 });

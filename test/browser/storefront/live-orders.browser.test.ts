@@ -27,6 +27,9 @@ describeStorefront((shop) => {
       for (let n = 0; n < times; n += 1)
         shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle', message_id: `${ID}${n}` }));
     };
+    shop.feed.attempt('app', 'succeeded', () => fakeAttempt({ kind: 'mail', title: 'Welcome' }));
+    await page.locator('#message-stream .row', { hasText: 'Welcome' }).waitFor();
+    expect(await page.locator('.toast').count()).toBe(0);
     stored(1);
     await page.locator('.toast', { hasText: 'New order' }).waitFor();
     stored(500);

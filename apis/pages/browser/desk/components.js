@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { openDialog } from '../view/dialog.js';
-import { button, icon, table } from '../view/html.js';
+import { button, byId, icon, table } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { ask } from '../view/request.js';
 
@@ -18,7 +18,7 @@ import { ask } from '../view/request.js';
 /**
  * The context shared by all parts of the desk. `startOperation` rejects if the API refuses the request.
  * @typedef {ReturnType<typeof import('../view/session.js').withSession<DeskPage>> & {
- *   openCommand: (command: Command) => void, openLetter: (messageId: string) => void,
+ *   openCommand: (command: Command) => void, openEdit: (letter: LetterDetails) => void, openLetter: (messageId: string) => void,
  *   startOperation: (path: string, wanted?: unknown) => Promise<void> }} Desk
  */
 
@@ -139,4 +139,11 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
     onClose: list.clear,
   });
   void list.load();
+}
+
+/** Updates the indicator in the header. @param {'live' | 'waiting'} state @param {string} said */
+export function showConnection(state, said) {
+  const pill = byId('connection');
+  pill.dataset.state = state;
+  for (const place of pill.getElementsByClassName('connection-text')) place.textContent = said;
 }

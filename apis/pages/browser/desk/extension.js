@@ -1,3 +1,4 @@
+/** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/balance/unaccounted.ts').UnaccountedPage>['rows'][number]} UnaccountedRow */
 
@@ -13,8 +14,9 @@
 /**
  * @typedef {object} DeskExtension
  * @property {(page: Desk, letter: LetterDetails) => EditFields | undefined} [editFields]
+ * @property {(page: Desk, details: MessageDetails) => [name: string, value: unknown][]} [factsOf] replaces "Source" in the message dialog
  * @property {(page: Desk) => { columns: string[], cells: (row: UnaccountedRow) => unknown[] }} [unaccounted] custom columns for unaccounted rows
  */
 
-/** Plugins register their additions to the desk here. Their scripts run before the page's script. @type {DeskExtension} */
+/** Plugins register their additions to the desk and the message dialog here. Their scripts run before the page's script. @type {DeskExtension} */
 export const extension = {};

@@ -33,7 +33,7 @@ const FITS = new Map([
   ['kind', (value) => value.length <= 255],
   ['reason', (value) => REASONS.some((reason) => reason === value)],
   ['cause_key', isMessageId],
-  ['title', (value) => value.length <= 256],
+  ['q', (value) => value.length <= 256],
   ['died_from', isTime],
   ['died_before', isTime],
   ['message_id', isMessageId],
@@ -41,16 +41,16 @@ const FITS = new Map([
 
 /** Parses a filter from a query string, ignoring invalid values. @param {string} search */
 export function filterOfAddress(search) {
-  // Links from earlier releases use `product` instead of `title`.
-  const given = [...new URLSearchParams(search.replace(/([?&])product=/, '$1title='))].filter(([name, value]) =>
-    FITS.get(name)?.(value),
+  // Links from earlier releases use `product` or `title`. In the desk's URL, `q` searches messages in all states.
+  const given = [...new URLSearchParams(search.replace(/([?&])(?:search|title|product)=/, '$1q='))].filter(
+    ([name, value]) => FITS.get(name)?.(value),
   );
   return changeFilter({ state: 'dead' }, Object.fromEntries(given));
 }
 
 /** Returns the URL query for a filter; empty for the default filter. @param {DeskFilter} filter */
-export function addressOfFilter({ state, ...others }) {
-  const parameters = new URLSearchParams({ ...(state !== 'dead' && { state }), ...others });
+export function addressOfFilter({ state, q, ...others }) {
+  const parameters = new URLSearchParams({ ...(state !== 'dead' && { state }), ...others, ...(q && { search: q }) });
   return parameters.size > 0 ? `?${parameters}` : '';
 }
 
@@ -82,7 +82,7 @@ export function createFilter(page, onChange) {
   const { formats } = page;
   const { text, known } = page.text;
   let filter = filterOfAddress(location.search);
-  const searched = () => filter.message_id ?? filter.title ?? '';
+  const searched = () => filter.message_id ?? filter.q ?? '';
   let words = searched();
   let timer = 0;
   /** Names of the causes seen so far, by key. @type {Map<string, string>} */
@@ -117,7 +117,7 @@ export function createFilter(page, onChange) {
     timer = window.setTimeout(() => {
       const said = words.trim();
       const isId = isMessageId(said);
-      change({ message_id: isId ? said.toLowerCase() : undefined, title: isId ? undefined : said });
+      change({ message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said });
     }, pause);
   }
 
@@ -137,6 +137,7 @@ export function createFilter(page, onChange) {
       ['source', of.source && page.text.source(of.source)],
       ['kind', of.kind && text('filter.of-kind', { kind: of.kind })],
       ['reason', of.reason && text(`reason.${of.reason}`)],
+      ['q', of.q && text('filter.containing', { words: of.q })],
       ['title', of.title && text('filter.named', { title: of.title })],
       ['died_from', of.died_from && text('filter.from', { time: formats.dateTime(of.died_from) })],
       ['died_before', of.died_before && text('filter.before', { time: formats.dateTime(of.died_before) })],

@@ -19,7 +19,7 @@ const MAX_BY_NAME = 1_000;
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 
 /** Maps each message state to its icon and its color. Colors are named after attempt outcomes. */
-export const LOOKS = /** @type {const} */ ({
+const LOOKS = /** @type {const} */ ({
   dead: ['dead', 'dead'],
   discarded: ['trash', 'unknown'],
   waiting: ['retrying', 'retrying'],

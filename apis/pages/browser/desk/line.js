@@ -1,18 +1,18 @@
-// The desk's UI for groups and scheduled messages. Lazy-loaded when a lane or message uses the scheduler.
+// The desk's UI for groups and scheduled messages. Lazy-loaded when a lane uses the scheduler.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { letterLink, messageLink } from '../view/hash-link.js';
+import { behindButton, releaseButton } from '../message/actions.js';
+import { groupKey, schedulerText } from '../message/standing.js';
+import { kindLink, letterLink, messageLink } from '../view/hash-link.js';
 import { foreignText, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { groupKey, schedulerText, queuePositionNote } from '../view/standing.js';
+import { reloads } from './commands.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
-import { createRunningJobs, linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } from './waiting.js';
 
-/** @import { Desk, LetterDetails } from './components.js' */
+/** @import { Desk } from './components.js' */
 /** @import { Lane } from './lanes.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedGroupPage>} BlockedGroupPage */
-/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedMessagePage>} BlockedMessagePage */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').HeldGroupPage>} HeldGroupPage */
 /** @typedef {NonNullable<Lane['line']>} Line */
 
@@ -23,28 +23,9 @@ const SHOWN = 5;
 /** @param {Desk} page @param {() => readonly Lane[]} lanes */
 export function createSchedulerLists(page, lanes) {
   const { formats } = page;
-  startWaitingDialog(page);
   const sumOf = (/** @type {'blocked_groups' | 'held_groups' | 'running' | 'scheduled'} */ field) =>
     lanes().reduce((sum, { line }) => sum + (line?.[field] ?? 0), 0);
   const timeOf = (/** @type {string} */ at) => html`<time datetime=${at}>${formats.dateTime(at)}</time>`;
-
-  /** @param {string} letter the ID of a dead letter @param {number} waiting */
-  function behindButton(letter, waiting) {
-    const show = () =>
-      openTable(page, {
-        title: text('blocked.behind.title'),
-        lead: text('blocked.behind.lead'),
-        columns: [text('line.message'), text('line.kind'), text('line.accepted')],
-        path: `/v0/blocked-groups/${letter}/messages`,
-        itemsOf: (/** @type {BlockedMessagePage} */ { messages }) => messages,
-        cells: (message) => [linkTo(message), foreignText(message.kind, 'clamp'), timeOf(message.accepted_at)],
-        said: (n) => count('line.messages', n),
-      });
-    const said = count('blocked.behind', waiting);
-    return waiting === 0
-      ? said
-      : html`<button type="button" class="link" aria-haspopup="dialog" @click=${show}>${said}</button>`;
-  }
 
   /** @param {BlockedGroupPage['groups'][number]} group */
   const letterOf = ({ dead_letter: { message_id: id, title, kind } }) =>
@@ -133,7 +114,7 @@ export function createSchedulerLists(page, lanes) {
         <p class="small">${text('blocked.letter')}: ${letterOf(one)}</p>
         <p class="small clamp">${foreignText(error.slice(0, 400))}</p>
         <div class="cluster small">
-          ${behindButton(id, one.waiting)}
+          ${behindButton(page, id, one.waiting)}
           <div class="line to-end">
             ${commandButtons(page, 'dead', command, { className: 'is-small', of: title ?? kind })}
           </div>
@@ -152,16 +133,11 @@ export function createSchedulerLists(page, lanes) {
     cell: (one) => html`<a href=${messageLink.hashOf(one.message_id)}>${whyHeld(one)}</a>`,
   });
 
-  function scheduled() {
-    const all = sumOf('scheduled');
-    if (all === 0) return nothing;
-    const content = html`<div class="surface entry small">
-      <p>${count('scheduled.lead', all)}</p>
-      <button type="button" class="button is-small" aria-haspopup="dialog" @click=${() => openScheduled(page)}>
-        ${page.text.text('show')}
-      </button>
-    </div>`;
-    return panel('scheduled', text('scheduled.title'), {}, content);
+  /** @param {'running' | 'scheduled'} state */
+  function linkPanel(state) {
+    if (sumOf(state) === 0) return nothing;
+    const link = html`<a class="surface entry small" href=${kindLink({ state })}>${text(`${state}.show`)}</a>`;
+    return panel(state, text(`${state}.title`), {}, link);
   }
 
   /** @param {Line} line @param {'total' | 'per_group'} scope */
@@ -173,8 +149,7 @@ export function createSchedulerLists(page, lanes) {
 
   return {
     groups: () => [blocked(), held()],
-    scheduled,
-    running: createRunningJobs(page, () => sumOf('running') > 0),
+    links: () => [linkPanel('running'), linkPanel('scheduled')],
     /** Renders a lane's backlog and shared limits. @param {Line} line */
     laneNotes(line) {
       const depths = [
@@ -186,12 +161,6 @@ export function createSchedulerLists(page, lanes) {
       return [depths.filter(Boolean).join(', '), rules.filter(Boolean).join(' · ')].map((said) =>
         said === '' ? nothing : html`<p class="note">${said}</p>`,
       );
-    },
-    /** @param {LetterDetails} letter @param {NonNullable<LetterDetails['line']>} position */
-    letterNote(letter, position) {
-      const more =
-        position.waiting === null ? undefined : html`<p>${behindButton(letter.message_id, position.waiting)}</p>`;
-      return queuePositionNote(page, letter, position, more);
     },
   };
 }

@@ -1,12 +1,12 @@
 import { html } from 'lit-html';
+import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
-import { onDemand, whenLoaded } from '../view/dialog.js';
-import { letterLink, messageLink } from '../view/hash-link.js';
+import { whenLoaded } from '../view/dialog.js';
 import { startPage } from '../view/page.js';
-import { post } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
+import { withCommands } from './commands.js';
 import { createFilter } from './filter.js';
 import { createLanes } from './lanes.js';
 import { createGroups, createLetters } from './letters.js';
@@ -14,43 +14,19 @@ import { createOperations } from './operations.js';
 import { startQueue } from './queue.js';
 
 /** @import { DeskTexts } from '../text/desk-texts.js' */
-/** @import { Desk } from './components.js' */
-/** @import { Operation } from './operations.js' */
 
 const base = startPage(/** @type {DeskTexts} */ (deskTexts));
-/** @type {Desk} */
-const page = {
-  ...withSession(base, { why: base.text.text('login.why') }),
-  openCommand: (command) => void openCommand(page, command),
-  openLetter: (messageId) => (location.hash = letterLink.hashOf(messageId)),
-  async startOperation(path, wanted) {
-    operations.onStarted(/** @type {Operation} */ (await page.withLogin(() => post(path, wanted))));
-    letters.refresh();
-    letter?.hurry();
-  },
-};
-const openCommand = onDemand(page, async () => (await import('./operation-dialogs.js')).openCommand);
+/** @type {import('./components.js').Desk} */
+const page = withCommands(withSession(base, { why: base.text.text('login.why') }), (operation) => {
+  operations.onStarted(operation);
+  letters.refresh();
+});
 
 /** @type {() => ReturnType<typeof import('./line.js').createSchedulerLists> | undefined} */
 const loadSchedulerLists = whenLoaded(page, async () =>
   (await import('./line.js')).createSchedulerLists(page, lanes.all),
 );
-const line = () =>
-  lanes.all().some((lane) => lane.line) || messageLink.named(location.hash) ? loadSchedulerLists() : undefined;
-
-/** @type {{ hurry: () => void } | undefined} */
-let letter;
-// Lazy-loads the dead letter dialog. After that, the dialog watches the URL and opens itself.
-const startLetterDialog = onDemand(page, async () => {
-  const { createLetterDialog } = await import('./letter-dialog.js');
-  return () => (letter ??= createLetterDialog(page, loadSchedulerLists));
-});
-
-function followAddress() {
-  if (letterLink.named(location.hash)) void startLetterDialog();
-  page.draw();
-}
-window.addEventListener('hashchange', followAddress);
+const line = () => (lanes.all().some((lane) => lane.line) ? loadSchedulerLists() : undefined);
 
 const filter = createFilter(page, () => {
   letters.load();
@@ -73,22 +49,23 @@ const queue = startQueue(page, (summary, hasChanged) => {
   }
 });
 
-const searchBox = createSearchBox(page, ({ message_id: id, state }) =>
-  (state === 'dead' || state === 'discarded' ? letterLink : messageLink).hashOf(id),
-);
+const searchBox = createSearchBox(page);
+const oneColumn = matchMedia('(max-width: 1080px)');
+oneColumn.addEventListener('change', page.draw);
 
-startDrawing(
-  page,
-  () => html`
+startDrawing(page, () => {
+  const aside = [lanes.view(), line()?.links(), operations.view(), queue.view()];
+  // On a narrow screen, the balance and the filters would push the causes out of sight.
+  if (oneColumn.matches)
+    return [groups.view(), filter.view(), line()?.groups(), letters.view(), balance.view(searchBox), aside];
+  return html`
     ${balance.view(searchBox)}
     <div class="columns">
       <div class="column stack">${line()?.groups()} ${filter.view()} ${groups.view()} ${letters.view()}</div>
-      <div class="column stack">
-        ${line()?.running()} ${lanes.view()} ${line()?.scheduled()} ${operations.view()} ${queue.view()}
-      </div>
+      <div class="column stack">${aside}</div>
     </div>
-  `,
-);
+  `;
+});
 
 /** Give up scrolling to a linked section after this many milliseconds, since the user will have started reading. */
 const SCROLLS_WITHIN = 15_000;
@@ -108,5 +85,5 @@ function load() {
 }
 page.session.onChange(load);
 load();
-followAddress();
+followMessageLinks(page);
 await page.session.look();

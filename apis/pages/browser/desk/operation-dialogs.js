@@ -4,7 +4,7 @@ import { field, openForm } from '../view/forms.js';
 import { button, foreignText, icon, table } from '../view/html.js';
 import { parseJson } from '../view/json.js';
 import { ask, post, RequestFailed, whyItFailed } from '../view/request.js';
-import { hint } from '../view/timeline.js';
+import { hint } from '../message/timeline.js';
 import { SYMBOLS } from './components.js';
 import { draftOf, isRecord } from './message-text.js';
 import { extension } from './extension.js';

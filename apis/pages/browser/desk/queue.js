@@ -1,9 +1,9 @@
 import { html } from 'lit-html';
 import { onDemand } from '../view/dialog.js';
-import { byId, panel } from '../view/html.js';
+import { panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { EVERY, operatorButton, whyStale } from './components.js';
+import { EVERY, operatorButton, showConnection, whyStale } from './components.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { LetterSummary } from './filter.js' */
@@ -19,13 +19,6 @@ export function startQueue(page, onAnswer) {
   /** @type {LetterSummary | undefined} */
   let summary;
   let isAway = false;
-
-  /** @param {'live' | 'waiting'} state @param {string} said */
-  function showConnection(state, said) {
-    const pill = byId('connection');
-    pill.dataset.state = state;
-    for (const place of pill.getElementsByClassName('connection-text')) place.textContent = said;
-  }
 
   const poll = createPoll(page, {
     read: async (signal) => /** @type {LetterSummary} */ (await ask('/v0/dead-letters/summary', {}, signal)),

@@ -1,5 +1,6 @@
 import { html, svg } from 'lit-html';
 import { byId, draw } from '../view/html.js';
+import { countOf } from '../view/states.js';
 import { asTable } from './charts.js';
 import { sumOf } from './state.js';
 
@@ -77,7 +78,7 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
  */
 
 /** Computes the diagram's counts and rates. Only the two sources with the most messages get a box. @param {FeedState} state */
-export function flowNumbers({ totals, rates, queues, connections }) {
+export function flowNumbers({ totals, rates, queues, connections, kinds }) {
   const isBrokerAway = connections.broker.state === 'away';
   /** @param {number | undefined} number @param {number} [perSecond] @param {string} [name] @returns {FlowNumber} */
   const part = (number, perSecond, name) => ({ name, number, rate: isBrokerAway ? undefined : perSecond });
@@ -101,7 +102,7 @@ export function flowNumbers({ totals, rates, queues, connections }) {
       source_2: source_2 ?? part(undefined),
       queue: part(queues.primary_ready ?? undefined, rates.from_retry),
       attempts: part(undefined, outcomes.succeeded + outcomes.retrying + outcomes.dead),
-      retry: part(totals?.waiting.count, outcomes.retrying),
+      retry: part(kinds ? countOf(kinds, 'retrying') : undefined, outcomes.retrying),
       destination: part(sum?.stored, outcomes.succeeded),
       dead: part(sum?.dead, outcomes.dead),
     },

@@ -1,16 +1,12 @@
 import { html, nothing } from 'lit-html';
 import { guard } from 'lit-html/directives/guard.js';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { whenLoaded } from '../view/dialog.js';
-import { messageLink } from '../view/hash-link.js';
+import { endedBecause, shownOutcome } from '../message/timeline.js';
 import { byId, draw, foreignText, icon, withValue } from '../view/html.js';
-import { messageView } from '../view/message-view.js';
 import { startSwitch } from '../view/theme.js';
-import { createMessageDialog, endedBecause, shownOutcome } from '../view/timeline.js';
 import { extension } from './extension.js';
 import { whyQuiet } from './state.js';
 
-/** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { AttemptEvent, LivePage, ServerFrame } from './state.js' */
 
 /** The list holds `ROWS` rows, and each update adds at most `ROWS_AT_ONCE`. */
@@ -226,28 +222,4 @@ export function chooseAttempts(events, limit) {
   const others = events.filter((event) => event.outcome !== 'dead').slice(0, limit - dead.length);
   const chosen = new Set([...dead, ...others]);
   return events.filter((event) => chosen.has(event));
-}
-
-/** Starts the dialog for the message in the URL fragment. Returns a feed listener. @param {LivePage} page */
-export function startMessageDialog(page) {
-  const { text } = page.text;
-  const loadQueuePosition = whenLoaded(page, () => import('../view/standing.js'));
-  const dialog = createMessageDialog(page, {
-    kind: 'message',
-    link: messageLink,
-    path: '/v0/messages',
-    title: text('message.title'),
-    refusals: { 401: text('message.needs-login'), 404: text('message.unknown') },
-    logOf: (/** @type {MessageDetails} */ { history }) => history,
-    view: (details) =>
-      messageView(page, details, {
-        facts: extension.factsOf?.(page, details),
-        notes: details.line && loadQueuePosition()?.queuePositionNote(page, details, details.line),
-        desk: 'desk',
-      }),
-  });
-  return (/** @type {ServerFrame} */ frame) => {
-    const open = messageLink.named(location.hash);
-    if (frame.type === 'delta' && frame.attempts?.list.some(({ message_id: id }) => id === open)) dialog.hurry();
-  };
 }

@@ -1,8 +1,12 @@
 import { html, nothing } from 'lit-html';
+import { join } from 'lit-html/directives/join.js';
+import { kindLink } from '../view/hash-link.js';
 import { button, foreignText, icon } from '../view/html.js';
 import { post } from '../view/request.js';
+import { shownCount } from '../view/states.js';
 
 /** @import { KindOverview, Overview, Problem, ScheduleOverview, TableOverview } from '../../../web/status/schema.ts' */
+/** @import { JobState } from '../../../../messages/job-state.ts' */
 /** @import { LivePage } from './state.js' */
 
 /**
@@ -10,7 +14,7 @@ import { post } from '../view/request.js';
  * @typedef {{ name: string, verdict: Overview['verdict'], problems: Problem[], kind?: KindOverview, tables: TableOverview[] }} Row
  */
 
-export const COLUMNS = /** @type {const} */ (['rate', 'backlog', 'oldest', 'retries', 'dead']);
+export const COLUMNS = /** @type {const} */ (['rate', 'waiting', 'oldest', 'running', 'retrying', 'dead']);
 
 export const LOOKS = {
   ok: { tone: 'good', symbol: 'succeeded' },
@@ -22,7 +26,7 @@ export const LOOKS = {
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 
-/** Renders a localized description of a problem. @param {LivePage} page @param {Problem} problem @param {string} now */
+/** Renders a localized description of a problem. @param {Pick<LivePage, 'text' | 'formats'>} page @param {Problem} problem @param {string} now */
 export function problemNote({ text: { count, known }, formats }, problem, now) {
   const { code, name = '', detail = '', since, section } = problem;
   const n = problem.count ?? 0;
@@ -88,17 +92,25 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
     return html`<p class="note">${foreignText(facts.filter(Boolean).join(' · '))}</p>`;
   }
 
+  /** @param {JobState} state @param {unknown} content */
+  const link = (state, content) => (kind ? html`<a href=${kindLink({ name, state })}>${content}</a>` : content);
   const facts = kind && [
-    count('overview.stored', kind.stored),
-    kind.scheduled > 0 && count('overview.scheduled', kind.scheduled),
+    link('stored', count('overview.stored', kind.stored)),
+    kind.scheduled > 0 && link('scheduled', count('overview.scheduled', kind.scheduled)),
     kind.last_active_at &&
       !kind.rate &&
       text('overview.active', { when: formats.fromNow(-ageOf(kind.last_active_at) - 1) }),
   ];
-  const amount = (/** @type {number | undefined} */ n) =>
-    n ? html`<span class="firm">${formats.number(n)}</span>` : html`<span class="quiet">${n ?? '–'}</span>`;
-  const note = (/** @type {string} */ said) => html`<span class="note">${said}</span>`;
-  const queued = kind?.lane?.queued ?? 0;
+  const none = html`<span class="quiet">–</span>`;
+  /** @param {JobState} state */
+  function amount(state) {
+    if (!kind) return none;
+    const shown = shownCount(page, [kind], state);
+    const look = kind[state] === 0 ? 'quiet' : state === 'dead' ? 'fault firm' : 'firm';
+    const label = `${name}, ${text(`jobs.state.${state}`)}: ${shown}`;
+    return html`<a class=${look} href=${kindLink({ name, state })} aria-label=${label}>${shown}</a>`;
+  }
+  const note = (/** @type {unknown} */ said) => html`<span class="note">${said}</span>`;
   const unpublished = tables.reduce((sum, table) => sum + (table.unpublished ?? 0), 0);
   const waits = [
     ...(kind?.oldest_waiting_at ? [ageOf(kind.oldest_waiting_at)] : []),
@@ -106,26 +118,22 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
   ];
   const rate = kind?.rate ?? null;
   const cells = {
-    rate: html`<span class=${rate ? 'firm' : 'quiet'}
-      >${rate === null ? '–' : text('flow.rate', { rate: formats.rate(rate) })}</span
-    >`,
-    backlog: [
-      amount(kind?.backlog),
-      queued > 0 ? note(count(kind?.lane?.shared ? 'overview.queued.shared' : 'overview.queued', queued)) : nothing,
-      unpublished > 0 ? note(count('overview.unpublished', unpublished)) : nothing,
-    ],
+    rate:
+      rate === null
+        ? none
+        : html`<a class=${rate ? 'firm' : 'quiet'} href="${kindLink({ name })}#history"
+            >${text('flow.rate', { rate: formats.rate(rate) })}</a
+          >`,
+    waiting: [amount('waiting'), unpublished > 0 ? note(count('overview.unpublished', unpublished)) : nothing],
     oldest:
-      waits.length > 0 ? html`<span class="firm">${formats.duration(Math.max(...waits))}</span>` : amount(undefined),
-    retries: amount(kind?.retries),
-    dead: kind?.dead
-      ? html`<a
-          class="toned firm"
-          href=${lettersAt({ kind: name })}
-          aria-label=${count('overview.dead', kind.dead, { kind: name })}
-          >${formats.number(kind.dead)}</a
-        >`
-      : amount(kind?.dead),
+      waits.length > 0
+        ? link('waiting', html`<span class="firm">${formats.duration(Math.max(...waits))}</span>`)
+        : none,
+    running: amount('running'),
+    retrying: amount('retrying'),
+    dead: amount('dead'),
   };
+  const title = foreignText(name, 'kind-name');
   return html`<tr data-tone=${LOOKS[verdict].tone}>
     <th scope="row">
       <div class="kind">
@@ -133,7 +141,8 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
           >${icon(LOOKS[verdict].symbol)}<span class="unseen">${text(`overview.verdict.${verdict}`)}: </span></span
         >
         <p class="headline">
-          ${foreignText(name, 'kind-name')} ${facts ? note(facts.filter(Boolean).join(' · ')) : nothing}
+          ${kind ? html`<a href=${kindLink({ name })}>${title}</a>` : title}
+          ${facts ? note(join(facts.filter(Boolean), ' · ')) : nothing}
         </p>
         ${problems.map(reason)} ${tables.map(tableNote)}
         ${kind?.schedule && scheduleNote(page, name, kind.schedule, now)}

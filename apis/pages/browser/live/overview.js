@@ -13,8 +13,8 @@ import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
 /** Polling interval in milliseconds. */
 const EVERY = 2_000;
 /** The collapsed table shows `FEW` rows, or up to `MAX` if more rows have problems. */
-const FEW = 6;
-const MAX = 10;
+const FEW = 15;
+const MAX = 25;
 /** The health banner at the top of the page names at most this many kinds that have problems. */
 const NAMED = 5;
 const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
@@ -40,7 +40,7 @@ function rowsOf({ kinds, tables }) {
   /** @param {Row} row */
   const activity = ({ kind }) => {
     const lately = Object.values(kind?.last_minute ?? {}).some((n) => n > 0);
-    return kind && (lately || kind.backlog + kind.retries > 0) ? 2 : Number(Boolean(kind?.stored));
+    return kind && (lately || kind.waiting + kind.running + kind.retrying > 0) ? 2 : Number(Boolean(kind?.stored));
   };
   return rows.sort(
     (a, b) =>
@@ -69,6 +69,7 @@ export function startOverview(page) {
     onAnswer(answer) {
       const before = overview?.verdict ?? answer.verdict;
       overview = answer;
+      page.state.kinds = answer.kinds;
       rows = rowsOf(answer);
       needsLogin = false;
       if (answer.verdict !== before) page.announce(headline(answer));
@@ -77,6 +78,7 @@ export function startOverview(page) {
       needsLogin = status === 401 || status === 403;
       if (!needsLogin) return;
       overview = undefined;
+      page.state.kinds = null;
       poll.stop();
       if (status === 401 && session.current()) session.forget();
     },

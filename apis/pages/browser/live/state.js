@@ -35,6 +35,8 @@ export function createFeedState() {
       from_retry: 0,
       sources: [],
     }),
+    /** From the overview, because the feed does not distinguish the states of unfinished messages. Null if it cannot be read. */
+    kinds: /** @type {import('../../../web/status/schema.ts').KindOverview[] | null} */ (null),
     bucketSeconds: 2,
     buckets: /** @type {Bucket[]} */ ([]),
     queues: /** @type {Snapshot['queues']} */ ({ primary_ready: null }),

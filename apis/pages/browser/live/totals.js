@@ -1,4 +1,5 @@
 import { byId, draw } from '../view/html.js';
+import { countOf, shownCount } from '../view/states.js';
 import { sumOf } from './state.js';
 import { extension } from './extension.js';
 
@@ -9,7 +10,7 @@ const BUSY = 50;
 
 /** Renders the four totals at the top of the page, plus getting-started instructions if there are no messages yet. @param {LivePage} page */
 export function startTotals(page) {
-  const { formats, state, drawings, clock, announce } = page;
+  const { formats, state, drawings, announce } = page;
   const { text, count, known } = page.text;
 
   /** @param {string} name @param {string} number @param {string} note */
@@ -22,7 +23,7 @@ export function startTotals(page) {
   function showExact(totals) {
     const { stored, waiting, dead, discarded } = sumOf(totals);
     tile('stored', formats.number(stored), extension.storedNote?.(page, totals) ?? '');
-    tile('waiting', formats.number(totals.waiting.count), nextDue(totals.waiting));
+    showWaiting(waiting);
     const [first] = [...totals.dead_by_reason].sort((a, b) => b.count - a.count);
     const why = first && first.count > 0 ? known(`reason.${first.reason}`, first.reason) : text('totals.dead.none');
     const givenUp = count('totals.dead.discarded', discarded);
@@ -32,11 +33,15 @@ export function startTotals(page) {
     byId('columns').hidden = isEmpty;
   }
 
-  /** @param {Totals['waiting']} waiting */
-  function nextDue({ count: n, next_due_at: due }) {
-    if (n === 0 || due === null) return text('totals.waiting.none');
-    const left = Date.parse(due) - clock.now();
-    return left < 1000 ? text('totals.waiting.due') : text('totals.waiting.next', { when: formats.fromNow(left) });
+  /** @param {number} unfinished is shown to users who cannot read the overview */
+  function showWaiting(unfinished) {
+    const { kinds } = state;
+    const others = /** @type {const} */ (['running', 'retrying', 'scheduled']).flatMap((other) => {
+      const n = countOf(kinds ?? [], other);
+      return n > 0 ? count(`overview.${other}`, n) : [];
+    });
+    if (kinds) tile('waiting', shownCount(page, kinds, 'waiting'), others.join(' · '));
+    else tile('waiting', formats.number(unfinished), text('totals.waiting.all'));
   }
 
   drawings.add(() => {

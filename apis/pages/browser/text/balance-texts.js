@@ -90,12 +90,12 @@ export const balanceTexts = {
   'balance.none': ['No sources yet.', 'Nenhuma origem ainda.'],
   'balance.note.waiting': ['Waiting or running: {waiting}.', 'Em espera ou em execução: {waiting}.'],
   'balance.note.quiet': [
-    'Idle. Queue: {primary}, retries: {retries}, dead-letter queue: {dlq}.',
-    'Sem atividade. Fila: {primary}, novas tentativas: {retries}, fila de mensagens mortas: {dlq}.',
+    'Idle. Queue: {primary}, waiting or running: {retries}, dead-letter queue: {dlq}.',
+    'Sem atividade. Fila: {primary}, em espera ou em execução: {retries}, fila de mensagens mortas: {dlq}.',
   ],
   'balance.note.moving': [
-    'Processing. Queue: {primary}, retries: {retries}, dead-letter queue: {dlq}.',
-    'Processando. Fila: {primary}, novas tentativas: {retries}, fila de mensagens mortas: {dlq}.',
+    'Processing. Queue: {primary}, waiting or running: {retries}, dead-letter queue: {dlq}.',
+    'Processando. Fila: {primary}, em espera ou em execução: {retries}, fila de mensagens mortas: {dlq}.',
   ],
   'balance.unknown': [
     'Also {n} dead {letter|letters} without a source: the {message|messages} could not be read.',

@@ -93,8 +93,8 @@ export const deskTexts = {
 
   'filter.title': ['Filters', 'Filtros'],
   'filter.states': ['State', 'Estado'],
-  'filter.search': ['Filter by name or message ID', 'Filtrar por nome ou ID da mensagem'],
-  'filter.search.hint': ['Name or message ID', 'Nome ou ID da mensagem'],
+  'filter.search': ['Filter by title, data, error or message ID', 'Filtrar por título, dados, erro ou ID da mensagem'],
+  'filter.search.hint': ['Title, data, error or ID', 'Título, dados, erro ou ID'],
   'filter.reason': ['Reason', 'Motivo'],
   'filter.kind': ['Kind', 'Tipo'],
   'filter.of-kind': ['Kind: {kind}', 'Tipo: {kind}'],
@@ -103,6 +103,7 @@ export const deskTexts = {
   'filter.died-before': ['Died before', 'Morta antes de'],
   'filter.cause': ['Cause: {cause}', 'Causa: {cause}'],
   'filter.named': ['Name: {title}', 'Nome: {title}'],
+  'filter.containing': ['Search: {words}', 'Busca: {words}'],
   'filter.from': ['After {time}', 'Depois de {time}'],
   'filter.before': ['Before {time}', 'Antes de {time}'],
   'filter.without': ['Remove filter “{what}”', 'Remover o filtro “{what}”'],

@@ -89,6 +89,7 @@ export function createFormats(locale) {
     time: times({ timeStyle: 'medium' }),
     preciseTime: times({ ...minute, second: '2-digit', fractionalSecondDigits: 3 }),
     minute: times(minute),
+    weekday: times({ weekday: 'short', ...minute }),
     dateTime: times({ dateStyle: 'medium', timeStyle: 'medium' }),
     /** Formats a relative time, such as "in 7 sec." or "2 min. ago". @param {number} milliseconds from now; negative for the past */
     fromNow: (milliseconds) => {

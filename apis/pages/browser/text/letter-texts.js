@@ -1,11 +1,35 @@
-/** UI strings for the dead-letter dialog, loaded on demand. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the message dialog, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const letterTexts = {
-  'letter.kind': ['Kind of message', 'Tipo de mensagem'],
+  'content.data': ['Data', 'Dados'],
+  'content.result': ['Result', 'Resultado'],
+  'content.login': [
+    'The data and the result are only shown after a login.',
+    'Os dados e o resultado só aparecem depois de entrar.',
+  ],
+  'content.empty': ['Empty.', 'Sem conteúdo.'],
+  'content.missing.not_kept': [
+    'Not kept. To keep it for new messages, add this to the kind or the config:',
+    'Conteúdo não guardado. Para guardá-lo nas novas mensagens, inclua no tipo ou na configuração:',
+  ],
+  'content.missing.expired': [
+    'No longer available, because its retention period has ended.',
+    'Conteúdo indisponível, pois o prazo de retenção terminou.',
+  ],
+  'content.missing.erased': ['Erased on request.', 'Conteúdo apagado por solicitação.'],
+  'content.missing.too_large': [
+    'Not available, because it is too large.',
+    'Conteúdo indisponível, pois é grande demais.',
+  ],
+  'content.missing.unwritable': [
+    'Not kept, because it cannot be written as JSON.',
+    'Conteúdo não guardado, pois não pode ser gravado como JSON.',
+  ],
+  'content.missing.not_yet': [
+    'Not in the destination until this attempt has ended.',
+    'O conteúdo só chega ao destino quando esta tentativa terminar.',
+  ],
   'letter.died': ['Died', 'Morreu'],
   'letter.first-seen': ['First seen', 'Vista pela primeira vez'],
-  'letter.position': ['Position', 'Posição'],
-  'letter.position.is': ['attempt {attempt}', 'tentativa {attempt}'],
-  'letter.position.sent': ['not attempted yet', 'ainda sem tentativa'],
   'letter.error': ['Error', 'Erro'],
   'letter.no-attempt': ['No attempts on record.', 'Nenhuma tentativa registrada.'],
   'letter.history': ['History of changes', 'Histórico de mudanças'],
@@ -16,7 +40,6 @@ export const letterTexts = {
   'letter.body.cut': ['truncated', 'só o começo'],
   'letter.bytes': ['{n} {byte|bytes}', '{n} {byte|bytes}'],
   'letter.headers': ['Headers', 'Cabeçalhos'],
-  'letter.needs-login': ['Log in to see this dead letter.', 'Entre para ver esta mensagem morta.'],
   'letter.properties': ['Properties', 'Propriedades'],
   'letter.original': ['Original payload', 'Conteúdo original'],
   'letter.type': ['Event type', 'Tipo de evento'],

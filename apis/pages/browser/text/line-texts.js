@@ -1,6 +1,6 @@
 import { chooseLocale, createText } from './language.js';
 
-/** UI strings for groups and scheduled messages, loaded only if the project uses the scheduler. @satisfies {import('./texts.js').Texts} */
+/** UI strings for groups and scheduled messages, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const schedulerTexts = {
   'line.lane': ['Lane', 'Fila'],
   'line.group': ['Group', 'Grupo'],
@@ -34,7 +34,6 @@ export const schedulerTexts = {
   ],
   'line.first': ['Show that message', 'Mostrar essa mensagem'],
   'line.service': ['Waiting for {service}.', 'Aguardando {service}.'],
-  'line.at-desk': ['Show what operators can do', 'Mostrar o que um operador pode fazer'],
 
   'line.depth': [
     'in the scheduler: {backlog}, running: {running}',
@@ -71,18 +70,14 @@ export const schedulerTexts = {
   'held.until': ['Next try: {time}.', 'Próxima tentativa: {time}.'],
 
   'running.title': ['Running jobs', 'Tarefas em execução'],
-  'running.since': ['since {time}', 'desde {time}'],
-  'running.stopping': ['Stopping', 'Parando'],
+  'running.show': ['Show what is running', 'Mostrar o que está em execução'],
   'running.cancel.lead': [
     'Its handler is aborted, and its result is not stored. It cannot be restored.',
     'O handler é interrompido, e o resultado não é gravado. Ela não poderá ser restaurada.',
   ],
 
   'scheduled.title': ['Scheduled messages', 'Mensagens agendadas'],
-  'scheduled.lead': [
-    '{n} {message is|messages are} not due yet.',
-    '{n} {mensagem aguarda|mensagens aguardam} a hora marcada.',
-  ],
+  'scheduled.show': ['Show what is not due yet', 'Mostrar o que aguarda a hora marcada'],
   'scheduled.run': ['Run now', 'Executar agora'],
   'scheduled.cancel.title': ['Cancel this message?', 'Cancelar esta mensagem?'],
   'scheduled.cancel.lead': [

@@ -6,17 +6,10 @@ export const liveTexts = {
   ...texts,
   ...overviewTexts,
 
-  'notify.switch': ['Notifications of new messages', 'Notificações de novas mensagens'],
-  'notify.region': ['New messages', 'Novas mensagens'],
-  'notify.message': ['New message', 'Nova mensagem'],
-  'notify.messages': ['{n} new {message|messages}', '{n} {nova mensagem|novas mensagens}'],
-
   'totals.title': ['Totals', 'Totais'],
   'totals.stored': ['Stored', 'Gravadas'],
   'totals.waiting': ['Waiting', 'Em espera'],
-  'totals.waiting.next': ['next {when}', 'a próxima {when}'],
-  'totals.waiting.due': ['next one due now', 'a próxima é agora'],
-  'totals.waiting.none': ['none waiting', 'nenhuma em espera'],
+  'totals.waiting.all': ['with running and scheduled', 'inclui em execução e agendadas'],
   'totals.dead': ['Dead letters', 'Mortas'],
   'totals.dead.none': ['none', 'nenhuma'],
   'totals.dead.discarded': ['{n} discarded', '{n} {descartada|descartadas}'],

@@ -15,3 +15,15 @@ const MESSAGE_ID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12
 
 /** @param {string} words */
 export const isMessageId = (words) => MESSAGE_ID.test(words);
+
+/** The ID of the message that the URL opens. */
+export const openedMessage = () => messageLink.named(location.hash) ?? letterLink.named(location.hash);
+
+/**
+ * The URL of a kind's page. Without a name, the page lists all kinds.
+ * @param {Partial<Record<'name' | 'state' | 'q' | 'period' | 'after', string | undefined>>} place
+ */
+export function kindLink(place) {
+  const query = new URLSearchParams(Object.entries(place).flatMap(([key, value]) => (value ? [[key, value]] : [])));
+  return query.size > 0 ? `kind?${query}` : 'kind';
+}

@@ -1,23 +1,19 @@
 import { html } from 'lit-html';
-import { onDemand } from './dialog.js';
+import { kindLink } from './hash-link.js';
 import { icon } from './html.js';
 
-/** @import { SessionPage } from './session.js' */
-
 /**
- * Returns the template for the message search box. Results open in a dialog. If the URL has `?q=`, that search runs immediately.
- * @param {SessionPage} page @param {(found: { message_id: string, state: string }) => string} linkOf
+ * Returns a search box that leads to the list of all kinds. If the URL has `?q=`, that search runs immediately.
+ * @param {import('./page.js').Page} page
  */
-export function createSearchBox(page, linkOf) {
-  const { text } = page.text;
-  const open = onDemand(page, async () => (await import('./search.js')).openSearch);
+export function createSearchBox({ text: { text } }) {
   const asked = new URLSearchParams(location.search).get('q');
-  if (asked) void open(page, asked, linkOf);
+  if (asked) location.replace(kindLink({ q: asked }) + location.hash);
 
   /** @param {SubmitEvent & { currentTarget: HTMLFormElement }} event */
   function submit(event) {
     event.preventDefault();
-    void open(page, event.currentTarget.querySelector('input')?.value ?? '', linkOf);
+    location.assign(kindLink({ q: event.currentTarget.querySelector('input')?.value.trim() }));
   }
 
   return html`<form class="search" role="search" aria-label=${text('find.title')} @submit=${submit}>

@@ -6,6 +6,7 @@ import { pluginTexts } from '../../../../../apis/pages/browser/view/page.js';
 import { orderTexts } from '../text/order-texts.js';
 import { fieldOfRefusal, fieldsOf, isOrder, setField } from './order-fields.js';
 
+/** @import { OrderDetails } from '../../../../../apis/web/released/routes.ts' */
 /** @import { Desk } from '../../../../../apis/pages/browser/desk/components.js' */
 
 const textOf = (/** @type {Desk} */ page) => (/** @type {keyof typeof orderTexts} */ key) => page.text.known(key, key);
@@ -46,4 +47,15 @@ extension.unaccounted = (page) => {
       row.created_at === undefined ? '' : page.formats.dateTime(row.created_at),
     ],
   };
+};
+
+extension.factsOf = (page, details) => {
+  const text = textOf(page);
+  const { order } = /** @type {OrderDetails} */ (details);
+  const source = [details.source ?? '', order?.source_id ?? ''].filter((part) => part !== '').join('#');
+  return [
+    [text('order.price'), order?.price && foreignText(page.formats.money(order.price))],
+    [page.text.text('message.source'), source && foreignText(source)],
+    [text('order.created'), order?.created_at && page.formats.dateTime(order.created_at)],
+  ];
 };

@@ -23,12 +23,7 @@ export const replacedTexts = {
   ],
   'missed.stored': ['{n} {order|orders} stored', '{n} {pedido gravado|pedidos gravados}'],
   'missed.nothing': ['no order was completed', 'nenhum pedido foi concluído'],
-  'notify.switch': ['Notifications of new orders', 'Notificações de novos pedidos'],
-  'notify.region': ['New orders', 'Novos pedidos'],
-  'notify.message': ['New order', 'Novo pedido'],
-  'notify.messages': ['{n} new {order|orders}', '{n} {novo pedido|novos pedidos}'],
   'totals.stored': ['Stored', 'Gravados'],
-  'totals.waiting.none': ['none waiting', 'nenhum em espera'],
   'empty.title': ['No orders yet', 'Nenhum pedido ainda'],
   'empty.how': [
     'To load sample orders, run this in another terminal:',
@@ -48,10 +43,6 @@ export const replacedTexts = {
   'chart.needed.messages': ['Orders', 'Pedidos'],
   'chart.needed.none': ['No orders stored yet.', 'Nenhum pedido gravado ainda.'],
   'message.title': ['Order', 'Pedido'],
-  'message.needs-login': [
-    'To see this order, log in at the dead-letter desk.',
-    'Para ver este pedido, entre no painel de mensagens mortas.',
-  ],
   'message.state.stored': ['Stored', 'Gravado'],
   'message.state.discarded': ['Discarded', 'Descartado'],
   'message.state.deleted': ['Deleted at its source', 'Excluído na origem'],
@@ -80,6 +71,10 @@ export const replacedTexts = {
 export const orderTexts = {
   ...replacedTexts,
 
+  'notify.switch': ['Notifications of new orders', 'Notificações de novos pedidos'],
+  'notify.region': ['New orders', 'Novos pedidos'],
+  'notify.message': ['New order', 'Novo pedido'],
+  'notify.messages': ['{n} new {order|orders}', '{n} {novo pedido|novos pedidos}'],
   'totals.revenue': ['worth {amount}', 'no valor de {amount}'],
   'products.title': ['Products', 'Produtos'],
   'products.search': ['Search products', 'Buscar produtos'],

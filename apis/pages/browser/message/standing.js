@@ -1,10 +1,10 @@
 import { html, nothing } from 'lit-html';
 import { createSchedulerText } from '../text/line-texts.js';
-import { letterLink, messageLink } from './hash-link.js';
-import { foreignText } from './html.js';
+import { messageLink } from '../view/hash-link.js';
+import { foreignText } from '../view/html.js';
 
 /** @import { QueuePosition } from '../../../web/scheduler/queue-position.ts' */
-/** @import { Page } from './page.js' */
+/** @import { Page } from '../view/page.js' */
 
 export const schedulerText = createSchedulerText();
 const { text } = schedulerText;
@@ -14,14 +14,13 @@ export const groupKey = (key, className) =>
   key === null ? html`<span class="quiet">${text('line.group.hidden')}</span>` : foreignText(key, className);
 
 /**
- * Explains why a message is waiting in the scheduler, or that it blocks its group. Links to the desk, unless other content is passed.
- * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {QueuePosition} position
+ * Explains why a message is waiting in the scheduler, or that it blocks its group.
+ * @param {Pick<Page, 'formats'>} page @param {{ next_attempt_at?: string | null }} message @param {QueuePosition} position
  * @param {unknown} [more]
  */
-export function queuePositionNote({ formats }, { message_id: id, next_attempt_at: due }, position, more) {
+export function queuePositionNote({ formats }, { next_attempt_at: due }, position, more) {
   const { lane, group, status, behind, service } = position;
-  const first = behind && (status === 'blocked' ? `desk${letterLink.hashOf(behind)}` : messageLink.hashOf(behind));
-  const atDesk = html`<p><a href="desk${messageLink.hashOf(id)}">${text('line.at-desk')}</a></p>`;
+  const first = behind && messageLink.hashOf(behind);
   const isStuck = status === 'blocked' || status === 'blocking';
   return html`<div class="standing well entry small" data-tone=${isStuck ? 'warn' : 'info'} data-status=${status}>
     <p class="firm">
@@ -33,6 +32,6 @@ export function queuePositionNote({ formats }, { message_id: id, next_attempt_at
       ${text('line.lane')}: ${foreignText(lane)}
       ${group === '' ? nothing : html`· ${text('line.group')}: ${groupKey(group)}`}
     </p>
-    ${more ?? (status === 'running' ? nothing : atDesk)}
+    ${more}
   </div>`;
 }

@@ -1,10 +1,12 @@
 import { html, nothing } from 'lit-html';
+import { guard } from 'lit-html/directives/guard.js';
 import { button } from '../view/html.js';
 import { saveFile } from '../view/request.js';
-import { codeBlock, factList, stackOf } from '../view/timeline.js';
-import { kindOfBody, readable } from './message-text.js';
+import { codeBlock, factList } from './timeline.js';
+import { kindOfBody, readable } from '../desk/message-text.js';
 
-/** @import { Desk, LetterDetails } from './components.js' */
+/** @import { Desk, LetterDetails } from '../desk/components.js' */
+/** @import { Details } from './view.js' */
 /** @typedef {NonNullable<LetterDetails['body']>} Body */
 
 /** A body is truncated to this many characters, because browsers take seconds to lay out a megabyte. */
@@ -21,8 +23,8 @@ function format(body) {
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
-/** Renders the stack trace, body and headers. The body may have been purged after a success. @param {Desk} page @param {LetterDetails} letter */
-export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
+/** Renders the body and headers of a dead letter. The body may have been purged after a success. @param {Desk} page @param {LetterDetails} letter */
+export function contents(page, { message_id: id, body, headers, type, received }) {
   const { text, count } = page.text;
 
   /** @param {'body' | 'original' | 'headers' | 'properties'} name @param {string} note @param {unknown} content */
@@ -66,10 +68,39 @@ export function contents(page, { message_id: id, body, headers, type, received, 
   }
 
   return [
-    stackOf(page.text, stack),
     bytesPart('original', received?.original),
     bytesPart('body', body),
     fieldsPart('headers', received?.headers ?? { type, ...headers }),
     fieldsPart('properties', received?.properties ?? {}),
   ];
+}
+
+/** Renders what the handler got and returned, or explains why that is missing. @param {Desk} page @param {Details} message */
+export function dataAndResult(page, message) {
+  const { text, known } = page.text;
+  if (!page.session.isViewer())
+    return html`<p class="well small">
+      ${text('content.login')} ${button(text('login.submit'), () => page.askLogin(), 'link')}
+    </p>`;
+
+  /** @param {'data' | 'result'} name */
+  function part(name) {
+    const content = message[name];
+    if (!content || (name === 'result' && message.job?.state !== 'stored')) return nothing;
+    const { text: json, cut, missing } = content;
+    const title = text(`content.${name}`);
+    /** @param {string} whole */
+    const code = (whole) =>
+      html`${codeBlock(title, whole.slice(0, LONGEST))}
+        <p class="note">${cut || whole.length > LONGEST ? text('letter.body.cut') : ''}</p>`;
+    const why = html`<p class="well note">
+      ${known(`content.missing.${missing}`, text('content.empty'))}
+      ${missing === 'not_kept' ? html`<code>keep: { ${name}: '7d' }</code>` : nothing}
+    </p>`;
+    return html`<div class="stack" id="message-${name}">
+      <h3>${title}</h3>
+      ${json === null ? why : guard([json], () => code(readable(json)))}
+    </div>`;
+  }
+  return html`<div class="pair">${part('data')}${part('result')}</div>`;
 }

@@ -1,135 +1,11 @@
 import { html, nothing } from 'lit-html';
-import { openDialog } from './dialog.js';
-import { letterLink, messageLink } from './hash-link.js';
-import { button, foreignText, icon } from './html.js';
-import { createPoll } from './poll.js';
-import { ask } from './request.js';
+import { messageLink } from '../view/hash-link.js';
+import { foreignText, icon } from '../view/html.js';
 
-/** @import { TimelineAttempt } from '../../../web/messages/details.ts' */
+/** @import { MessageDetails, TimelineAttempt } from '../../../web/messages/details.ts' */
 /** @import { Relative, Relatives } from '../../../web/messages/relatives.ts' */
 /** @import { Text } from '../text/language.js' */
-/** @import { Page } from './page.js' */
-/** @import { SessionPage } from './session.js' */
-
-/**
- * The message fields that the timeline needs. `max_attempts` is the limit per cycle, if known.
- * @typedef {{ message_id: string, state: string, timeline: TimelineAttempt[], max_attempts?: number,
- *   next_attempt_at?: string | null, position?: { cycle: number, attempt: number } | null,
- *   line?: { behind: string | null } }} MessageDetails
- */
-
-export const STATE_SYMBOLS = {
-  stored: 'succeeded',
-  waiting: 'waiting',
-  dead: 'dead',
-  discarded: 'dead',
-  deleted: 'ended',
-  unsettled: 'unknown',
-};
-
-/** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */
-const SOON = 1_500;
-const LATER = 10_000;
-/** When the message may have changed, we poll faster for this many milliseconds. That is normally enough for a redrive or discard to take effect. */
-const BEGINS_WITHIN = 20_000;
-
-/**
- * A dialog that shows one message and keeps it up to date. The message ID is in the URL fragment, so users can share a link
- * to the dialog and close it with the back button.
- * @template {MessageDetails} Details
- * @param {SessionPage} page
- * @param {{ kind: 'message' | 'letter', link: typeof import('./hash-link.js').messageLink, path: string, title: string,
- *   className?: string, refusals: Record<number, string>, logOf: (details: Details) => string,
- *   view: (details: Details) => unknown }} how `path` is the API path without the ID. `refusals` maps HTTP statuses to error messages
- */
-export function createMessageDialog(page, { kind, link, path, title, className = '', refusals, logOf, view }) {
-  const { text } = page.text;
-  /** @type {ReturnType<typeof openDialog> | undefined} */
-  let dialog;
-  /** @type {Details | undefined} */
-  let details;
-  /** Why there is nothing to show, or why the details may be out of date. */
-  let failure = '';
-  let needsLogin = false;
-  let busyUntil = 0;
-
-  const poll = createPoll(page, {
-    async read(signal) {
-      const id = link.named(location.hash) ?? '';
-      return /** @type {Details} */ (await ask(`${path}/${encodeURIComponent(id)}`, {}, signal));
-    },
-    every() {
-      const { state, next_attempt_at: due } = details ?? {};
-      const isDue = state === 'waiting' && (!due || Date.parse(due) - page.clock.now() < LATER);
-      const isMoving =
-        !details ||
-        isDue ||
-        performance.now() < busyUntil ||
-        logOf(details) === 'unavailable' ||
-        state === 'unsettled' ||
-        details.timeline.some(({ record }) => record === 'not_yet');
-      return isMoving ? SOON : LATER;
-    },
-    onAnswer(answer) {
-      details = answer;
-      failure = '';
-    },
-    onFailure(status = 0) {
-      const why = poll.failure;
-      let said = refusals[status] ?? text('failed', { why });
-      if (details) {
-        said = text('stale', { time: page.formats.time(poll.answeredAt), why });
-        if (status !== 401) said += ` ${text('stale.again')}`;
-        if (said !== failure) page.announce(said);
-      }
-      failure = said;
-      needsLogin = status === 401;
-    },
-  });
-
-  function content() {
-    if (details) return html`${failure === '' ? nothing : hint(failure, `${kind}-stale`)} ${view(details)}`;
-    const [label, run] = needsLogin ? [text('login.submit'), () => page.askLogin()] : [text('message.again'), poll.now];
-    return failure === ''
-      ? html`<p class="unseen" role="status">${text('message.loading')}</p>
-          <p class="bone bone-line"></p>
-          <p class="bone bone-block"></p>`
-      : html`<p role="status">${failure}</p>
-          ${button(label, run)}`;
-  }
-
-  function onClose() {
-    poll.stop();
-    dialog = details = undefined;
-    if (link.named(location.hash) !== undefined) history.replaceState(null, '', location.pathname + location.search);
-  }
-
-  page.everySecond(() => {
-    if (details?.state === 'waiting') page.draw();
-  });
-
-  function followAddress() {
-    details = undefined;
-    failure = '';
-    if (link.named(location.hash) === undefined) {
-      dialog?.close();
-      return;
-    }
-    dialog ??= openDialog(page, { id: `${kind}-dialog`, className, title, view: content, onClose });
-    poll.now();
-  }
-
-  /** Call this when the message may have changed: polls now, and frequently for a while. */
-  function hurry() {
-    busyUntil = performance.now() + BEGINS_WITHIN;
-    if (dialog) poll.now();
-  }
-
-  page.session.onChange(hurry);
-  window.addEventListener('hashchange', followAddress);
-  followAddress();
-  return { hurry };
-}
+/** @import { Page } from '../view/page.js' */
 
 /**
  * Returns the outcome to display. A message that stopped before its last step is stored as a success, but shown as not completed.
@@ -162,9 +38,7 @@ export function timeline({ text: texts, formats, clock }, message) {
   /** @param {TimelineAttempt} attempt */
   function entry({ cycle, attempt, record, at, error, ...more }) {
     const outcome = shownOutcome({ ...more, outcome: more.outcome ?? 'unknown' });
-    const counted =
-      of === undefined ? text('message.attempt.only', { attempt }) : text('message.attempt', { attempt, of });
-    const title = more.step === undefined ? counted : stepOf(texts, more);
+    const title = more.step === undefined ? text('message.attempt', { attempt, of }) : stepOf(texts, more);
     const facts = [
       more.duration_ms !== null && text('message.took', { duration: formats.duration(more.duration_ms) }),
       more.consumer !== null && text('message.by', { consumer: more.consumer }),
@@ -194,6 +68,18 @@ export function timeline({ text: texts, formats, clock }, message) {
   }
 
   function next() {
+    const { job } = message;
+    if (job?.started_at) {
+      const duration = formats.duration(Math.max(1000, clock.now() - Date.parse(job.started_at)));
+      return html`<li class="attempt" data-outcome="running">
+        ${icon('play')}
+        <p class="headline">
+          <strong>${text('message.attempt.only', { attempt: job.attempt })}</strong>
+          <span class="small toned firm">${text('message.running-for', { duration })}</span>
+          <time class="note" datetime=${job.started_at}>${formats.preciseTime(job.started_at)}</time>
+        </p>
+      </li>`;
+    }
     // A message queued behind another has no known start time.
     if (message.line?.behind || message.state !== 'waiting' || !due || !position || !of) return nothing;
     const last = message.timeline.at(-1);
@@ -221,21 +107,21 @@ export function timeline({ text: texts, formats, clock }, message) {
 }
 
 /**
- * Renders links to a message's parent and follow-ups. `livePage` is the live page's path, or '' if we are already on that page.
+ * Renders links to a message's parent and follow-ups.
  * @param {Page} page @param {Relatives} message
  */
-export function relatives({ text: { text }, formats }, message, livePage = '') {
+export function relatives({ text: { text }, formats }, message) {
   const { parent, follow_ups: followUps, more_follow_ups: hasMore } = message;
   /** @param {Relative} relative */
-  function entry({ message_id: id, kind, state, next_attempt_at: due, sent_by: { cycle, attempt } }) {
-    const href = livePage && state === 'dead' ? letterLink.hashOf(id) : livePage + messageLink.hashOf(id);
+  function entry({ message_id: id, kind, state, job_state: shown, next_attempt_at: due, sent_by: { cycle, attempt } }) {
     const facts = [
-      due === null ? text(`message.state.${state}`) : text('message.relative.due', { time: formats.dateTime(due) }),
+      text(`message.state.${shown ?? state}`),
+      ...(due === null || shown === 'running' ? [] : [text('message.relative.due', { time: formats.dateTime(due) })]),
       text('message.relative.sent', { attempt }),
       ...(cycle > 0 ? [text('messages.cycle', { cycle })] : []),
     ];
     return html`<li>
-      <a class="link" href=${href}>${foreignText(kind)} <code>${id.slice(0, 8)}</code></a>
+      <a class="link" href=${messageLink.hashOf(id)}>${foreignText(kind)} <code>${id.slice(0, 8)}</code></a>
       <span class="note">${facts.join(' · ')}</span>
     </li>`;
   }
@@ -249,19 +135,6 @@ export function relatives({ text: { text }, formats }, message, livePage = '') {
     parent ? section(text('message.parent'), [parent]) : nothing,
     followUps ? section(text(hasMore ? 'message.follow-ups.latest' : 'message.follow-ups'), followUps) : nothing,
   ];
-}
-
-/**
- * Renders a message's state. If the message ended before its last step, shows the reason instead of "Stored".
- * @param {Text} texts @param {MessageDetails & { reason: string | null }} message @param {string} symbol @param {string} said
- */
-export function messageState(texts, { state, reason, timeline }, symbol, said) {
-  const last = timeline.at(-1);
-  const hasEnded = state === 'stored' && last && shownOutcome({ ...last, outcome: last.outcome ?? '' }) === 'ended';
-  return html`<p class="cluster toned" data-state=${hasEnded ? 'ended' : state}>
-    ${icon(hasEnded ? 'ended' : symbol)}<strong>${hasEnded ? endedBecause(texts, last.result) : said}</strong>
-    ${reason && html`<span class="message-reason">· ${texts.known(`reason.${reason}`, reason)}</span>`}
-  </p>`;
 }
 
 /** Preformatted text that can be scrolled by keyboard. @param {string} label @param {string} code */

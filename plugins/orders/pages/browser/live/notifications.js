@@ -1,10 +1,11 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { byId, draw, foreignText, icon } from '../view/html.js';
-import { startSwitch } from '../view/theme.js';
-import { extension } from './extension.js';
+import { byId, draw, foreignText, icon } from '../../../../../apis/pages/browser/view/html.js';
+import { startSwitch } from '../../../../../apis/pages/browser/view/theme.js';
+import { extension } from '../../../../../apis/pages/browser/live/extension.js';
 
-/** @import { LivePage, ServerFrame } from './state.js' */
+/** @import { ServerFrame } from '../../../../../apis/pages/browser/live/state.js' */
+/** @import { Storefront } from './search-box.js' */
 
 /** How many messages we remember having announced on arrival. This avoids announcing them a second time when they are stored. */
 const MAX_ARRIVALS = 200;
@@ -12,7 +13,10 @@ const MAX_ARRIVALS = 200;
 /** The minimum interval between screen reader announcements, in milliseconds. */
 const ANNOUNCE_INTERVAL = 10_000;
 
-/** Shows notifications for new messages. Returns a feed listener. @param {LivePage} page */
+/** A project may have its own kinds beside the orders. @param {{ kind?: string }} message */
+const isOrder = ({ kind = 'order' }) => ['order', 'new_order', 'purchase'].includes(kind);
+
+/** Shows notifications for new orders. Returns a feed listener. @param {Storefront} page */
 export function startNotifications({ text: { text, count }, formats, drawings, refresh, announce, openMessage }) {
   const button = byId('notify-switch');
   let groups = createNotificationGroups();
@@ -63,13 +67,16 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
 
   return (/** @type {ServerFrame} */ frame) => {
     if (frame.type !== 'delta') return;
-    const { arrivals = [], attempts } = frame;
+    const { attempts } = frame;
+    const arrivals = frame.arrivals?.filter(isOrder) ?? [];
     arrived = [...arrived, ...arrivals.map(({ message_id: id }) => id)].slice(-MAX_ARRIVALS);
     notify(arrivals, arrivals.length);
     if (!attempts) return;
     const stored = attempts.list.filter(({ outcome }) => outcome === 'succeeded');
-    const unannounced = stored.filter(({ message_id: id }) => !arrived.includes(id));
-    notify(unannounced, attempts.outcomes.succeeded - (stored.length - unannounced.length));
+    const unannounced = stored.filter((event) => isOrder(event) && !arrived.includes(event.message_id));
+    // The list is a sample. We only count the other successes if it suggests that they are orders, too.
+    const unlisted = stored.length > 0 && stored.every(isOrder) ? attempts.outcomes.succeeded - stored.length : 0;
+    notify(unannounced, unannounced.length + unlisted);
   };
 }
 

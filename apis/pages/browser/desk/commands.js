@@ -1,0 +1,34 @@
+import { deskTexts } from '../text/desk-texts.js';
+import { onDemand } from '../view/dialog.js';
+import { letterLink } from '../view/hash-link.js';
+import { post } from '../view/request.js';
+
+/** @import { Desk } from './components.js' */
+/** @import { Operation } from './operations.js' */
+
+/** Reload callbacks for open dialogs and panels. They run after each action. @type {Set<() => void>} */
+export const reloads = new Set();
+
+/**
+ * Adds the desk's commands to a page.
+ * @param {import('../view/session.js').SessionPage} base @param {(operation: Operation) => void} [onStarted]
+ */
+export function withCommands(base, onStarted) {
+  base.addTexts(deskTexts);
+  const openCommand = onDemand(base, async () => (await import('./operation-dialogs.js')).openCommand);
+  const openEdit = onDemand(base, async () => (await import('./operation-dialogs.js')).openEdit);
+  /** @type {Desk} */
+  const page = {
+    ...base,
+    text: /** @type {Desk['text']} */ (base.text),
+    openCommand: (command) => void openCommand(page, command),
+    openEdit: (letter) => void openEdit(page, letter),
+    openLetter: (messageId) => (location.hash = letterLink.hashOf(messageId)),
+    async startOperation(path, wanted) {
+      const operation = /** @type {Operation} */ (await page.withLogin(() => post(path, wanted)));
+      onStarted?.(operation);
+      for (const reload of reloads) reload();
+    },
+  };
+  return page;
+}

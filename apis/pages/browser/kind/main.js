@@ -1,0 +1,126 @@
+import { html, nothing } from 'lit-html';
+import { repeat } from 'lit-html/directives/repeat.js';
+import { reloads, withCommands } from '../desk/commands.js';
+import { showConnection, whyStale } from '../desk/components.js';
+import { createFilter } from '../desk/filter.js';
+import { createOperations } from '../desk/operations.js';
+import { LOOKS, problemNote } from '../live/overview-row.js';
+import { followMessageLinks } from '../message/links.js';
+import { deskTexts } from '../text/desk-texts.js';
+import { kindTexts } from '../text/kind-texts.js';
+import { liveTexts } from '../text/live-texts.js';
+import { foreignText, icon, withValue } from '../view/html.js';
+import { startPage } from '../view/page.js';
+import { createPoll } from '../view/poll.js';
+import { ask } from '../view/request.js';
+import { startDrawing, withSession } from '../view/session.js';
+import { countOf, shownCount, STATE_LOOKS, STATES } from '../view/states.js';
+import { follow, go, here, linkTo, watch } from './address.js';
+import { createHistory } from './history.js';
+import { createMessageList } from './list.js';
+
+/** @import { JobState } from '../../../../messages/job-state.ts' */
+/** @import { KindOverview, Overview } from '../../../web/status/schema.ts' */
+/** @typedef {import('../text/desk-texts.js').DeskTexts & typeof liveTexts & typeof kindTexts} KindTexts */
+/** @typedef {Omit<import('../desk/components.js').Desk, 'text'> & import('../view/page.js').Page<KindTexts>} KindPage */
+
+const base = startPage(/** @type {KindTexts} */ ({ ...deskTexts, ...liveTexts, ...kindTexts }));
+const { text } = base.text;
+let hasStarted = false;
+/** @type {KindPage} */
+const page = {
+  ...withCommands(withSession(base, { why: text('login.why') }), (operation) => {
+    hasStarted = true;
+    operations.onStarted(operation);
+  }),
+  text: base.text,
+};
+// The panel appears after the user has started an operation, and tells them if its canary stops it.
+const operations = createOperations(page, createFilter(page, page.draw));
+const list = createMessageList(page);
+const charts = createHistory(page);
+
+/** @type {Overview | undefined} */
+let overview;
+const poll = createPoll(page, {
+  read: async (signal) => /** @type {Overview} */ (await ask('/v0/overview', {}, signal)),
+  every: () => 2_000,
+  onAnswer(answer) {
+    overview = answer;
+    page.clock.saw(answer.as_of);
+    page.notices.hide('away');
+    showConnection('live', text('connection.live'));
+  },
+  onFailure(status) {
+    showConnection('waiting', text('desk.stale'));
+    if (status !== 401) return page.notices.show('away', { tone: 'bad', text: whyStale(page, poll) });
+    overview = undefined;
+    page.session.forget();
+    const action = { text: text('login.submit'), run: () => void page.askLogin() };
+    page.notices.show('away', { tone: 'info', text: text('login.private'), action });
+  },
+});
+
+/** @param {KindOverview[]} kinds */
+function head([kind]) {
+  const { name = '' } = here();
+  const names = new Set(['', ...(overview?.kinds.map((one) => one.kind) ?? []), name]);
+  const option = (/** @type {string} */ one) =>
+    html`<option value=${one} .selected=${one === name}>${one || text('message.every-kind')}</option>`;
+  const problems = [...(overview?.problems ?? []), ...(name && kind ? kind.problems : [])];
+  const { tone, symbol } = LOOKS[(name ? kind : overview)?.verdict ?? 'unknown'];
+  return html`<div class="stack">
+    <div class="kind-head cluster">
+      <h2 class="line" data-tone=${tone}>${icon(symbol)}${foreignText(name || text('message.every-kind'))}</h2>
+      <select
+        class="to-end"
+        aria-label=${text('message.kind')}
+        @change=${withValue((other) => go(linkTo({ name: other })))}
+      >
+        ${repeat(names, (one) => one, option)}
+      </select>
+    </div>
+    <div class="cluster small">
+      ${problems.map((problem) => problemNote(page, problem, overview?.as_of ?? ''))}
+      ${overview && !kind ? text('jobs.unknown') : nothing}
+    </div>
+  </div>`;
+}
+
+/** @param {KindOverview[]} kinds @param {JobState} [state] */
+function tab(kinds, state) {
+  const n = (state ? [state] : STATES).reduce((sum, one) => sum + countOf(kinds, one), 0);
+  const shown = state ? shownCount(page, kinds, state) : page.formats.number(n);
+  const look = state && STATE_LOOKS[state];
+  return html`<a class="surface" href=${linkTo({ state })} aria-current=${state === here().state} @click=${follow}>
+    <span class="line note" data-tone=${look && n > 0 ? look.tone : 'none'}>
+      ${look && icon(look.symbol)}${text(state ? `jobs.state.${state}` : 'jobs.all')}
+    </span>
+    <span class="big ${n > 0 ? '' : 'quiet'}">${kinds.length > 0 ? shown : '–'}</span>
+  </a>`;
+}
+
+startDrawing(page, () => {
+  const { name } = here();
+  const kinds = overview?.kinds.filter(({ kind }) => kind === (name ?? kind)) ?? [];
+  const layout = name ? 'columns' : 'stack';
+  return html`
+    <div class=${layout}>${head(kinds)} ${name && charts.trend()}</div>
+    <nav class="states" aria-label=${text('filter.states')}>
+      ${tab(kinds)}${STATES.map((state) => tab(kinds, state))}
+    </nav>
+    <div class=${layout}>
+      <div class="column stack">${list(kinds)} ${hasStarted ? operations.view() : nothing}</div>
+      ${name && charts.view()}
+    </div>
+  `;
+});
+
+watch(['name'], () => (document.title = `${here().name ?? text('message.every-kind')} · ${text('jobs.title')}`));
+window.addEventListener('popstate', page.draw);
+page.everySecond(page.draw);
+page.session.onChange(poll.now);
+reloads.add(poll.now);
+poll.now();
+followMessageLinks(page);
+await page.session.look();

@@ -1,0 +1,113 @@
+// The buttons that change a message or its group.
+import { html, nothing } from 'lit-html';
+import { reloads } from '../desk/commands.js';
+import { commandButtons, openTable, operatorButton, whyNot } from '../desk/components.js';
+import { openDialog } from '../view/dialog.js';
+import { openForm } from '../view/forms.js';
+import { messageLink } from '../view/hash-link.js';
+import { foreignText, icon } from '../view/html.js';
+import { post, whyItFailed } from '../view/request.js';
+import { schedulerText } from './standing.js';
+
+/** @import { Desk } from '../desk/components.js' */
+/** @import { Details } from './view.js' */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedMessagePage>} BlockedMessagePage */
+/** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
+
+const { text, count } = schedulerText;
+
+/** @param {Named} message */
+const nameOf = ({ title, kind }) => title ?? kind ?? '';
+
+/** A link that opens a waiting message's dialog. @param {Named} message */
+const linkTo = (message) => html`<a href=${messageLink.hashOf(message.message_id)}>${foreignText(nameOf(message))}</a>`;
+
+/** Posts a change. If it succeeds, announces the given text to screen readers. @param {Desk} page @param {string} path @param {string} success */
+async function sendChange(page, path, success) {
+  await page
+    .withLogin(() => post(path))
+    .finally(() => {
+      for (const reload of reloads) reload();
+    });
+  page.announce(success);
+}
+
+/** A button that acts without a confirmation. @param {Desk} page @param {string} label @param {string} of @param {() => Promise<void>} send */
+function directButton(page, label, of, send) {
+  const run = () =>
+    void send().catch((/** @type {unknown} */ error) => {
+      const view = () => html`<p>${whyItFailed(error, page.text)}</p>`;
+      openDialog(page, { title: label, className: 'is-narrow', view });
+    });
+  return operatorButton(page, 'run', run, { className: 'is-small', of, label, isDirect: true });
+}
+
+/** A button that releases the message's held group. @param {Desk} page @param {string} id @param {string | null} group */
+export const releaseButton = (page, id, group) =>
+  directButton(page, text('held.release'), group ?? '', () =>
+    sendChange(page, `/v0/held-groups/${id}/release`, text('held.released')),
+  );
+
+/** @param {Desk} page @param {string} letter the ID of a dead letter @param {number} waiting */
+export function behindButton(page, letter, waiting) {
+  const show = () =>
+    openTable(page, {
+      title: text('blocked.behind.title'),
+      lead: text('blocked.behind.lead'),
+      columns: [text('line.message'), text('line.kind'), text('line.accepted')],
+      path: `/v0/blocked-groups/${letter}/messages`,
+      itemsOf: (/** @type {BlockedMessagePage} */ { messages }) => messages,
+      cells: (message) => [
+        linkTo(message),
+        foreignText(message.kind, 'clamp'),
+        page.formats.dateTime(message.accepted_at),
+      ],
+      said: (n) => count('line.messages', n),
+    });
+  const said = count('blocked.behind', waiting);
+  return waiting === 0
+    ? said
+    : html`<button type="button" class="link" aria-haspopup="dialog" @click=${show}>${said}</button>`;
+}
+
+/** Renders the actions that a message's state allows. Only operators can use them. @param {Desk} page @param {Details} message */
+export function actions(page, message) {
+  const { message_id: id, actions: allowed = [], letter } = message;
+  const isJob = message.job?.state === 'running';
+  const send = (/** @type {'cancel' | 'run'} */ change) =>
+    sendChange(page, `/v0/messages/${id}/${change}`, text(`scheduled.done.${change}`));
+  const cancel = () =>
+    openForm(page, {
+      title: text('scheduled.cancel.title'),
+      className: 'is-narrow',
+      first: '.dialog-foot button',
+      cancel: page.text.text('operation.cancel.keep'),
+      view: () =>
+        html`<p class="firm clamp">${foreignText(nameOf(message))}</p>
+          <p>${text(isJob ? 'running.cancel.lead' : 'scheduled.cancel.lead')}</p>`,
+      submit: () =>
+        html`<button type="submit" class="button is-danger">
+          ${icon('close')}${text('scheduled.cancel.submit')}
+        </button>`,
+      send: () => send('cancel'),
+    });
+  const command = { selection: { message_ids: [id] }, scope: page.text.text('scope.this') };
+  const isDead = allowed.includes('redrive');
+  const canSendAgain = letter?.state === 'stored' && letter.sends_back && letter.body;
+  const buttons = [
+    allowed.includes('run') && directButton(page, text('scheduled.run'), '', () => send('run')),
+    allowed.includes('cancel') && operatorButton(page, 'cancel', cancel, { className: 'is-small' }),
+    isDead && commandButtons(page, 'dead', command, { hasPrimary: true }),
+    isDead && letter && !letter.sends_back && operatorButton(page, 'edit', () => page.openEdit(letter)),
+    allowed.includes('restore') && commandButtons(page, 'discarded', command),
+    canSendAgain &&
+      operatorButton(page, 'redrive', () => page.openCommand({ ...command, kind: 'redrive', again: true })),
+  ];
+  if (!buttons.some(Boolean)) return nothing;
+  const sendsBack = letter?.sends_back && page.text.text(canSendAgain ? 'letter.send-again' : 'letter.sends-back');
+  // Each button keeps its position, so that the focused one is never reused for another action.
+  return html`<div class="letter-actions cluster">
+    ${buttons.map((one) => one || nothing)}
+    ${[sendsBack, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
+  </div>`;
+}
