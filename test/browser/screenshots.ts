@@ -6,7 +6,7 @@ import { openPage, startBrowser } from './browser.ts';
 /**
  * `make screenshots` takes screenshots of the pages in use and saves them to docs/screenshots. It needs a running system with
  * some activity: run `make start_with_logs`, then `make sample` just before this. STOREFRONT_URL selects another storefront.
- * If that is a project without orders, which needs at least six kinds, the script takes the screenshot of its overview instead.
+ * The screenshots of a project without orders come from kind.browser.test.ts.
  */
 const FOLDER = fileURLToPath(new URL('../../docs/screenshots', import.meta.url));
 const url = process.env.STOREFRONT_URL ?? 'http://127.0.0.1:8000';
@@ -22,10 +22,8 @@ if (!answers) {
 await mkdir(FOLDER, { recursive: true });
 const browser = await startBrowser();
 try {
-  if ((await (await fetch(url)).text()).includes('id="products"')) {
-    await take('timeline', '/', '#message-stream .row', openTimeline);
-    await take('desk', '/desk', '.letter');
-  } else await take('overview', '/', '.kinds tbody tr');
+  await take('timeline', '/', '#message-stream .row', openTimeline);
+  await take('desk', '/desk', '.letter');
 } finally {
   await browser.close();
 }
