@@ -25,9 +25,9 @@ export async function startDozenKinds() {
     retries: { attempts: 1 },
     handle({ number }) {
       if (number % 8 === 0 && !isFixed) throw new TypeError("Cannot read properties of undefined (reading 'country')");
-      return { file: `invoices/${number}.pdf`, pages: 2 };
+      return { number, file: `invoices/${number}.pdf`, pages: 2 };
     },
-    store: (job, { send }) => void send(mail, job),
+    store: ({ number }, { send }) => void send(mail, dataOf(number)),
   });
   const report = defineKind({
     name: 'export',

@@ -13,6 +13,7 @@ import {
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import { MessageDetails, type TimelineAttempt } from '../../apis/web/messages/details.ts';
+import { JobDetails } from '../../apis/web/messages/job.ts';
 import { causeKey, causeOf } from '../../messages/cause.ts';
 import { order } from '../../plugins/orders/kind.ts';
 import { fakeJob } from './fake-orders.ts';
@@ -222,7 +223,7 @@ export function registerMadeUpLetters(app: HttpServer, state: MadeUpDesk): void 
   const params = Type.Object({ id: Type.String() });
   app.get(
     '/v0/messages/:id',
-    { schema: { params, response: { 200: MessageDetails } } },
+    { schema: { params, response: { 200: Type.Object({ ...MessageDetails.properties, ...JobDetails.properties }) } } },
     ({ params: { id } }): MessageDetails => {
       const letter = state.letters.find(({ message_id }) => message_id === id);
       if (!letter) throw new ApiError(404, 'MESSAGE_UNKNOWN', 'There is no such message.');

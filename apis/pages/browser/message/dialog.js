@@ -60,6 +60,7 @@ export function createMessageDialog(base) {
       const isMoving =
         !details ||
         isDue ||
+        details.job?.state === 'running' ||
         performance.now() < busyUntil ||
         details.history === 'unavailable' ||
         state === 'unsettled' ||

@@ -14,7 +14,7 @@ const MAX_ARRIVALS = 200;
 const ANNOUNCE_INTERVAL = 10_000;
 
 /** A project may have its own kinds beside the orders. @param {{ kind?: string }} message */
-const isOrder = ({ kind = 'order' }) => ['order', 'new_order', 'purchase'].includes(kind);
+const isOrder = ({ kind = 'order' }) => ['order', 'new-order', 'purchase'].includes(kind);
 
 /** Shows notifications for new orders. Returns a feed listener. @param {Storefront} page */
 export function startNotifications({ text: { text, count }, formats, drawings, refresh, announce, openMessage }) {
