@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import type { MessageDetails } from '../../apis/web/messages/details.ts';
 import type { OrderDetails } from '../../apis/web/released/routes.ts';
 import type { JobState } from '../../messages/job-state.ts';
 import type { StoredOrder } from '../../plugins/orders/web/orders.ts';
@@ -15,7 +16,7 @@ export const fakeJob = (state: JobState) => ({
 });
 
 /** An order that failed once and waits for its second attempt. */
-export const waitingOrder = (of: Partial<OrderDetails> = {}): OrderDetails => ({
+export const waitingOrder = (of: Partial<OrderDetails> = {}): OrderDetails & MessageDetails => ({
   message_id: ID,
   state: 'waiting',
   job: fakeJob(of.state === 'dead' || of.state === 'stored' ? of.state : 'retrying'),

@@ -89,8 +89,10 @@ export function createMessageList(page) {
     const inWords = [kind && text('filter.of-kind', { kind }), q && text('filter.containing', { words: q })].flatMap(
       (said) => said ?? [],
     );
+    // The filter of an operation does not search keys and groups, so such matches are selected by ID, one page at a time.
+    const hasKeys = messages.some(({ matched }) => matched === 'key' || matched === 'group');
     const command =
-      q && next === null && !after
+      hasKeys || (q && next === null && !after)
         ? { selection: { message_ids: dead }, scope: count('jobs.scope.found', dead.length) }
         : { selection: { filter }, scope: text(q ? 'jobs.scope.matching' : 'scope.every') };
     return html`<div class="list-bar cluster small" id="list-actions">

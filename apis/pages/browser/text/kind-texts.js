@@ -22,7 +22,7 @@ export const kindTexts = {
   'jobs.first': ['First page', 'Primeira página'],
   'jobs.next': ['Next page', 'Próxima página'],
   'jobs.scope.matching': ['All matching dead letters', 'Todas as mensagens mortas correspondentes'],
-  'jobs.scope.found': ['Dead letters found: {n}', 'Mensagens mortas encontradas: {n}'],
+  'jobs.scope.found': ['{n} dead {letter|letters} on this page', '{n} {mensagem morta|mensagens mortas} nesta página'],
   'jobs.by-cause': ['Group by cause', 'Agrupar por causa'],
 
   'found.by.id': ['matches the ID', 'corresponde ao ID'],
