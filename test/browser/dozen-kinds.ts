@@ -52,11 +52,12 @@ export async function startDozenKinds() {
 
   const { pool } = stage;
   for (let n = 1; n <= 5; n += 1) await sendIn(pool, report, dataOf(n));
-  for (let n = 1001; n <= 1026; n += 1) await sendIn(pool, invoice, dataOf(n));
+  for (let n = 1001; n <= 1023; n += 1) await sendIn(pool, invoice, dataOf(n));
   await sendIn(pool, invoice, dataOf(1027), { delay: '3d' });
   await sendIn(pool, webhook, dataOf(1));
   for (const kind of quiet) await sendIn(pool, kind, dataOf(1));
   await addSampleHistory(pool);
+  for (let n = 1024; n <= 1026; n += 1) await sendIn(pool, invoice, dataOf(n));
   return { ...stage, url, fix: () => (isFixed = true) };
 }
 

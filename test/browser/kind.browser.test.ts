@@ -29,7 +29,6 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     const rows = page.locator('#found .row');
     const message = page.locator('#message-dialog');
     async function find(words: string) {
-      await home();
       await page.getByRole('searchbox', { name: 'Find any message' }).fill(words);
       await page.keyboard.press('Enter');
     }
@@ -49,6 +48,7 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await capture(page, 'dead');
 
     // What did this job get and return?
+    await page.keyboard.press('Escape');
     await find('Invoice 1003');
     await link(/^Invoice 1003/).click();
     await page.reload();
@@ -70,8 +70,8 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await rows.filter({ hasText: 'Waiting' }).nth(2).waitFor();
     await page.goBack();
     await rows.filter({ hasText: 'running for' }).first().click();
-    await click('Cancel');
     await click('Cancel message');
+    await page.locator('.dialog-foot').getByRole('button', { name: 'Cancel message' }).click();
     await message.locator('.message-state', { hasText: 'Canceled' }).waitFor();
 
     // Is this kind slower than yesterday?

@@ -119,6 +119,17 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     await dialog.locator('.attempt[data-record=kept]').getByText('simulated failure').waitFor();
     await dialog.getByText('Stack trace').click();
     await dialog.getByText('at send (mail.ts:12:11)').waitFor();
+
+    // The rows stay in place while one has the focus, and messages in the broker are only counted.
+    web.overview.findable = [];
+    web.overview.kinds = [fakeKind('welcome_mail', { waiting: 200, waiting_in_broker: 194, waiting_is_exact: false })];
+    await page.getByText('194 waiting messages are still in the broker').waitFor();
+    await page.keyboard.press('Escape');
+    await page.getByRole('link', { name: 'Waiting ≥ 200' }).waitFor();
+    await page.getByRole('link', { name: 'Welcome, Ana has left this page' }).waitFor();
+    await page.getByRole('link', { name: 'Welcome, Ana' }).blur();
+    await page.mouse.move(0, 0);
+    await page.getByText('No message matches.').waitFor();
     expect(errors()).toEqual([]);
   });
 });

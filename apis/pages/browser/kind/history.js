@@ -61,16 +61,18 @@ function topOf(most, isTime) {
   return 2 * unit * roundUp(half / unit);
 }
 
-/** Returns a path that is one unit wide per value, and 100 high. A line has gaps at null values. @param {(number | null)[]} values @param {number} top @param {boolean} isLine */
-const pathOf = (values, top, isLine) =>
-  values
-    .map((value, x) => {
-      if (value === null) return '';
-      const y = 100 - (100 * value) / top;
-      if (isLine) return `${typeof values[x - 1] === 'number' ? 'L' : 'M'}${x + 0.5} ${y}h0`;
-      return value === 0 ? '' : `M${x + 0.1} 100V${Math.min(98, y)}h.8V100z`;
-    })
-    .join('');
+/** Draws a series one unit wide per value, and 100 high. @param {(number | null)[]} values @param {number} top @param {boolean} isLine */
+function plot(values, top, isLine) {
+  const points = values.flatMap((value, x) => (value === null ? [] : { x, y: 100 - (100 * value) / top }));
+  if (!isLine) {
+    const bars = points.filter(({ y }) => y < 100).map(({ x, y }) => `M${x + 0.1} 100V${Math.min(98, y)}h.8V100z`);
+    return svg`<path class="area" d=${bars.join('')}></path>`;
+  }
+  // The line bridges periods without attempts, so dots mark the values next to them.
+  const dots = points.filter(({ x }) => values[x - 1] === null || values[x + 1] === null);
+  return svg`<polyline class="curve" points=${points.map(({ x, y }) => `${x + 0.5},${y}`).join(' ')}></polyline>
+    <path class="curve dots" d=${dots.map(({ x, y }) => `M${x + 0.5} ${y}h0`).join('')}></path>`;
+}
 
 /** The charts of the kind and period in the URL, and the comparison with yesterday. @param {KindPage} page */
 export function createHistory(page) {
@@ -141,7 +143,7 @@ export function createHistory(page) {
             @pointerleave=${point}
           >
             <path class="grid" d=${[0, 50, 100].map((y) => `M0 ${y}H${points.length}`).join('')}></path>
-            ${lines.map(({ tone, values }) => svg`<path class=${isTime ? 'curve' : 'area'} data-tone=${tone} d=${pathOf(values, top, isTime)}></path>`)}
+            ${lines.map(({ tone, values }) => svg`<g data-tone=${tone}>${plot(values, top, isTime)}</g>`)}
             <path class="cursor" d=${at ? `M${pointed + 0.5} 0V100` : ''}></path>
           </svg>
           <p class="x-axis">
@@ -173,18 +175,17 @@ export function createHistory(page) {
 
   return {
     trend() {
-      if (!history) return nothing;
+      if (!history) return poll.failure ? nothing : html`<p class="bone" id="trend"></p>`;
       const trend = trendOf(history.last_24h, history.previous_24h);
-      /** @param {'last' | 'previous'} day @param {Figures} figures */
-      const times = (day, { duration_p50_ms: p50, duration_p95_ms: p95 }) =>
-        p50 === null
-          ? nothing
-          : html`<p class="small">
-              ${text('trend.times', { when: text(`trend.${day}`), p50: format(p50), p95: format(p95) })}
-            </p>`;
+      const days = [history.last_24h, history.previous_24h];
+      const columns = [text('history.chart.duration'), text('trend.last'), text('trend.previous')];
+      const rows = /** @type {const} */ (['p50', 'p95']).map((of) => [
+        text(`history.series.${of}`),
+        ...days.map((day) => format(day[`duration_${of}_ms`])),
+      ]);
       return html`<div class="well" id="trend" data-tone=${TREND_TONES[trend]}>
         <a class="toned firm" href="#history">${text(`trend.${trend}`)}</a>
-        ${times('last', history.last_24h)} ${times('previous', history.previous_24h)}
+        ${table(columns, rows)}
       </div>`;
     },
     view() {

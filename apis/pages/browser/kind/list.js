@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { reloads } from '../desk/commands.js';
-import { commandButtons, whyStale } from '../desk/components.js';
+import { commandButtons, whyNot, whyStale } from '../desk/components.js';
 import { addressOfFilter } from '../desk/filter.js';
 import { messageLink, openedMessage } from '../view/hash-link.js';
 import { bones, button, byId, foreignText, icon, panel, progress, withValue } from '../view/html.js';
@@ -52,7 +52,7 @@ export function createMessageList(page) {
         cursor = answer.next;
       }
     },
-    every: () => Math.max(2_000, rest),
+    every: () => Math.min(60_000, Math.max(2_000, rest)),
     onAnswer: (answer) => (latest = answer),
   });
   function load() {
@@ -99,6 +99,7 @@ export function createMessageList(page) {
       <span class="firm">${command.scope}</span>
       <a href="desk${addressOfFilter({ ...filter, state: 'dead' })}#groups">${text('jobs.by-cause')}</a>
       <div class="line to-end">${commandButtons(page, 'dead', { ...command, inWords }, { hasPrimary: true })}</div>
+      <p class="note wide">${whyNot(page)}</p>
     </div>`;
   }
 
@@ -162,7 +163,7 @@ export function createMessageList(page) {
       { isBusy, isStale: failure !== '', head },
       html`${unlisted(kinds)} ${shown && commands({ ...shown, messages })}
         <ul class="list" id="found">
-          ${isBusy ? bones('bone', 6) : repeat(messages, keyOf, (one) => row(page, one))}
+          ${isBusy ? bones('bone', 6) : repeat(messages, keyOf, (one) => row(page, one, current.has(keyOf(one))))}
         </ul>
         <p class="panel-state note" role="status">${failure || (shown ? summary(shown) : text('searching'))}</p>
         <div class="cluster">
@@ -173,8 +174,8 @@ export function createMessageList(page) {
   };
 }
 
-/** @param {KindPage} page @param {FoundMessage} message */
-function row(page, message) {
+/** @param {KindPage} page @param {FoundMessage} message @param {boolean} isCurrent is false if the row is only kept in place for the reader */
+function row(page, message, isCurrent) {
   const { formats } = page;
   const { text, known } = page.text;
   const { message_id: id, job, kind } = message;
@@ -183,11 +184,11 @@ function row(page, message) {
   const left = Date.parse(at) - page.clock.now();
   let when = job.due_at ? text('jobs.due', { when: formats.fromNow(left) }) : formats.fromNow(Math.min(-1, left));
   if (job.started_at) when = text('message.running-for', { duration: formats.duration(Math.max(1000, -left)) });
+  if (!isCurrent && !job.ended_at) when = text('jobs.moved');
   const facts = [
     known(`reason.${message.reason}`, ''),
     kind !== here().name && kind,
     job.attempt > 1 && text('jobs.attempt', { attempt: job.attempt }),
-    page.text.source(message.source),
     known(`found.by.${message.matched}`, ''),
   ];
   return html`<li>

@@ -4,7 +4,7 @@ import { reloads, withCommands } from '../desk/commands.js';
 import { showConnection, whyStale } from '../desk/components.js';
 import { createFilter } from '../desk/filter.js';
 import { createOperations } from '../desk/operations.js';
-import { LOOKS, problemNote } from '../live/overview-row.js';
+import { kindProblemNote, LOOKS } from '../live/overview-row.js';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { kindTexts } from '../text/kind-texts.js';
@@ -81,7 +81,7 @@ function head([kind]) {
       </select>
     </div>
     <div class="cluster small">
-      ${problems.map((problem) => problemNote(page, problem, overview?.as_of ?? ''))}
+      ${problems.map((problem) => kindProblemNote(page, kind, problem, overview?.as_of ?? ''))}
       ${overview && !kind ? text('jobs.unknown') : nothing}
     </div>
   </div>`;

@@ -41,6 +41,16 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
   return html`<p>${section ? html`<a href="desk#${section}">${said}</a>` : said} ${reason}</p>`;
 }
 
+/** Like `problemNote`, but names the main cause of dead letters. @param {Pick<LivePage, 'text' | 'formats'>} page @param {KindOverview | undefined} kind @param {Problem} problem @param {string} now */
+export function kindProblemNote(page, kind, problem, now) {
+  if (problem.code !== 'dead_letters' || !kind?.top_cause) return problemNote(page, problem, now);
+  const { cause, cause_key, count: n } = kind.top_cause;
+  return html`<p>
+    ${page.text.count('problem.cause', n)}
+    <a href=${lettersAt({ kind: kind.kind, cause_key })}>${foreignText(cause || '–')}</a>
+  </p>`;
+}
+
 /** @param {LivePage} page @param {string} kind @param {ScheduleOverview} schedule @param {string} now */
 function scheduleNote(page, kind, schedule, now) {
   const { text, known } = page.text;
@@ -69,15 +79,6 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
   const { formats } = page;
   const { text, count } = page.text;
   const ageOf = (/** @type {string} */ time) => Math.max(0, Date.parse(now) - Date.parse(time));
-
-  /** @param {Problem} problem */
-  function reason(problem) {
-    if (problem.code !== 'dead_letters' || !kind?.top_cause) return problemNote(page, problem, now);
-    const { cause, cause_key, count: n } = kind.top_cause;
-    return html`<p>
-      ${count('problem.cause', n)} <a href=${lettersAt({ kind: name, cause_key })}>${foreignText(cause || '–')}</a>
-    </p>`;
-  }
 
   /** @param {TableOverview} of */
   function tableNote({ source, table, state, rows, copy }) {
@@ -121,7 +122,7 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
     rate:
       rate === null
         ? none
-        : html`<a class=${rate ? 'firm' : 'quiet'} href="${kindLink({ name })}#history"
+        : html`<a class=${rate ? 'firm' : 'quiet'} href=${kindLink({ name })}
             >${text('flow.rate', { rate: formats.rate(rate) })}</a
           >`,
     waiting: [amount('waiting'), unpublished > 0 ? note(count('overview.unpublished', unpublished)) : nothing],
@@ -144,7 +145,7 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
           ${kind ? html`<a href=${kindLink({ name })}>${title}</a>` : title}
           ${facts ? note(join(facts.filter(Boolean), ' · ')) : nothing}
         </p>
-        ${problems.map(reason)} ${tables.map(tableNote)}
+        ${problems.map((problem) => kindProblemNote(page, kind, problem, now))} ${tables.map(tableNote)}
         ${kind?.schedule && scheduleNote(page, name, kind.schedule, now)}
       </div>
     </th>

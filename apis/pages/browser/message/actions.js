@@ -96,7 +96,8 @@ export function actions(page, message) {
   const canSendAgain = letter?.state === 'stored' && letter.sends_back && letter.body;
   const buttons = [
     allowed.includes('run') && directButton(page, text('scheduled.run'), '', () => send('run')),
-    allowed.includes('cancel') && operatorButton(page, 'cancel', cancel, { className: 'is-small' }),
+    allowed.includes('cancel') &&
+      operatorButton(page, 'cancel', cancel, { className: 'is-small', label: text('scheduled.cancel.submit') }),
     isDead && commandButtons(page, 'dead', command, { hasPrimary: true }),
     isDead && letter && !letter.sends_back && operatorButton(page, 'edit', () => page.openEdit(letter)),
     allowed.includes('restore') && commandButtons(page, 'discarded', command),

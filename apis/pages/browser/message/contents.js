@@ -78,6 +78,7 @@ export function contents(page, { message_id: id, body, headers, type, received }
 /** Renders what the handler got and returned, or explains why that is missing. @param {Desk} page @param {Details} message */
 export function dataAndResult(page, message) {
   const { text, known } = page.text;
+  if (message.state === 'deleted') return nothing;
   if (!page.session.isViewer())
     return html`<p class="well small">
       ${text('content.login')} ${button(text('login.submit'), () => page.askLogin(), 'link')}
