@@ -14,6 +14,7 @@ export const fakeKind = (kind: string, of: Partial<KindOverview> = {}): KindOver
   ...{ kind, configured: true, verdict: 'ok', problems: [], tables: [], lane: null, top_cause: null },
   ...{ rate: 0, last_minute: { succeeded: 0, retrying: 0, dead: 0 }, last_active_at: null, oldest_waiting_at: null },
   ...{ backlog: 0, retries: 0, scheduled: 0, blocked: 0, stored: 0, dead: 0, discarded: 0 },
+  ...{ waiting: 0, waiting_in_broker: 0, waiting_is_exact: true, running: 0, retrying: 0, replaced: 0 },
   ...of,
 });
 

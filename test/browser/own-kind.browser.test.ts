@@ -40,7 +40,7 @@ describeInChromium('the pages of a project with only its own kind of message', (
       await expectNoTextOverAnother(one);
     }
     await page.locator('#message-stream .row', { hasText: 'attic' }).click();
-    await page.getByRole('dialog', { name: 'Message' }).getByText('-300 °C is below absolute zero').waitFor();
+    await page.getByRole('dialog', { name: 'Message' }).getByText('-300 °C is below absolute zero').first().waitFor();
     await page.keyboard.press('Escape');
 
     await page.getByRole('link', { name: 'Dead-letter desk' }).click();

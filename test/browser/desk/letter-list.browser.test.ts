@@ -50,7 +50,7 @@ describeDesk((desk) => {
     await eventually(async () => expect(await rows(page).count()).toBe(2));
     await page.getByLabel('Died before').fill('2020-01-01T00:00');
     await page.getByText('No dead letters match these filters.').waitFor();
-    expect(new URL(page.url()).searchParams.get('title')).toBe('oak');
+    expect(new URL(page.url()).searchParams.get('search')).toBe('oak');
     await page.getByRole('button', { name: 'Clear all filters' }).click();
     await eventually(async () => expect(await rows(page).count()).toBe(50));
     await search.fill(last?.message_id ?? '');

@@ -17,7 +17,7 @@ describeStorefront((shop) => {
         await expectNoTextOverAnother(page);
         await expectNothingCutOff(page);
         await page.locator('#message-stream .row').first().click();
-        await page.getByText('simulated failure: succeeds at attempt 2').waitFor();
+        await page.locator('.attempt').getByText('simulated failure: succeeds at attempt 2').waitFor();
         await expectAccessible(page);
         await expectNoTextOverAnother(page);
         expect(allErrors()).toEqual([]);
