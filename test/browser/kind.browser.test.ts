@@ -83,6 +83,11 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await rows.nth(19).waitFor();
     await capture(page, 'kind');
     await expectAccessible(page);
+    await page.locator('#chart-duration svg').hover();
+    await page.locator('#chart-duration .legend', { hasText: /Median\s+3\d\d ms/ }).waitFor();
+    await click('Show as a table');
+    await page.locator('#history-table tbody tr').nth(167).waitFor();
+    await page.keyboard.press('Escape');
     await click('Next page');
     await eventually(async () => expect(await rows.count()).toBe(7));
 

@@ -16,7 +16,7 @@ import { follow, go, here, linkTo, watch } from './address.js';
 /** @import { KindPage } from './main.js' */
 
 /** After this many milliseconds without a match, the search pauses until the user continues it. */
-const SEARCH_TIME = 15_000;
+const SEARCH_TIME = 20_000;
 /** A search may scan the destination, so it is only repeated after this multiple of its duration. */
 const REST_FACTOR = 30;
 
@@ -72,7 +72,7 @@ export function createMessageList(page) {
   const search = withValue((value) => {
     words = value;
     clearTimeout(timer);
-    timer = window.setTimeout(() => go(linkTo({ q: words.trim() }), here().q !== undefined), PAUSE);
+    timer = window.setTimeout(() => go(linkTo({ q: words.trim() }) + location.hash, here().q !== undefined), PAUSE);
   });
 
   function update() {
@@ -184,7 +184,7 @@ function row(page, message, isCurrent) {
   const left = Date.parse(at) - page.clock.now();
   let when = job.due_at ? text('jobs.due', { when: formats.fromNow(left) }) : formats.fromNow(Math.min(-1, left));
   if (job.started_at) when = text('message.running-for', { duration: formats.duration(Math.max(1000, -left)) });
-  if (!isCurrent && !job.ended_at) when = text('jobs.moved');
+  if (!isCurrent && job.state !== 'stored') when = text('jobs.moved');
   const facts = [
     known(`reason.${message.reason}`, ''),
     kind !== here().name && kind,
