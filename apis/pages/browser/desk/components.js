@@ -5,7 +5,9 @@ import { button, byId, icon, table } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { ask } from '../view/request.js';
 
+/** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').LetterDetails>} LetterDetails */
+/** `letter` is set if the message is or was a dead letter, and the user may read it. @typedef {MessageDetails & { letter?: LetterDetails }} Details */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').RedriveCommand>} RedriveCommand */
 
 /**

@@ -9,7 +9,7 @@ import { ask } from '../view/request.js';
 import { follow, here, linkTo, PERIODS, watch } from './address.js';
 
 /** @import { History } from '../../../web/history.ts' */
-/** @import { KindPage } from './main.js' */
+/** @import { KindPage } from './address.js' */
 /** @typedef {History['last_24h']} Figures */
 
 /** Each series has a field, a label and a color. Counts are drawn as bars, and times as lines. */

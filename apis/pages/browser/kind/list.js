@@ -4,16 +4,16 @@ import { reloads } from '../desk/commands.js';
 import { commandButtons, whyNot, whyStale } from '../desk/components.js';
 import { addressOfFilter } from '../desk/filter.js';
 import { messageLink, openedMessage } from '../view/hash-link.js';
-import { bones, button, byId, foreignText, icon, panel, progress, withValue } from '../view/html.js';
+import { bones, button, byId, foreignText, icon, panel, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { countOf, STATE_LOOKS, stateName } from '../view/states.js';
+import { countOf, progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { follow, go, here, linkTo, watch } from './address.js';
 
 /** @import { FoundMessage, FoundPage } from '../../../web/messages/search.ts' */
 /** @import { KindOverview } from '../../../web/status/schema.ts' */
-/** @import { KindPage } from './main.js' */
+/** @import { KindPage } from './address.js' */
 
 /** After this many milliseconds without a match, the search pauses until the user continues it. */
 const SEARCH_TIME = 20_000;

@@ -21,8 +21,7 @@ import { createMessageList } from './list.js';
 
 /** @import { JobState } from '../../../../messages/job-state.ts' */
 /** @import { KindOverview, Overview } from '../../../web/status/schema.ts' */
-/** @typedef {import('../text/desk-texts.js').DeskTexts & typeof liveTexts & typeof kindTexts} KindTexts */
-/** @typedef {Omit<import('../desk/components.js').Desk, 'text'> & import('../view/page.js').Page<KindTexts>} KindPage */
+/** @import { KindPage, KindTexts } from './address.js' */
 
 const base = startPage(/** @type {KindTexts} */ ({ ...deskTexts, ...liveTexts, ...kindTexts }));
 const { text } = base.text;

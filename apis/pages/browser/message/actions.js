@@ -9,8 +9,7 @@ import { foreignText, icon } from '../view/html.js';
 import { post, whyItFailed } from '../view/request.js';
 import { schedulerText } from './standing.js';
 
-/** @import { Desk } from '../desk/components.js' */
-/** @import { Details } from './view.js' */
+/** @import { Desk, Details } from '../desk/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedMessagePage>} BlockedMessagePage */
 /** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
 

@@ -5,8 +5,7 @@ import { saveFile } from '../view/request.js';
 import { codeBlock, factList } from './timeline.js';
 import { kindOfBody, readable } from '../desk/message-text.js';
 
-/** @import { Desk, LetterDetails } from '../desk/components.js' */
-/** @import { Details } from './view.js' */
+/** @import { Desk, Details, LetterDetails } from '../desk/components.js' */
 /** @typedef {NonNullable<LetterDetails['body']>} Body */
 
 /** A body is truncated to this many characters, because browsers take seconds to lay out a megabyte. */

@@ -9,9 +9,8 @@ import { ask, RequestFailed } from '../view/request.js';
 import { hint } from './timeline.js';
 import { messageView } from './view.js';
 
-/** @import { Desk, LetterDetails } from '../desk/components.js' */
+/** @import { Desk, Details, LetterDetails } from '../desk/components.js' */
 /** @import { SessionPage } from '../view/session.js' */
-/** @import { Details } from './view.js' */
 
 /** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */
 const SOON = 1_500;

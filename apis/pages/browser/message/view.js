@@ -1,17 +1,15 @@
 import { html, nothing } from 'lit-html';
 import { extension } from '../desk/extension.js';
 import { kindLink } from '../view/hash-link.js';
-import { foreignText, icon, progress } from '../view/html.js';
-import { STATE_LOOKS, stateName } from '../view/states.js';
+import { foreignText, icon } from '../view/html.js';
+import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 
-/** @import { MessageDetails } from '../../../web/messages/details.ts' */
-/** @import { Desk, LetterDetails } from '../desk/components.js' */
-/** `letter` is set if the message is or was a dead letter, and the user may read it. @typedef {MessageDetails & { letter?: LetterDetails }} Details */
+/** @import { Desk, Details } from '../desk/components.js' */
 
 /** The sender metadata fields shown in the dialog. */
 const SENT = /** @type {const} */ (['type', 'queue', 'exchange', 'routing_key']);

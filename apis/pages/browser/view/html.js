@@ -91,12 +91,3 @@ export const table = (columns, rows) =>
       )}
     </tbody>
   </table>`;
-
-/** Shows how much of an attempt is done. @param {Pick<import('./page.js').Page, 'text' | 'formats'>} page @param {number | null | undefined} share */
-export const progress = ({ text: { text }, formats }, share) =>
-  typeof share === 'number'
-    ? html`<span class="line note"
-        ><progress aria-label=${text('message.progress')} value=${share}></progress
-        >${formats.percent(Math.round(share * 100) / 100)}</span
-      >`
-    : nothing;

@@ -1,3 +1,5 @@
+import { html, nothing } from 'lit-html';
+
 /** @import { KindOverview } from '../../../web/status/schema.ts' */
 /** @import { JobState } from '../../../../messages/job-state.ts' */
 /** @import { Page } from './page.js' */
@@ -29,3 +31,12 @@ export const shownCount = ({ formats }, kinds, state) =>
  */
 export const stateName = ({ text: { known } }, { state, job }) =>
   known(`message.state.${!job || (state === 'deleted' && job.state === 'stored') ? state : job.state}`, state);
+
+/** Shows how much of an attempt is done. @param {Pick<Page, 'text' | 'formats'>} page @param {number | null | undefined} share */
+export const progress = ({ text: { text }, formats }, share) =>
+  typeof share === 'number'
+    ? html`<span class="line note"
+        ><progress aria-label=${text('message.progress')} value=${share}></progress
+        >${formats.percent(Math.round(share * 100) / 100)}</span
+      >`
+    : nothing;
