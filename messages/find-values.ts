@@ -21,8 +21,8 @@ const WORD = /[\p{L}\p{N}]/u;
 /** Matches a truncation point. We and other libraries truncate errors, so a value may be cut off, even in the middle of an escape sequence. */
 const TRUNCATION = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
 
-/** Returns a function that locates `values` in a string. The resulting spans are unordered and may overlap. */
-export function createFinder(values: Iterable<string>): (text: string) => Span[] {
+/** Returns a function that locates `values` in a string, or with `whole`, only complete ones outside other words. The spans are unordered and may overlap. */
+export function createFinder(values: Iterable<string>): (text: string, only?: 'whole') => Span[] {
   // A value may contain something that looks like an escape, which gets decoded with the surrounding text. So search for its decoded forms, too.
   const exact = [...values].flatMap((value) => layersOf(value).map((layer) => lowered(plainLetters(layer)))).sort();
   // Also search for each value without its punctuation. Skip single characters and short numbers, which would match by chance.
@@ -44,17 +44,37 @@ export function createFinder(values: Iterable<string>): (text: string) => Span[]
       ),
     ];
   };
-  const find = (text: string, layers: number, isBinary: boolean): Match[] => {
+  const find = (text: string, layers: number, isBinary: boolean, search: typeof inFolded): Match[] => {
     const below = (rewrite: Rewrite) =>
       through(rewrite, text, (decoded) =>
-        decoded === text ? [] : find(decoded, layers - 1, isBinary || rewrite === BINARY),
+        decoded === text ? [] : find(decoded, layers - 1, isBinary || rewrite === BINARY, search),
       );
-    const here = through(LETTER_FORMS, text, (plain) => inFolded(lowered(plain)));
+    const here = through(LETTER_FORMS, text, (plain) => search(lowered(plain)));
     if (layers === 0) return here;
     // Ignore short matches in decoded binary data, because they occur by chance.
     return here.concat(below(ESCAPES), isBinary ? [] : below(BINARY).filter(({ length }) => length >= SHORT));
   };
-  return (text) => (exact.length === 0 ? [] : find(text, MAX_LAYERS, false));
+  const wholeIn = (text: string): Match[] =>
+    [...occurrencesIn(text, exact), ...through(PUNCTUATION, text, (letters) => occurrencesIn(letters, bare))].filter(
+      (match) => standsAlone(text, match),
+    );
+  return (text, only) => (exact.length === 0 ? [] : find(text, MAX_LAYERS, false, only ? wholeIn : inFolded));
+}
+
+function occurrencesIn(text: string, values: readonly string[]): Match[] {
+  const matches: Match[] = [];
+  for (const value of values) {
+    const { length } = value;
+    for (let from = text.indexOf(value); from >= 0 && length > 0; from = text.indexOf(value, from + length))
+      matches.push({ from, to: from + length, length, isWhole: true });
+  }
+  return matches;
+}
+
+/** Scripts without case, such as Chinese, may have no spaces between words. A number below 100 would match by chance. */
+function standsAlone(text: string, { from, to, length }: Match): boolean {
+  const isInWord = (at: number) => /^[\p{Ll}\p{N}]{2}$/u.test(text.charAt(at - 1) + text.charAt(at));
+  return length >= REVEALING_LENGTH || !(isInWord(from) || isInWord(to) || /^\d\d?$/.test(text.slice(from, to)));
 }
 
 /** Rewrites the text, searches the result, and maps the match positions back to the original text. */

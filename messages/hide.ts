@@ -12,7 +12,7 @@ export const HIDDEN = '[hidden]';
 /** Field names such as `email` or `card.number`, matched case-insensitively at any depth. Arrays add no path segment. */
 export type Hide = readonly string[];
 /** Redacts one message's hidden values from a string. */
-export type Mask = (text: string) => string;
+export type Mask = (text: string, only?: 'whole') => string;
 
 /** These paths belong to the envelope, so they stay visible even if `hide` lists a field with the same name. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
@@ -137,7 +137,7 @@ const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
 /** Returns a mask that redacts a message's hidden values. On first use, it collects them from all the given representations of the message. */
 export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   let mask: Mask | undefined;
-  return (text) => {
+  return (text, only) => {
     if (!mask) {
       const values: unknown[] = [];
       for (const form of hide.length > 0 ? forms : []) {
@@ -147,7 +147,7 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
       }
       mask = maskOfValues(values);
     }
-    return mask(text);
+    return mask(text, only);
   };
 }
 
@@ -163,7 +163,7 @@ export function maskOfValues(values: unknown): Mask {
   collect(values, found);
   found.delete('');
   const find = createFinder(found);
-  return (text) => maskSpans(text, find(text));
+  return (text, only) => maskSpans(text, find(text, only));
 }
 
 /** The fallback mask for unreadable messages. An error could quote any part of the data, so this strips all quoted text and values. */

@@ -20,7 +20,7 @@ export interface MessageOutcome<Result = unknown> {
   error: string | null;
   /** Why the message is dead, discarded or replaced, such as `canceled`. */
   reason?: string;
-  resultNotKept?: 'too_large' | 'unwritable';
+  resultNotKept?: 'too_large' | 'unwritable' | 'erased';
 }
 
 /** A message's ID, or its kind with the ID or with the key that `sendIn` was given. */

@@ -64,7 +64,8 @@ function entriesOf(value: unknown): [string, unknown][] {
 export function hideInResult(hide: Hide, result: unknown, maskOfData: Mask = (text) => text): unknown {
   // The list keeps a string from counting as a plain-text payload, which is hidden as a whole.
   const maskOfOwn = maskOf(hide, { data: [result] });
-  const mask: Mask = (text) => maskOfOwn(maskOfData(text));
+  // Programs use results, so a text must not change because it merely resembles a hidden value.
+  const mask: Mask = (text) => maskOfOwn(maskOfData(text, 'whole'), 'whole');
   const visit = (value: unknown): unknown => {
     if (typeof value === 'string') return mask(value);
     if (typeof value === 'number') return mask(String(value)) === String(value) ? value : HIDDEN;

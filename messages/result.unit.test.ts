@@ -42,3 +42,15 @@ test('hidden values are masked in fields, texts, numbers and names', () => {
   );
   expect(keptResultOf('sent to ana@example.com', hide, mask).json).toBe('"sent to [hidden]"');
 });
+
+test.each([
+  ['Abel', 'https://labels.example/1.pdf', 'https://labels.example/1.pdf'],
+  ['Mark', 'mark lives in Denmark', '[hidden] lives in Denmark'],
+  ['Frances Lee', 'France', 'France'],
+  ['Frances Lee', '/a/frances-lee.pdf?to=Frances%20Lee', '/a/[hidden].pdf?to=[hidden]'],
+  ['https://files.example/private', 'https://files.example/public', 'https://files.example/public'],
+  ['张三丰', '给张三丰先生', '给[hidden]先生'],
+  [3, 3, 3],
+])('the hidden value %s changes only its own occurrences in %s', (name, result, expected) => {
+  expect(keptResultOf(result, ['name'], maskOf(['name'], { data: { name } })).json).toBe(JSON.stringify(expected));
+});

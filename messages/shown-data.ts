@@ -43,14 +43,34 @@ function valuesIn(value: unknown, depth = 0): string {
 
 const folded = (text: string): string => text.toLowerCase().replaceAll('ς', 'σ');
 
-/** Says whether the error or the values of the data contain all the words, in any case. */
+export interface Wanted {
+  words: readonly string[];
+  /** If true, the words must not be parts of longer ones. */
+  isExact?: boolean;
+}
+
+/** A search in double quotes is one exact phrase. */
+export function wantedOf(search: string): Required<Wanted> {
+  const phrase = /^"([^"]*)"$/.exec(search.trim())?.[1]?.trim();
+  return phrase ? { words: [phrase], isExact: true } : { words: search.match(/\S+/g) ?? [], isExact: false };
+}
+
+function hasWhole(text: string, word: string): boolean {
+  for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1))
+    if (!/[\p{L}\p{N}]/u.test(text.charAt(at - 1) + text.charAt(at + word.length))) return true;
+  return false;
+}
+
+/** Says whether the error or the values of the data contain all the words, in any case. Only an exact search passes a title. */
 export function matchOf(
   kinds: Kinds,
-  words: readonly string[],
-  message: Named & { error: string | null; hasData: boolean },
+  { words, isExact }: Wanted,
+  message: Named & { title: string | null; error: string | null; hasData: boolean },
   body: Buffer | undefined,
-): 'error' | 'data' | undefined {
-  const isIn = (text: string) => words.every((word) => folded(text).includes(folded(word)));
+): 'title' | 'error' | 'data' | undefined {
+  const isIn = (text: string) =>
+    words.every((word) => (isExact ? hasWhole(folded(text), folded(word)) : folded(text).includes(folded(word))));
+  if (message.title && isIn(message.title)) return 'title';
   const { messageId, kind, error, hasData } = message;
   const hide = kinds.get(kind)?.hide;
   // The error may be older than `hide`.

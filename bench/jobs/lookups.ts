@@ -7,7 +7,7 @@ import { inWords, say } from '../figures.ts';
 import type { Servers, Table } from './servers.ts';
 
 const kindNamed = (name: string) =>
-  defineKind({ name, data: Type.Object({}), keep: { data: '7d' }, handle: () => undefined });
+  defineKind({ name, data: Type.Object({}), group: () => 'tenant1', keep: { data: '7d' }, handle: () => undefined });
 const [large, small] = [kindNamed('large'), kindNamed('small')];
 const idOf = (n: number) => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
 

@@ -92,6 +92,8 @@ test('an erasure or a deletion leaves nothing, even if the first attempt ends af
   await erase(after);
   await pool.query('delete from ingestion.messages where message_id = $1', [deleted.messageId]);
   expect(await kept()).toEqual(['bob', 'to bob']);
+  const marks = await pool.query('select result_not_kept from ingestion.jobs where id = $1', [after.messageId]);
+  expect(marks.rows).toEqual([{ result_not_kept: 'erased' }]);
 });
 
 test('only the current version of a row has data and a result', async () => {

@@ -91,6 +91,10 @@ export function findMessages<Of extends AnyKind = AnyKind>(
 ): Promise<MessagesPage<ResultOfKind<Of>>>;
 export async function findMessages(client: SqlClient, options: FindMessagesOptions = {}) {
   checkOptions('findMessages', options, FIND_OPTIONS);
+  if (options.group !== undefined && options.kind && !options.kind.group)
+    throw new TypeError(
+      `findMessages: kind "${options.kind.name}" has no groups. Omit options.group, or add group to the kind`,
+    );
   return findThrough(client, options);
 }
 

@@ -3,6 +3,7 @@ import { addHistory, addTime, emptySums } from '../../db/destination/history.ts'
 import type { Pool } from '../../db/pool.ts';
 import { defineKind, RetryLater, sendIn, Type } from '../../index.ts';
 import { createStage } from '../schedules.fixture.ts';
+import { follow } from '../../runtime/abort.ts';
 
 const data = Type.Object({ number: Type.Integer(), customer: Type.String(), iban: Type.String() });
 const dataOf = (number: number) => ({ number, customer: `cus_${number * 7}`, iban: 'DE02120300000000202051' });
@@ -36,7 +37,7 @@ export async function startDozenKinds() {
     lane: { concurrency: 2 },
     async handle(_, { progress, signal }) {
       progress(0.4);
-      const stop = AbortSignal.any([signal, ended.signal]);
+      const stop = follow(signal, ended.signal).signal;
       if (!stop.aborted) await new Promise((resolve) => stop.addEventListener('abort', resolve));
     },
   });

@@ -8,10 +8,10 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
-import { wordsOf } from '../messages/keys.ts';
 import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
+import { wantedOf } from '../../../messages/shown-data.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
   description: 'dead: needs a decision by an operator. discarded: abandoned, with a reason.',
@@ -83,7 +83,7 @@ export async function resolveLetterFilter(
 ): Promise<Condition | undefined> {
   const filter = readLetterFilter(asked, kinds);
   if (!filter || asked.q === undefined) return filter;
-  const search = { kinds, words: wordsOf(asked.q), readsData };
+  const search = { kinds, ...wantedOf(asked.q), readsData };
   const letters = page?.only
     ? searchLetters(pool, { ...filter, message_ids: [page.only] }, search, {})
     : searchLetters(pool, filter, search, page ?? {});

@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
+import { findByShortId, findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
@@ -10,9 +10,13 @@ import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { Job, jobOf, PublicState } from './job.ts';
 import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
+import { wantedOf } from '../../../messages/shown-data.ts';
 
 /** A request starts no further chunk after this many milliseconds. */
 const SEARCH_TIME = 600;
+
+/** Lists show the first eight characters of an ID. */
+const SHORT_ID = /^[\da-f]{8}$/i;
 
 const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
@@ -84,18 +88,20 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       mayReadKeys && rowKey === text ? [] : idsOfRow(services, rowKey),
       mayReadKeys ? onDestination(() => findInGroups(pool, text, limit)) : [],
     ]);
-    return { ofId: isMessageId(text) ? [text.toLowerCase()] : [], ofKey, ofRow, ofGroup };
+    const ofShortId = SHORT_ID.test(text) ? await onDestination(() => findByShortId(pool, text, limit)) : [];
+    return { ofId: isMessageId(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
   }
 
   app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request): Promise<FoundPage> => {
     const { kind, state, job_state: jobState, limit } = request.query;
-    const text = plainText('q', request.query.q)?.trim() ?? '';
+    const asked = plainText('q', request.query.q)?.trim() ?? '';
+    const wanted = wantedOf(asked);
+    const text = wanted.isExact ? wanted.words.join() : asked;
     const from = readPlace(request.query.after);
     const filter = { kinds: namesAsked(kind, kinds), state, jobState };
     // Keys come from message data, so searching them requires a login. A copied row's key is exempt, because it is already visible as the title.
     const mayReadKeys = await guard.isViewer(request);
-    const words = wordsOf(text);
-    const row = rowOf(words, kinds, mayReadKeys);
+    const row = rowOf(wordsOf(text), kinds, mayReadKeys);
 
     const known = new Map<string, FoundMessage>();
     if (text !== '') {
@@ -109,11 +115,12 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       }
     }
     const first = from ? [] : [...known.values()];
-    if (first[0]?.matched === 'id') return { messages: first, next: null, searched: 1, keys_searched: mayReadKeys };
+    if (first[0]?.message_id === text.toLowerCase())
+      return { messages: first, next: null, searched: 1, keys_searched: mayReadKeys };
 
     const search = {
       ...filter,
-      words,
+      ...wanted,
       readsData: mayReadKeys,
       group: mayReadKeys ? text : undefined,
       row,

@@ -1,7 +1,7 @@
 // Searches all messages. An index of their texts would slow down every write, so a search reads them in chunks, the small sets first.
 import type { JobState } from '../../../messages/job-state.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
-import { matchOf } from '../../../messages/shown-data.ts';
+import { matchOf, type Wanted } from '../../../messages/shown-data.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { withBodies } from '../dead-letters/bodies.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -10,7 +10,7 @@ import { readKeptSets } from './kept.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
 import { containing, ifMayContain, mayContain } from './text-filter.ts';
 
-export interface Search extends Filter {
+export interface Search extends Filter, Wanted {
   /** The title, the error or the data must contain all of these words. An empty list matches every message. */
   words: readonly string[];
   readsData: boolean;
@@ -117,6 +117,7 @@ interface Candidate extends Pick<Place, 'at' | 'id'> {
   messageId: string;
   kind: string;
   matched: Matched | null;
+  title: string | null;
   error: string | null;
   hasData: boolean;
 }
@@ -128,22 +129,23 @@ function readCandidates(
   search: Search,
   { stage, isScan, keeping }: { stage: Stage; isScan: boolean; keeping: string[] },
 ) {
-  const { state, words, group, row, except, readsData } = search;
+  const { state, words, isExact, group, row, except, readsData } = search;
   const matched = `case
-    when $4::text[] = '{}' or m.title ilike all ($4) then 'title'
+    when $4::text[] = '{}' or ${String(!isExact)} and m.title ilike all ($4) then 'title'
     when m.group_key = $5 then 'group'
     -- The pattern saves parsing nearly all keys.
     when m.row_key like $6 and ($7::text[] is null or m.kind = any ($7)) then case when ${ROW_KEY_TEXT} = $8 then 'key' end end`;
   const error = ifMayContain('m.error_message', words);
+  const title = isExact ? 'case when m.title ilike all ($4) then m.title end' : 'null';
   const isOpen = `m.state not in ('stored', 'deleted')`;
   const hasData = `($9 and (${isOpen} or m.kind = any ($10))
     and (select octet_length(body) > ${LARGE_BODY} or ${mayContain('body', words)} from ingestion.message_bodies where message_id = m.message_id)
     and (${isOpen} or exists (select from ingestion.kept_data where message_id = m.message_id offset 0)))`;
   return rowsOf<Candidate>(
     pool,
-    `select message_id as "messageId", kind, at, id, ${matched} as matched, ${error} as error, ${hasData} as "hasData" from (${chunk.sql}) m
+    `select message_id as "messageId", kind, at, id, ${matched} as matched, ${title} as title, ${error} as error, ${hasData} as "hasData" from (${chunk.sql}) m
       where ($11::text is null or m.state = $11) and ${stage.skipsDead ? `m.state <> 'dead'` : 'true'} and message_id <> all ($12::uuid[])
-        and (${matched} is not null or ${error} is not null or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
+        and (coalesce(${matched}, ${title}, ${error}) is not null or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
     [
       ...chunk.values,
       ...[
@@ -182,7 +184,7 @@ export async function searchMessages(
     const candidates = await readCandidates(pool, chunk, search, { stage, isScan, keeping });
     let last = place;
     for await (const [one, body] of withBodies(pool, candidates, ({ matched }) => !matched)) {
-      const matched = one.matched ?? matchOf(kinds, search.words, one, body);
+      const matched = one.matched ?? matchOf(kinds, search, one, body);
       if (!matched && !(one.hasData && body && body.length > LARGE_BODY)) continue;
       if (matched && found.size === limit) return last;
       if (matched) found.set(one.messageId, matched);

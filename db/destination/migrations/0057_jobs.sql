@@ -82,7 +82,8 @@ select id, kind,
           where e.message_id = id and e.lease = e.job_lease and (e.job_cycle, e.job_attempt) = (m.cycle, m.attempt)) end as progress,
        due_at,
        case when phase = 'stored' then (select result from ingestion.results r where r.message_id = id and r.cycle = m.cycle) end as result,
-       case when phase = 'stored' then (select not_kept from ingestion.results r where r.message_id = id and r.cycle = m.cycle) end as result_not_kept,
+       case when phase = 'stored' and erased_cycle = cycle then 'erased'
+            when phase = 'stored' then (select not_kept from ingestion.results r where r.message_id = id and r.cycle = m.cycle) end as result_not_kept,
        error_message as error, reason, title, source, created_at, started_at,
        case when phase in ('stored', 'replaced', 'dead', 'discarded') then changed_at end as ended_at
   from (
@@ -90,10 +91,10 @@ select id, kind,
                 select started_at from ingestion.running r
                  where r.message_id = id and (r.cycle, r.attempt) = (u.cycle, u.attempt) and r.until > statement_timestamp()) end as started_at
       from (select message_id as id, kind, source, title, cycle, attempt, ingestion.phase_of(state, reason, error_kind, attempt) as phase,
-                   due_at, reason, error_message, first_seen_at as created_at, changed_at, true as has_row
+                   due_at, reason, error_message, first_seen_at as created_at, changed_at, erased_cycle, true as has_row
               from ingestion.messages
              union all
-            select message_id, kind, source, title, cycle, attempt, 'new', null, null, null, started_at, null, false from ingestion.running) u
+            select message_id, kind, source, title, cycle, attempt, 'new', null, null, null, started_at, null, null, false from ingestion.running) u
   ) m
  where has_row or started_at is not null and not exists (select from ingestion.messages where message_id = id offset 0);
 call ingestion.copy_grants('ingestion.jobs');

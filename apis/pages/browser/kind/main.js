@@ -52,7 +52,10 @@ const poll = createPoll(page, {
   },
   onFailure(status) {
     showConnection('waiting', text('desk.stale'));
-    if (status !== 401) return page.notices.show('away', { tone: 'bad', text: whyStale(page, poll) });
+    if (status !== 401) {
+      page.notices.show('away', { tone: 'bad', text: whyStale(page, poll) });
+      return;
+    }
     overview = undefined;
     page.session.forget();
     const action = { text: text('login.submit'), run: () => void page.askLogin() };

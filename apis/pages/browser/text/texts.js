@@ -91,7 +91,7 @@ export const texts = {
   'messages.cycle': ['rerun {cycle}', 'repetição {cycle}'],
   'messages.unread': ['Unreadable message', 'Mensagem ilegível'],
   'find.title': ['Find any message', 'Encontrar qualquer mensagem'],
-  'find.hint': ['ID, key, title, data or error', 'ID, chave, título, dados ou erro'],
+  'find.hint': ['ID, key, any text or "exact value"', 'ID, chave, texto ou "valor exato"'],
   searching: ['Searching…', 'Buscando…'],
   'search.failed': ['Search failed: {why}', 'A busca falhou: {why}'],
 
