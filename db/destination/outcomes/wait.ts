@@ -13,8 +13,8 @@ const MAX_ROWS = 500;
 const POLL = `
   with i as materialized (select id::uuid, is_due::boolean from json_each_text($1::text::json) as w (id, is_due))
   select json_build_object(
-    'rows', array(select json_build_array(${JOB}, j.ended_at is not null) from i ${JOIN_JOBS}
-                   where is_due or j.ended_at is not null limit ${MAX_ROWS}),
+    'rows', array(select json_build_array(${JOB}, j.ended_at is not null) from (
+      select id from i where is_due or (select ended_at is not null from ingestion.jobs where id = i.id limit 1) limit ${MAX_ROWS}) i ${JOIN_JOBS}),
     'uncommitted', array(select id from i where current_setting('ingestion.calls', true) <> '' and ingestion.is_uncommitted(id)),
     'snapshot', case when current_setting('transaction_isolation') in ('repeatable read', 'serializable') then now() end)::text`;
 
