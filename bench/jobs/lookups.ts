@@ -25,9 +25,10 @@ const FILL = `
   insert into ingestion.message_bodies (message_id, body)
   select message_id, convert_to(json_build_object('message_id', message_id, 'data', json_build_object('customer', 'cus_' || right(message_id::text, 8)))::text, 'utf8')
     from added where state <> 'stored'`;
-const REPEAT_MINUTE = `
+const FILL_HISTORY = `
   insert into ingestion.history
-  select kind, minute - n * interval '1 min', succeeded, failed, dead, durations, waits from ingestion.history, generate_series(1, 10079) n`;
+  select kind, minutes, since - n * minutes * interval '1 min', succeeded * minutes, failed, dead, durations, waits
+    from ingestion.history, generate_series(1, case minutes when 1 then 48 * 60 else 168 end) n`;
 const JOIN = 'select count(state)::int as found from reports left join ingestion.jobs on id = job';
 
 export async function measureLookups({ database, options }: Servers, size: number): Promise<Table> {
@@ -39,7 +40,7 @@ export async function measureLookups({ database, options }: Servers, size: numbe
   const sums = { ...emptySums(), succeeded: 1_000 };
   for (let time = 10; time < 1_010; time += 1) for (const one of [sums.durations, sums.waits]) addTime(one, time);
   await addHistory(pool, new Map([['large', sums]])).finally(() => pool.end());
-  await client.query(REPEAT_MINUTE);
+  await client.query(FILL_HISTORY);
   await client.query('create table reports as select message_id as job from ingestion.messages limit 100');
   await client.query('vacuum analyze');
   for (const name of ['messages_by_phase', 'history'])

@@ -26,11 +26,13 @@ test('percentiles hold across consumers, minutes and aliases, and a minute has o
     { succeeded: 3, durations: [about(0.2), about(48 * HOUR)] },
     { succeeded: 1_000, failed: 6, dead: 3, durations: [about(500), about(950)], waits: [0, 0] },
   ]);
-  expect((await pool.query(`select from ingestion.history where kind = 'mail'`)).rowCount).toBe(2);
+  expect((await pool.query(`select from ingestion.history where kind = 'mail' and minutes = 1`)).rowCount).toBe(2);
 });
 
-test('a week is kept', async () => {
-  for (const hours of [167, 169]) await add('old', Date.now() - hours * HOUR, [1]);
+test('hours are kept for a week, and minutes for two days', async () => {
+  for (const hours of [47, 49, 166, 169]) await add('old', Date.now() - hours * HOUR, [1]);
   await pruneHistory(pool);
-  expect((await readHistory(pool, ['old'], DAYS)).slice(0, 2)).toMatchObject([{ succeeded: 0 }, { succeeded: 1 }]);
+  const inOnePeriod = (alignment: number) => readHistory(pool, ['old'], { count: 1, minutes: 200 * 60, alignment });
+  expect(await inOnePeriod(60)).toMatchObject([{ succeeded: 3 }]);
+  expect(await inOnePeriod(1)).toMatchObject([{ succeeded: 1 }]);
 });

@@ -1,4 +1,4 @@
-// Sums up the attempts of each kind by minute. Times are kept as histograms, because percentiles cannot be added up.
+// Sums up the attempts of each kind by minute and by hour. Times are kept as histograms, because percentiles cannot be added up.
 import { escapeUnicode } from '../../messages/failure.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import { WITHOUT_STANDBY } from './status/reports.ts';
@@ -31,7 +31,7 @@ const packed = (histogram: Histogram) => [...histogram].map(([bucket, count]) =>
 const merged = (column: string) =>
   `${column} = array(select sum(n / ${BUCKETS}) * ${BUCKETS} + n % ${BUCKETS} from unnest(h.${column} || excluded.${column}) n group by n % ${BUCKETS})`;
 
-/** Adds to the minute of `at`, by default the destination's current one. */
+/** Adds to the minute and the hour of `at`, by default the destination's current time. */
 export async function addHistory(pool: Pool, byKind: ReadonlyMap<string, Sums>, at?: Date): Promise<void> {
   const rows = [...byKind].map(([kind, sums]) => ({
     ...{ ...sums, kind: escapeUnicode(JSON.stringify(kind)) },
@@ -39,9 +39,11 @@ export async function addHistory(pool: Pool, byKind: ReadonlyMap<string, Sums>, 
   }));
   await pool.query(
     `insert into ingestion.history as h
-     select ingestion.storable(kind), date_bin('1 min', coalesce($2, now()), 'epoch'), succeeded, failed, dead, durations, waits
-       from json_to_recordset($1) as r (kind text, succeeded int, failed int, dead int, durations bigint[], waits bigint[]) order by 1
-         on conflict (kind, minute) do update
+     select ingestion.storable(kind), minutes, date_bin(minutes * interval '1 min', coalesce($2, now()), 'epoch'),
+            succeeded, failed, dead, durations, waits
+       from json_to_recordset($1) as r (kind text, succeeded int, failed int, dead int, durations bigint[], waits bigint[]),
+            unnest(array[1, 60]) minutes order by 1, 2
+         on conflict (kind, minutes, since) do update
         set succeeded = h.succeeded + excluded.succeeded, failed = h.failed + excluded.failed, dead = h.dead + excluded.dead,
             ${merged('durations')}, ${merged('waits')}
      returning ${WITHOUT_STANDBY}`,
@@ -52,14 +54,16 @@ export async function addHistory(pool: Pool, byKind: ReadonlyMap<string, Sums>, 
 export async function pruneHistory(pool: Pool): Promise<void> {
   await pool.query(`
     delete from ingestion.history where ctid = any (array(
-      select ctid from ingestion.history where minute < now() - interval '168 hours' for update skip locked))`);
+      select ctid from ingestion.history
+       where since < now() - case minutes when 1 then interval '48 hours' else '168 hours' end for update skip locked))`);
 }
 
 /** The median and the 95th percentile in milliseconds, or null without attempts. */
 type Percentiles = [number, number] | [null, null];
 export type Period = Omit<Sums, 'durations' | 'waits'> & { at: Date; durations: Percentiles; waits: Percentiles };
 
-const IN_PERIOD = 'kind = any ($1) and minute >= at and minute < at + step';
+const IN_PERIOD =
+  'kind = any ($1) and minutes = case $4 when 60 then 60 else 1 end and since >= at and since < at + step';
 const percentilesOf = (column: string) => `(
   select array[min(time) filter (where share >= 0.5), min(time) filter (where share >= 0.95)] from (
     select sign(bucket) * ${SHORTEST} * 2 ^ (bucket / ${PER_DOUBLING}::float8) as time,

@@ -51,16 +51,18 @@ create table ingestion.unrecorded (
 );
 call ingestion.copy_grants('ingestion.unrecorded');
 
--- The attempts of each kind, summed up by minute. See db/destination/history.ts for the histograms.
+-- The attempts of each kind, summed up by minute and by hour. See db/destination/history.ts for the histograms.
 create table ingestion.history (
   kind text not null,
-  minute timestamptz not null,
+  -- 1 or 60.
+  minutes integer not null,
+  since timestamptz not null,
   succeeded integer not null,
   failed integer not null,
   dead integer not null,
   durations bigint[] not null,
   waits bigint[] not null,
-  primary key (kind, minute)
+  primary key (kind, minutes, since)
 ) with (fillfactor = 80);
 call ingestion.copy_grants('ingestion.history');
 
