@@ -113,9 +113,9 @@ CREATE TABLE ingestion.heartbeats (
 );
 
 CREATE TABLE ingestion.history (
-  kind text NOT NULL, minute timestamp with time zone NOT NULL, succeeded integer NOT NULL, failed integer NOT NULL,
-  dead integer NOT NULL, durations bigint[] NOT NULL, waits bigint[] NOT NULL,
-  CONSTRAINT history_pkey PRIMARY KEY (kind, minute)
+  kind text NOT NULL, minutes integer NOT NULL, since timestamp with time zone NOT NULL, succeeded integer NOT NULL,
+  failed integer NOT NULL, dead integer NOT NULL, durations bigint[] NOT NULL, waits bigint[] NOT NULL,
+  CONSTRAINT history_pkey PRIMARY KEY (kind, minutes, since)
 ) WITH (fillfactor=80);
 
 CREATE TABLE ingestion.horizons (
