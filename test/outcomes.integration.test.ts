@@ -63,13 +63,14 @@ test('findMessages filters and pages', async () => {
   const { pool } = await open();
   const ids = await sendIn(pool, report, numbers(8));
   await sendIn(pool, report, { n: 0 }, { delay: '1h' });
-  const filter = { kind: renamed, state: 'waiting', group: 0, limit: 2 } as const;
+  const filter = { kind: { ...renamed, group: () => 0 }, state: 'waiting', group: 0, limit: 2 } as const;
   const first = await findMessages(pool, filter);
   const second = await findMessages(pool, { ...filter, after: first.next });
   const idsOf = ({ messages }: MessagesPage) => messages.map(({ id }) => id);
   expect([first, second].flatMap(idsOf)).toEqual(ids.filter((_, n) => n % 2 === 0).sort());
   expect(second.next).toBeNull();
   expect(idsOf(await findMessages(pool))).toHaveLength(9);
+  await expect(findMessages(pool, { kind: renamed, group: 0 })).rejects.toThrow('has no groups');
   await expect(findMessages(pool, { state: 'dead', after: first.next })).rejects.toThrow('the same state');
   // @ts-expect-error The option is misspelled.
   await expect(findMessages(pool, { stat: 'dead' })).rejects.toThrow('Did you mean state?');

@@ -29,7 +29,7 @@ const ROUTES = {
     ...['GET /health/live', 'GET /health/ready', 'GET /metrics'],
     ...['GET /docs', 'GET /docs/json', 'GET /docs/yaml', 'GET /docs/static/*', 'GET /docs/static/index.html'],
     'GET /docs/static/swagger-initializer.js',
-    ...['GET /', 'GET /desk', 'GET /shop', 'GET /*', 'GET /lit-html/*', 'GET /plugins/orders/*'],
+    ...['GET /', 'GET /desk', 'GET /kind', 'GET /shop', 'GET /*', 'GET /lit-html/*', 'GET /plugins/orders/*'],
     ...['POST /v0/login', 'POST /open', 'POST /hook', 'GET /hook', 'POST /pedido', 'POST /queue/neworder'],
   ],
   private: ['GET /ws', 'GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /pedido', 'POST /v0/sign-up'],
@@ -40,7 +40,7 @@ const ROUTES = {
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
     ...['GET /v0/lanes', 'GET /v0/scheduled-messages', 'GET /v0/running-jobs', 'GET /v0/held-groups'],
     ...['GET /v0/blocked-groups', 'GET /v0/blocked-groups/:message_id/messages'],
-    ...['GET /v0/balance', 'GET /v0/balance/:source/unaccounted'],
+    ...['GET /v0/history', 'GET /v0/balance', 'GET /v0/balance/:source/unaccounted'],
   ],
   known: ['GET /v0/session'],
   customer: [
