@@ -81,7 +81,7 @@ export async function measureCosts(services: Services): Promise<(string | number
   const rows: (string | number)[][] = [];
   for (const state of STATES) {
     const bytes = await withSystem(services, (system) => measure(state, system, services), { RETRY_DELAYS: '1s' });
-    const row = [state.label, ...bytes.map((all) => Math.round(all / MESSAGES) || '')];
+    const row = [state.label, ...bytes.map((all) => Math.max(0, Math.round(all / MESSAGES)) || '')];
     say(row.join(', '));
     rows.push(row);
   }
