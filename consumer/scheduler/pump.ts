@@ -171,6 +171,14 @@ export function createPump(
         noAlarmUntil = performance.now() + 3 * POLL_INTERVAL;
       return undefined;
     },
+    // A shutdown may have interrupted their `store`. After a release, they would count as never started, and could be replaced.
+    afterSettling(_, unsettled) {
+      for (const messageId of context.cutOff.aborted ? unsettled : []) {
+        const lease = leases.get(messageId);
+        if (lease && !lease.overrun) leases.giveBack(lease);
+      }
+      return undefined;
+    },
   };
 
   /**
