@@ -43,14 +43,22 @@ export {
   type Row,
   type Step,
 } from './messages/steps.ts';
+export {
+  type AwaitedMessage,
+  sleepFor,
+  type Wait,
+  waitFor,
+  type WaitOptions,
+  type WaitResult,
+} from './messages/wait.ts';
 export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
 export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
 export type { SendInOptions } from './db/destination/send-in.ts';
 export { cancelIn, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
 export type { CancelInResult } from './db/destination/cancel-in.ts';
 export type { FindMessagesOptions, MessagesPage } from './db/destination/outcomes/read.ts';
-export type { JobState } from './messages/job-state.ts';
-export type { ResultOfKind, MessageOutcome, MessageRef } from './messages/outcome.ts';
+export type { JobState, MessageOutcome } from './messages/job-state.ts';
+export type { ResultOfKind, MessageRef } from './messages/outcome.ts';
 export type { SqlClient } from './db/foreign-client.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
 export type { Webhook } from './plugins/webhooks/hook.ts';

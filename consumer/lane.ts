@@ -32,6 +32,7 @@ import { holdGroups, type Leases } from './scheduler/leases.ts';
 import { countCrashesOfLongJobs } from './scheduler/long-jobs.ts';
 import { createOverruns } from './scheduler/overruns.ts';
 import { createPump, type Pump, type PumpContext } from './scheduler/pump.ts';
+import { readWaitResults } from './scheduler/waits.ts';
 import { createWakeUps } from './scheduler/wake-ups.ts';
 import { createStrays, repeatAfterLateAttempts } from './tables/late-attempts.ts';
 import { recordReplacedVersions } from './tables/supersede.ts';
@@ -92,6 +93,7 @@ export function assembleAttempts(
     extensions: [
       context.traces?.extension ?? {},
       jobs.extension,
+      readWaitResults(context),
       readLargeBodies(context),
       countCrashesOfLongJobs(context, leases),
       replaceCanceledMessages(context),

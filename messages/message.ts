@@ -154,8 +154,28 @@ export interface FollowUp {
   sentAt: number;
 }
 
+/** @internal A message that a step waits for. A key can stand for two IDs. `key` is only for display. */
+export interface WaitEntry {
+  ids: string[];
+  kind?: string;
+  key?: string;
+}
+
+/** @internal A wait that a step has begun. It gets a row only if it has entries. */
+export interface NewWait {
+  id: string;
+  entries: WaitEntry[];
+  passesDead: boolean;
+  /** False if the same attempt creates all awaited messages. */
+  mayExist: boolean;
+}
+
 /** The message's state after an attempt, plus any follow-ups. A failed attempt only has those of `storeDead`. */
-export type Outcome = NextState & { followUps?: readonly FollowUp[] };
+export type Outcome = NextState & {
+  followUps?: readonly FollowUp[];
+  /** @internal */
+  wait?: NewWait;
+};
 
 /** @internal A result as `keep.result` stores it. It has neither field if the handler has returned nothing. */
 export interface KeptResult {

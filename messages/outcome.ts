@@ -1,27 +1,7 @@
 // What an application can learn about a message.
-import type { JobState } from './job-state.ts';
 import type { AnyKind, Kind } from './message-kind.ts';
 import type { Ended, Row } from './steps.ts';
-
-export interface MessageOutcome<Result = unknown> {
-  id: string;
-  /** Null if the message is unknown and no kind was given. */
-  kind: string | null;
-  /** A message is `unknown` while it is only in the broker, and after retention has deleted it. */
-  state: JobState | 'unknown';
-  /** The number of the running attempt, or else of the last one. It is 0 before the first. */
-  attempt: number;
-  /** From 0 to 1, while a job with a `timeout` runs and reports it. */
-  progress: number | null;
-  /** Null once the message has ended. */
-  dueAt: Date | null;
-  /** Null unless the message is stored and its kind has `keep.result`. */
-  result: Result | null;
-  error: string | null;
-  /** Why the message is dead, discarded or replaced, such as `canceled`. */
-  reason?: string;
-  resultNotKept?: 'too_large' | 'unwritable' | 'erased';
-}
+import type { Wait, WaitResult } from './wait.ts';
 
 /** A message's ID, or its kind with the ID or with the key that `sendIn` was given. */
 export type MessageRef<Of extends AnyKind = AnyKind> = string | { kind: Of; key: string } | { kind: Of; id: string };
@@ -46,7 +26,13 @@ export interface Returning<Result> {
 export type ResultOfSteps<Steps> = Steps[keyof Steps] extends (...given: never[]) => infer Result
   ? OfStep<Awaited<Result>>
   : unknown;
-type OfStep<Result> = Result extends symbol ? never : Result extends Ended ? Row : Result;
+type OfStep<Result> = Result extends symbol
+  ? never
+  : Result extends Ended
+    ? Row
+    : Result extends Wait
+      ? WaitResult
+      : Result;
 
 /** The type of a kind's result after a round trip through JSON. */
 export type ResultOfKind<Of> = AsJson<

@@ -4,6 +4,7 @@ import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 import type { WithServices } from './services.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
+import { isWaitResult, Wait } from './wait.ts';
 
 /** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
@@ -61,6 +62,8 @@ export interface Position {
 export interface Progress {
   /** The results of the finished steps, by name. */
   results: Readonly<Record<string, unknown>>;
+  /** @internal The results of the steps that have waited, for which `results` has placeholders. Only set during an attempt. */
+  waited?: Readonly<Record<string, unknown>>;
   /** The step that ran last. */
   step: string;
   /** The cycle and attempt in which a step last finished or was postponed. The current step's attempts are counted from there. */
@@ -93,7 +96,7 @@ export const isStepDone = (result: unknown): result is StepDone =>
 /** Milliseconds until a step that returned `notYet` runs again. */
 export const NOT_YET_DELAY = 2_000;
 
-/** Return this from a step that has to wait for an external system. The attempt does not count. */
+/** Return this from a step that polls an external system. The attempt does not count. */
 export const notYet = Symbol.for('order-ingestion: not yet');
 
 /** A step returns this to complete the message early, with the row to store. */
@@ -116,9 +119,12 @@ export function runSteps<Data, Context extends AttemptContext>(steps: Readonly<R
   const names = Object.keys(steps);
   return async (data: Data, context: Context): Promise<Row | StepDone> => {
     const name = nextStep(names, context.results) ?? '';
+    // If the last step has waited, its result is that of the message.
+    if (isWaitResult(context.results[name])) return context.results[name] as Row;
     const result = await steps[name]?.(data, context);
     if (result instanceof Ended) return result.row;
     if (result === notYet) return new StepDone(name, undefined, NOT_YET_DELAY);
+    if (result instanceof Wait) return new StepDone(name, result);
     if (name === names.at(-1)) return result as Row;
     try {
       return new StepDone(name, JSON.parse(JSON.stringify(result ?? null)));

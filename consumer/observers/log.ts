@@ -124,6 +124,7 @@ function maskOfPayload({ messageId, asciiBody, body, content, progress }: Messag
     // After a redrive, the kind may have decoded the original bytes, so redact the decoded values too.
     original !== undefined && read?.data,
     progress?.results,
+    progress?.waited,
   ]);
   // If decoding failed, redact more aggressively, because the decoder's error may quote any part of the payload.
   return original !== undefined && !read && !jsonIn(original) ? (error) => mask(maskUnknown(error)) : mask;

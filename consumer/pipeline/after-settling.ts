@@ -4,6 +4,7 @@ import { type Attempt, type KeptMessage, type Message, messageAfter } from '../.
 import { isScheduled } from '../../messages/placement.ts';
 import { isRecorded, type RecordContext, recordLastAttempts, recordOfAttempt } from '../../messages/record.ts';
 import type { Position } from '../../messages/steps.ts';
+import { joinsScheduler } from '../../messages/waiting.ts';
 
 /** Says that a lane has work. For a message outside the scheduler, this is its ticket. Otherwise, it is a wake-up. */
 export interface Due extends Position {
@@ -66,7 +67,11 @@ function announceAfter(
   wakeUps: readonly Due[] = [],
 ): Promise<void> {
   // Extract what we need now, so that the messages can be garbage-collected while the records are being written.
-  const waiting = ticketsOf(messages, context, knownAt);
+  const waiting = ticketsOf(
+    messages.filter((message) => !joinsScheduler(message)),
+    context,
+    knownAt,
+  );
   const dead = messages.filter(({ state }) => state === 'dead');
   const isOurs = (messageId: string) => !context.isReturned?.(messageId);
   return recording.then(() => {

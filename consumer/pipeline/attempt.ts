@@ -1,12 +1,13 @@
 import { readMessages } from '../../db/destination/messages/messages.ts';
-import type { Attempt, Message } from '../../messages/message.ts';
+import { type Attempt, type KeptMessage, type Message, messageAfter } from '../../messages/message.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
+import { joinsScheduler } from '../../messages/waiting.ts';
 import type { Claims } from '../claims.ts';
 import type { Needs } from '../context.ts';
 import type { Events } from '../observers/events.ts';
 import type { Strays } from '../tables/late-attempts.ts';
 import type { Tables } from '../tables/tables.ts';
-import { type PublishContext, recordAttempts } from './after-settling.ts';
+import { finishMessages, type PublishContext, recordAttempts } from './after-settling.ts';
 import type { Extension, RunHandler } from './extension.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
@@ -76,6 +77,13 @@ export function createAttempts(context: AttemptsContext, features: Features) {
     return extensions.flatMap((extension) => extension.afterLosing?.(lost) ?? []);
   }
 
+  /** Hands the messages that have begun to wait to the scheduler. As with a ticket, their attempts have to be recorded first. */
+  function scheduleAfter(recording: Promise<void>, messages: readonly Message[]): Promise<unknown> {
+    // A message of another consumer's kind is left to the sweeper.
+    const waiters = messages.filter((message) => joinsScheduler(message) && context.kinds.get(message.kind));
+    return waiters.length === 0 ? recording : recording.then(() => features.accept(waiters));
+  }
+
   return {
     ...features,
 
@@ -120,8 +128,13 @@ export function createAttempts(context: AttemptsContext, features: Features) {
       if (others.length > 0) following.push(...afterLosing(attempts, new Set(others)));
       onSettled?.(settled);
       await Promise.all(following);
-      return after(recordAttempts(moved, context), { settled, others });
+      const waiters = moved.filter(({ outcome }) => outcome.wait).map(messageAfter);
+      return after(scheduleAfter(recordAttempts(moved, context), waiters), { settled, others });
     },
+
+    /** Repeats what follows a commit, for messages whose previous consumer may have crashed. */
+    finish: (messages: readonly KeptMessage[]): Promise<unknown> =>
+      scheduleAfter(finishMessages(messages, context), messages),
 
     /** Call this after the last call to `conclude`. */
     close: (): void => extensions.forEach((extension) => extension.close?.()),
@@ -130,7 +143,7 @@ export function createAttempts(context: AttemptsContext, features: Features) {
 export type Attempts = ReturnType<typeof createAttempts>;
 
 /** An `await` or a closure in `conclude` would keep the attempts in memory while we wait for the attempt log and the broker. */
-const after = (recording: Promise<void>, concluded: Concluded) => recording.then(() => concluded);
+const after = (recording: Promise<unknown>, concluded: Concluded) => recording.then(() => concluded);
 
 const idOf = ({ message }: Attempt): string => message.messageId;
 const without = (messageIds: readonly string[], excluded: ReadonlySet<string>): string[] =>

@@ -20,7 +20,8 @@ import { keptResultOf } from '../../messages/result.ts';
 import { keptTimesOf } from '../../messages/retention.ts';
 import type { Send } from '../../messages/send.ts';
 import { NO_SERVICES, type Services } from '../../messages/services.ts';
-import { isStepDone, type JobContext, nextAttempt, type StepDone } from '../../messages/steps.ts';
+import { isStepDone, type JobContext, nextAttempt } from '../../messages/steps.ts';
+import { refuseWait } from '../../messages/wait.ts';
 import { follow } from '../../runtime/abort.ts';
 import { rememberingAll, rememberingLast } from '../../runtime/remembering.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
@@ -28,6 +29,7 @@ import type { Needs } from '../context.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import { createDeadlines, type Deadline, grantOvertime } from './deadlines.ts';
 import { createNumberWarnings } from './number-warnings.ts';
+import { afterStep } from './outcome.ts';
 
 /** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
 export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | undefined;
@@ -78,10 +80,12 @@ export function createHandlers(options: HandlerOptions) {
 
   const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
     let outcome: Outcome;
+    refuseWait(value, deletion ? 'onDelete' : 'the handler');
     if (deletion) {
       refuseError(value, 'onDelete');
       outcome = { state: 'deleted', kind, deletion };
-    } else outcome = isStepDone(value) ? progressed(message, value) : ALL_SINKS.of(kind).accept(kind, value);
+    } else if (isStepDone(value)) outcome = afterStep(message, value, sent?.followUps ?? [], sending);
+    else outcome = ALL_SINKS.of(kind).accept(kind, value);
     if (outcome.state === 'stored') {
       const { data, result } = keptBy(kind);
       if (data > 0) outcome.keepsData = true;
@@ -189,7 +193,7 @@ export function createHandlers(options: HandlerOptions) {
         : (run.sent ??= collectFollowUps(message, sending)).send(child, data, given);
     const { messageId, progress, version } = message;
     const attempt = nextAttempt(message, progress);
-    const results = progress?.results ?? {};
+    const results = progress?.waited ? { ...progress.results, ...progress.waited } : (progress?.results ?? {});
     const log = new MessageLog(logger, message);
     let working: unknown;
     try {
@@ -319,10 +323,3 @@ export const attemptOf = (message: Message, outcome: Outcome, durationMs?: numbe
   turn,
 });
 const dateOf = rememberingLast((time: number) => new Date(time));
-
-const progressed = ({ cycle, attempt, progress }: Message, { step, result, delay }: StepDone): Outcome => ({
-  state: 'waiting',
-  delay,
-  // If the step has to run again, `result` is undefined and JSON serialization drops it.
-  progress: { results: { ...progress?.results, [step]: result }, step, cycle, attempt: attempt + 1 },
-});

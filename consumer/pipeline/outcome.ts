@@ -1,11 +1,14 @@
 import { parsedOfKept } from '../../messages/body.ts';
 import { maskOfMessage, titleOf } from '../../messages/content.ts';
 import type { Failure } from '../../messages/failure.ts';
+import type { Sending } from '../../messages/follow-ups.ts';
 import { maskFailure } from '../../messages/hide.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
-import type { Message, Outcome } from '../../messages/message.ts';
+import type { FollowUp, Message, Outcome } from '../../messages/message.ts';
 import { delayBefore, type RetryPolicy } from '../../messages/retries.ts';
-import { nextAttempt } from '../../messages/steps.ts';
+import { nextAttempt, type StepDone } from '../../messages/steps.ts';
+import { NO_MESSAGES, placeholderOf, Wait } from '../../messages/wait.ts';
+import { planWait } from '../../messages/waiting.ts';
 
 /**
  * Decides what to do with a message after a failed attempt. `delay` is the handler's requested retry delay, in ms. `idleFor` is the time
@@ -36,4 +39,19 @@ function idleLimitOf(policy: RetryPolicy): number {
   let limit = 0;
   for (let next = 3; next <= policy.maxAttempts; next += 1) limit += delayBefore(next, { ...policy, jitter: 0 });
   return limit;
+}
+
+/** Returns the outcome of a step that has finished, is postponed, or waits. Throws if it asks for a wait that can never end. */
+export function afterStep(message: Message, done: StepDone, sent: readonly FollowUp[], sending: Sending): Outcome {
+  const { cycle, attempt, progress } = message;
+  const { step, result } = done;
+  const saving = (saved: unknown, delay: number): Outcome => ({
+    state: 'waiting',
+    delay,
+    // If the step has to run again, its result is undefined and JSON serialization drops it.
+    progress: { results: { ...progress?.results, [step]: saved }, step, cycle, attempt: attempt + 1 },
+  });
+  if (!(result instanceof Wait)) return saving(result, done.delay);
+  const wait = planWait(message, result, sent, sending);
+  return { ...saving(placeholderOf(wait.id), wait.id === NO_MESSAGES ? 0 : result.timeout), wait };
 }

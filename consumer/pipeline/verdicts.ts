@@ -1,6 +1,6 @@
 import type { Message } from '../../messages/message.ts';
 import { supersede } from '../tables/supersede.ts';
-import { finishMessages, ticketsOf } from './after-settling.ts';
+import { ticketsOf } from './after-settling.ts';
 import type { Attempts, AttemptsContext } from './attempt.ts';
 import { idOf } from './feed.ts';
 import type { Named } from './in-flight.ts';
@@ -25,7 +25,7 @@ export function createDispatch(context: AttemptsContext, attempts: Attempts, nex
   const done = (messages: readonly Message[]) => next.done(messages.map(idOf));
   const actions: { [Verdict in keyof Lists]: (some: Lists[Verdict]) => Promise<void> | void } = {
     claimed: next.defer,
-    finish: (some) => next.inBackground(finishMessages(some, context).then(() => done(some))),
+    finish: (some) => next.inBackground(attempts.finish(some).then(() => done(some))),
     early: (some) => next.inBackground(context.announce(ticketsOf(some, context)).then(() => done(some))),
     newer: (some) => next.inBackground(supersede(some, context).then(next.judge)),
     stale(messageIds) {

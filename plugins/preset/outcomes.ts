@@ -10,9 +10,9 @@ import { waitForOutcome } from '../../db/destination/outcomes/wait.ts';
 import { idOfSent } from '../../db/destination/send-in.ts';
 import type { SqlClient } from '../../db/foreign-client.ts';
 import { fieldsOf, UUID_TEXT } from '../../messages/body.ts';
-import { JOB_STATES } from '../../messages/job-state.ts';
+import { JOB_STATES, type MessageOutcome } from '../../messages/job-state.ts';
 import { type AnyKind, KIND } from '../../messages/message-kind.ts';
-import type { ResultOfKind, MessageOutcome, MessageRef, Target } from '../../messages/outcome.ts';
+import type { ResultOfKind, MessageRef, Target } from '../../messages/outcome.ts';
 import { textOfKey } from '../../messages/placement.ts';
 import {
   checkArguments,

@@ -96,11 +96,14 @@ export const eraseMessages = (
       [by.actor, JSON.stringify(detail)],
     );
     await askToClean(client, request, messages, unknown);
+    // Otherwise, a wait that ends now could copy an error that is being erased.
+    await client.query('select ingestion.lock_waits()');
     await client.query(`with ${WITHOUT_HISTORY} select`, [[...known]]);
     await client.query(WITHOUT_RUNNING, [[...erased, ...unknown]]);
     await eraseDifferences(client, erased);
     const keepsKeys = erased.length < messages.length;
     await change(client, erase(by.actor, keepsKeys), erasable, { also: WITHOUT_BODIES, values: [erased] });
+    await client.query('select ingestion.forget_waits($1::uuid[])', [erased]);
     await eraseRemarks(client, erased);
     await releaseGroups(client, erased);
     return { request, messages, followUps };

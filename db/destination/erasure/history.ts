@@ -6,10 +6,14 @@ import type { PoolClient } from '../../pool.ts';
 import { change } from '../messages/change.ts';
 import { eraseEarlierVersions } from '../messages/transitions.ts';
 
-/** CTEs that erase messages' earlier bodies, errors and edits. The enclosing statement must pass an array of message IDs as `$1`. */
+/** CTEs that erase messages' earlier bodies, errors and edits, and what waits have copied. The enclosing statement must pass an array of message IDs as `$1`. */
 export const WITHOUT_HISTORY = `
   acts as (
     update ingestion.acts set body_before = null, error_message = '${ERASED_TEXT}' where message_id = any ($1::uuid[]) returning message_id
+  ), outcomes as (
+    update ingestion.awaited set result = null, error = case when error is not null then '${ERASED_TEXT}' end,
+           result_not_kept = case when state = 'stored' then 'erased' end
+     where message_id = any ($1::uuid[]) and state is not null
   ), edits as (
     update ingestion.operations set body = null where body is not null and message_ids && $1::uuid[]
   )`;

@@ -7,13 +7,26 @@ create or replace function ingestion.is_deferred(lane text, version bigint, atte
   return lane is not null and version is null and attempt = 0 and due_at > changed_at;
 
 -- Appends the effect of a statement to `totals_changes`. Deferred messages get the reason `scheduled`, so they can be counted without a
--- scan. Also deletes what was kept of a stored message that is deleted, erased or changed, so that no writer can forget it.
+-- scan. It also does two things that no writer may forget. It reports the changes that can end a wait (see waits.sql), and deletes what
+-- was kept of a stored message that is deleted, erased or changed.
 create or replace function ingestion.count_messages() returns trigger language plpgsql as $$
 declare
   filtered constant uuid := 'ffffffff-ffff-ffff-ffff-ffffffffffff';
   of_kind text;
   outdated uuid[];
 begin
+  if tg_op = 'DELETE' then
+    if ingestion.has_waits() then
+      insert into ingestion.wait_changes (ended) select array_agg(message_id) from old_rows where state <> 'stored' having count(*) > 0;
+    end if;
+  elsif exists (select from new_rows where state <> 'waiting' or attempt = 0 and (group_key <> '' or debounce is not null)) then
+    if ingestion.has_waits() then
+      insert into ingestion.wait_changes (ended, queued)
+      select array_agg(message_id) filter (where state <> 'waiting'), array_agg(message_id) filter (where state = 'waiting' and attempt = 0)
+        from new_rows;
+    end if;
+  end if;
+
   if tg_op = 'INSERT' then
     insert into ingestion.totals_changes
     select kind, source, state, case when state = 'stored' then attempt end,

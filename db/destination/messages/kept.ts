@@ -82,6 +82,7 @@ export const readKeptSets = (pool: Pool): Promise<KeptSet[]> =>
   );
 
 const EXPIRED_AT_ONCE = 2_000;
+const IS_AWAITED = 'exists (select from ingestion.awaited a where a.message_id = results.message_id offset 0)';
 
 /** Deletes some of what is older than `age` ms. Resolves with true if there may be more. Never waits for a lock. */
 export async function expireKept(pool: Pool, set: KeptSet, age: number): Promise<boolean> {
@@ -98,7 +99,7 @@ export async function expireKept(pool: Pool, set: KeptSet, age: number): Promise
     ) select from gone`;
   const { rowCount } = await (set.part === 'data'
     ? pool.query(ofData, [set.kind, age])
-    : pool.query(expire('results', 'hidden = $3'), [set.kind, age, set.hidden]));
+    : pool.query(expire('results', `hidden = $3 and not ${IS_AWAITED}`), [set.kind, age, set.hidden]));
   return rowCount === EXPIRED_AT_ONCE;
 }
 

@@ -5,6 +5,7 @@ import { isDatabaseError } from '../../errors.ts';
 import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../../pool.ts';
 import { runTogether, type Statement } from '../../together.ts';
 import { createSinks, type Sinks } from '../sinks/sinks.ts';
+import { registerWaits } from '../waits/waits.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
 import { byMessageId, copied, ID, REVISED, setList } from './change.ts';
@@ -98,6 +99,7 @@ async function write(
     const rest = given.filter((attempt) => kept.has(attempt));
     await sinks.plan(rest, options).write(client, []);
   }
+  await registerWaits(client, settled);
   await acceptFollowUps(client, settled);
   return settled;
 }

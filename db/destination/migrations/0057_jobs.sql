@@ -81,7 +81,11 @@ select id, kind,
        attempt + (started_at is not null)::integer as attempt,
        case when started_at is not null then (
          select job_progress from ingestion.line e
-          where e.message_id = id and e.lease = e.job_lease and (e.job_cycle, e.job_attempt) = (m.cycle, m.attempt)) end as progress,
+          where e.message_id = id and e.lease = e.job_lease and (e.job_cycle, e.job_attempt) = (m.cycle, m.attempt))
+            when phase = 'begun' then (
+         select case when not w.timed_out then 1
+                     else (select count(distinct nth) from ingestion.awaited_states where wait_id = w.id and has_ended)::real / size::real end
+           from ingestion.waits w where w.waiter = m.id and (w.cycle, w.attempt) = (m.cycle, m.attempt) limit 1) end as progress,
        due_at,
        case when phase = 'stored' then (select result from ingestion.results r where r.message_id = id and r.cycle = m.cycle) end as result,
        case when phase = 'stored' and erased_cycle = cycle then 'erased'

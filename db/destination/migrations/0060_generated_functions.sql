@@ -264,6 +264,18 @@ declare
   of_kind text;
   outdated uuid[];
 begin
+  if tg_op = 'DELETE' then
+    if ingestion.has_waits() then
+      insert into ingestion.wait_changes (ended) select array_agg(message_id) from old_rows where state <> 'stored' having count(*) > 0;
+    end if;
+  elsif exists (select from new_rows where state <> 'waiting' or attempt = 0 and (group_key <> '' or debounce is not null)) then
+    if ingestion.has_waits() then
+      insert into ingestion.wait_changes (ended, queued)
+      select array_agg(message_id) filter (where state <> 'waiting'), array_agg(message_id) filter (where state = 'waiting' and attempt = 0)
+        from new_rows;
+    end if;
+  end if;
+
   if tg_op = 'INSERT' then
     insert into ingestion.totals_changes
     select kind, source, state, case when state = 'stored' then attempt end,
@@ -310,5 +322,183 @@ begin
     exit;
   end loop;
   return null;
+end
+$$;
+
+create or replace function ingestion.has_waits() returns boolean language plpgsql as $$
+begin
+  return pg_relation_size('ingestion.waits') > 0
+      or not pg_try_advisory_xact_lock_shared(hashtextextended('ingestion.unreported', 0))
+      or pg_relation_size('ingestion.waits') > 0;
+end
+$$;
+
+create or replace function ingestion.lock_waits() returns void language sql
+  return pg_advisory_xact_lock(hashtextextended('ingestion.waits', 0));
+
+create or replace function ingestion.review_waits() returns text language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  quota constant integer := 200;
+  taken integer;
+  ended_ids uuid[];
+  queued_ids uuid[];
+  ends_at timestamptz;
+  is_complete boolean;
+  has_more boolean;
+  w record;
+  verdict text;
+  woken uuid[];
+  again uuid[];
+begin
+  if not pg_try_advisory_xact_lock(hashtextextended('ingestion.waits', 0)) then return 'done'; end if;
+  with changes as (
+    delete from ingestion.wait_changes where ctid = any (array(select ctid from ingestion.wait_changes order by n limit quota)) returning *
+  )
+  select count(*), array(select unnest(ended) from changes), array(select unnest(queued) from changes)
+    into taken, ended_ids, queued_ids from changes;
+  if taken = 0 then return case when pg_relation_size('ingestion.waits') > 0 then 'quiet' else 'unused' end; end if;
+  has_more := taken = quota;
+
+  for w in
+    select waiter, bool_or(is_queued) as is_queued from (values (ended_ids, false), (queued_ids, true)) c (ids, is_queued), lateral (
+      select waiter from ingestion.waits where waiter = any (ids)
+       union all
+      select waiter from ingestion.waits where id = any (array(select wait_id from ingestion.awaited where message_id = any (ids)))
+    ) affected group by waiter
+  loop
+    if ends_at is null then
+      -- Any number of messages can wait for one event.
+      ends_at := clock_timestamp() + interval '250 ms';
+      is_complete := pg_try_advisory_xact_lock(hashtextextended('ingestion.unreported', 0));
+    end if;
+    verdict := case when clock_timestamp() < ends_at then ingestion.review_waiter(w.waiter, w.is_queued) else 'skipped' end;
+    has_more := has_more or verdict = 'skipped';
+    if verdict = 'woken' then
+      woken := array_append(woken, w.waiter);
+    elsif verdict in ('skipped', 'locked') or verdict = 'waits' and not is_complete then
+      again := array_append(again, w.waiter);
+    end if;
+  end loop;
+  -- Short rows keep the next review within its quota.
+  insert into ingestion.wait_changes (queued) select again[n : n + 9] from generate_series(1, cardinality(again), 10) n;
+  if woken is not null then perform ingestion.wake_waiters(woken); end if;
+  return case when has_more then 'more' else 'done' end;
+end
+$$;
+
+create or replace function ingestion.review_waiter(of_waiter uuid, may_deadlock boolean) returns text language plpgsql as $$
+declare
+  w ingestion.open_waits;
+  culprit uuid;
+begin
+  select * into w from ingestion.open_waits where waiter = of_waiter;
+  if not found or may_deadlock then perform ingestion.forget_waits(array[of_waiter]); end if;
+  if w.id is null then return 'none'; end if;
+  -- Children tend to end in order, so this usually stops at its first row.
+  perform from ingestion.awaited_states where wait_id = w.id group by nth having not bool_or(has_ended) order by nth desc limit 1;
+  if found then
+    if may_deadlock then culprit := ingestion.find_deadlock(w); end if;
+    if culprit is null then return 'waits'; end if;
+  end if;
+  perform from ingestion.messages where message_id = of_waiter for update skip locked;
+  if not found then return 'locked'; end if;
+  if not exists (select from ingestion.open_waits where id = w.id) then return 'none'; end if;
+  return case when ingestion.end_wait(w.id, culprit is not null, culprit) then 'woken' else 'waits' end;
+end
+$$;
+
+create or replace function ingestion.forget_waits(waiters uuid[]) returns void language plpgsql as $$
+begin
+  with gone as (
+    delete from ingestion.waits w where waiter = any (waiters) and (
+      (select state not in ('stored', 'deleted') and reason is distinct from 'canceled' from ingestion.messages where message_id = w.waiter)
+      and (select strpos(progress::text, w.id::text) > 0 from ingestion.message_bodies where message_id = w.waiter)) is not true
+    returning id
+  )
+  delete from ingestion.awaited where wait_id = any (array(table gone));
+end
+$$;
+
+create or replace function ingestion.end_wait(of_wait uuid, is_up boolean, culprit uuid) returns boolean language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  has_closed boolean;
+begin
+  perform ingestion.lock_waits();
+  with entries as materialized (
+    select distinct on (nth) * from ingestion.awaited_states where wait_id = of_wait
+     order by nth, has_ended desc, state = 'stored' desc nulls last, choice
+  ), closed as (
+    update ingestion.waits set timed_out = not v.is_over, deadlocked_by = case when not v.is_over then culprit end
+      from (select bool_and(has_ended) as is_over from entries) v
+     where id = of_wait and timed_out is null and (v.is_over or is_up) returning id
+  ), copied as (
+    update ingestion.awaited a set (kind, state, attempt, progress, due_at, result, result_not_kept, error, reason) = (
+      select coalesce(j.kind, a.kind), coalesce(j.state, 'unknown'), j.attempt, j.progress, j.due_at, j.result, j.result_not_kept, j.error, j.reason
+        from (select) one left join lateral (select * from ingestion.jobs where id = a.message_id limit 1) j on true)
+     where wait_id = (table closed)
+       and ((nth, choice) in (select nth, choice from entries where state is distinct from 'stored' or version is not null)) is true
+  ), unchosen as (
+    delete from ingestion.awaited where wait_id = (table closed) and (nth, choice) not in (select nth, choice from entries)
+  )
+  select exists (table closed) into has_closed;
+  return has_closed;
+end
+$$;
+
+create or replace function ingestion.wake_waiters(ids uuid[]) returns void language plpgsql as $$
+declare
+  of_lane text;
+begin
+  -- Without the locks, a poll could release the step's lease with the old time, and ignore the pending entry because of that lease.
+  for of_lane in select distinct lane collate "C" from ingestion.messages where message_id = any (ids) and lane is not null order by 1 loop
+    perform ingestion.lock_any_lane(of_lane), pg_notify('ingestion_sent', of_lane);
+  end loop;
+  delete from ingestion.arrivals where ctid = any (array(
+    select a.ctid from (select distinct lane, due_at from ingestion.messages where message_id = any (ids)) m,
+           lateral (select ctid, * from ingestion.arrivals where lane = m.lane collate "C" and at = m.due_at offset 0) a
+     where (a.message_id in (select unnest(ids))) is true));
+  update ingestion.messages set due_at = least(due_at, now()) where message_id = any (ids);
+  perform ingestion.look_again(ids);
+end
+$$;
+
+create or replace function ingestion.find_deadlock(w ingestion.open_waits) returns uuid language plpgsql as $$
+begin
+  if coalesce(w.group_key, '') = '' and w.debounce is null and not exists (select from ingestion.awaited where message_id = w.waiter) then
+    return null;
+  end if;
+  return (
+    with recursive reached (entry, wait_id) as (
+      select null::uuid, w.id
+       union
+      select coalesce(r.entry, a.message_id), o.id from reached r,
+             lateral (select *, bool_or(has_ended) over (partition by nth) as is_over from ingestion.awaited_states where wait_id = r.wait_id) a,
+             lateral (select id from ingestion.open_waits where waiter = any (ingestion.holders_of(a.message_id)) offset 0) o
+       where a.state = 'waiting' and not a.is_over
+    )
+    select entry from reached where wait_id = w.id and entry is not null limit 1);
+end
+$$;
+
+create or replace function ingestion.holders_of(id uuid) returns uuid[] language plpgsql stable as $$
+declare
+  m record;
+  holders uuid[] := array[id];
+begin
+  select lane, group_key, debounce into m from ingestion.messages where message_id = id;
+  if m.debounce is not null then
+    holders := holders || (select message_id from ingestion.debounced where key = (m.debounce ->> 'key')::uuid order by n limit 1);
+  end if;
+  if coalesce(m.group_key, '') = '' then return holders; end if;
+  if ingestion.is_schedule(m.group_key) or (select ordered from ingestion.lanes where name = m.lane) then
+    holders := holders || coalesce(
+      (select message_id from ingestion.line where lane = m.lane collate "C" and group_key = m.group_key and lease is not null limit 1),
+      (select message_id from ingestion.line where lane = m.lane collate "C" and group_key = m.group_key and lease is null order by place limit 1));
+  end if;
+  return holders;
 end
 $$;

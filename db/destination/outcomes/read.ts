@@ -1,8 +1,8 @@
 // Reads view `jobs` on an application's client. Each statement returns one JSON text, which no type parser or plugin changes.
 import { UUID_TEXT } from '../../../messages/body.ts';
-import type { JobState } from '../../../messages/job-state.ts';
+import type { JobState, MessageOutcome } from '../../../messages/job-state.ts';
 import { type AnyKind, type GroupKey, namesOf } from '../../../messages/message-kind.ts';
-import { type MessageOutcome, otherKindError, type Target } from '../../../messages/outcome.ts';
+import { otherKindError, type Target } from '../../../messages/outcome.ts';
 import { hideInResult } from '../../../messages/result.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { bindClient, type QueryValue, type SqlClient, textsIn, unknownClient } from '../../foreign-client.ts';

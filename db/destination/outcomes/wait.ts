@@ -1,6 +1,7 @@
 // All waiters of a pool or transaction share one polling statement. Unlike LISTEN, that holds no connection and works through any pooler.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MessageOutcome, Target } from '../../../messages/outcome.ts';
+import type { MessageOutcome } from '../../../messages/job-state.ts';
+import type { Target } from '../../../messages/outcome.ts';
 import { bindClient, type QueryValue, type SqlClient } from '../../foreign-client.ts';
 import { JOB, type JobRow, JOIN_JOBS, outcomeOf, readJson, requireView } from './read.ts';
 

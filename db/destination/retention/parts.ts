@@ -80,6 +80,7 @@ const IS_OLD_MESSAGE = `
   and (m.lane is null or not exists (select from ingestion.line e where e.message_id = m.message_id offset 0))
   and (m.version is null or not exists (
         select from ingestion.message_bodies b where b.message_id = m.message_id and b.late_attempt_at >= ${ago('r.deleted')} offset 0))
+  and not exists (select from ingestion.awaited a where a.message_id = m.message_id offset 0)
   -- The first message of an idempotency key is the only way to find its latest one.
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 

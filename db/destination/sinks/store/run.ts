@@ -21,6 +21,7 @@ import { withApplicationParsers } from '../../../client.ts';
 import { isInFailedTransaction } from '../../../errors.ts';
 import { lend, type Loan } from './client.ts';
 import type { Batch } from './jobs.ts';
+import { refuseWait } from '../../../../messages/wait.ts';
 
 export interface RunOptions {
   /** Timeout for each `store` call, in milliseconds. */
@@ -115,7 +116,9 @@ export async function runStore(
   }
 
   const call = async () => {
-    refuseError(await (wrap ? wrap(name, subjects, work) : work()), name);
+    const returned = await (wrap ? wrap(name, subjects, work) : work());
+    refuseError(returned, name);
+    refuseWait(returned, name);
     await loan.idle();
     const fault = loan.faultOfTransactions();
     if (fault !== undefined) throw new InvalidResultError(fault);

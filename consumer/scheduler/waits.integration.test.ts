@@ -1,0 +1,268 @@
+import { randomUUID } from 'node:crypto';
+import {
+  cancelIn,
+  defineKind,
+  InvalidMessageError,
+  type JobContext,
+  outcome,
+  sendIn,
+  sleepFor,
+  Type,
+  waitFor,
+  type WaitResult,
+} from 'order-ingestion';
+import pg from 'pg';
+import { expect, onTestFinished, test } from 'vitest';
+import { eraseMessages } from '../../db/destination/erasure/erase.ts';
+import { change } from '../../db/destination/messages/change.ts';
+import { beginCycle } from '../../db/destination/messages/transitions.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { runTasks } from '../../test/harness/tasks.ts';
+import { openConsumers } from '../consumers.fixture.ts';
+
+const data = Type.Object({ name: Type.String() });
+const timeout = '1d';
+const approval = defineKind({ name: 'approval', data, keep: { result: '1d' }, handle: (given) => given });
+
+/** A kind that waits as told, and notes each time that it continues. */
+function parentOf(wait: (name: string, context: JobContext) => unknown, options: object = {}) {
+  const seen: (WaitResult & { name: string })[] = [];
+  const kind = defineKind({
+    ...{ name: 'parent', data, ...options },
+    steps: {
+      wait: ({ name }, context) => wait(name, context),
+      finish: ({ name }, { results }) => void seen.push({ name, ...(results.wait as WaitResult) }),
+    },
+  });
+  return { kind, seen };
+}
+
+function childOf() {
+  const runs: string[] = [];
+  const broken = new Set(['bad']);
+  const kind = defineKind({
+    ...{ name: 'child', data, keep: { result: '1d' } },
+    handle({ name }) {
+      runs.push(name);
+      if (broken.has(name)) throw new InvalidMessageError('Ada is unknown');
+      return name.toUpperCase();
+    },
+  });
+  return { kind, runs, broken };
+}
+
+async function open(...kinds: AnyKind[]) {
+  const system = await openConsumers();
+  const pool = new pg.Pool({ connectionString: system.urls.endput });
+  onTestFinished(() => pool.end());
+  await system.start([...kinds, approval]);
+  const until = (id: string, expected: object) =>
+    eventually(async () => expect(await outcome(pool, id)).toMatchObject(expected));
+  const untilEmpty = (...tables: string[]) =>
+    eventually(async () => {
+      for (const table of tables) expect(await system.query(`table ingestion.${table}`), table).toEqual([]);
+    });
+  const redrive = (messageId: string) => change(pool, beginCycle, [{ messageId }]);
+  const runNow = (id: string) =>
+    pool.query(
+      `select ingestion.run_message_now(message_id, cycle, attempt, 'test', null, 'primary') from ingestion.messages where message_id = $1`,
+      [id],
+    );
+  return { ...system, pool, until, untilEmpty, redrive, runNow };
+}
+
+test('a dead child holds its parent, which writes nothing, and continues once after a redrive', async () => {
+  const child = childOf();
+  let ids: string[] = [];
+  const parent = parentOf((_, { send }) => {
+    ids = ['a', 'bad', 'c', 'a'].map((name) => send(child.kind, { name }, { key: name }));
+    return waitFor(ids, { timeout });
+  });
+  const { publisher, query, until, untilStates, untilEmpty, redrive } = await open(parent.kind, child.kind);
+  const id = await publisher.send(parent.kind, { name: 'p' });
+  await untilStates({ waiting: 1, stored: 2, dead: 1 });
+  await until(id, { state: 'waiting', progress: 0.75 });
+  await eventually(async () => expect(await query('select message_id from arrivals')).toEqual([{ message_id: id }]));
+  await untilEmpty('line', 'wait_changes');
+  const version = () => query(`select xmin::text, xmax::text from messages where kind = 'parent'`);
+  const before = await version();
+  await redrive(ids[1] ?? '');
+  await untilStates({ waiting: 1, stored: 2, dead: 1 });
+  await untilEmpty('wait_changes');
+  expect(await version()).toEqual(before);
+
+  child.broken.clear();
+  await redrive(ids[1] ?? '');
+  await untilStates({ stored: 4 });
+  const outcomes = ['A', 'BAD', 'C', 'A'].map((result, n) => ({
+    ...{ id: ids[n], kind: 'child', state: 'stored', attempt: 1, result, progress: null, dueAt: null, error: null },
+  }));
+  expect(parent.seen).toEqual([{ name: 'p', timedOut: false, outcomes }]);
+  expect(child.runs.toSorted()).toEqual(['a', 'bad', 'bad', 'bad', 'c']);
+  await untilEmpty('waits', 'awaited', 'arrivals', 'wait_changes');
+});
+
+test('an event counts from any sender, before or after the wait', async () => {
+  const hook = defineKind({
+    name: 'hook',
+    data,
+    handle: (given, { send }) => send(approval, given, { key: given.name }),
+  });
+  const parent = parentOf((key) => waitFor([{ kind: approval, key }], { timeout }));
+  const { pool, publisher, untilStates } = await open(parent.kind, hook);
+  const approve = async (when: string) => {
+    await sendIn(pool, approval, { name: `${when} 0` }, { key: `${when} 0` });
+    await publisher.send(approval, { name: `${when} 1` }, { key: `${when} 1` });
+    await publisher.send(hook, { name: `${when} 2` });
+  };
+  await approve('early');
+  await untilStates({ stored: 4 });
+  await sendIn(
+    pool,
+    parent.kind,
+    ['early', 'late'].flatMap((when) => [0, 1, 2].map((n) => ({ name: `${when} ${n}` }))),
+  );
+  await untilStates({ stored: 7, waiting: 3 });
+  await approve('late');
+  await untilStates({ stored: 14 });
+  expect(parent.seen).toHaveLength(6);
+  for (const { name, ...result } of parent.seen)
+    expect(result).toMatchObject({ timedOut: false, outcomes: [{ result: { name } }] });
+});
+
+test('an end counts although its transaction cannot see the wait', async () => {
+  const parent = parentOf((id) => waitFor([id], { timeout }));
+  const { pool, until } = await open(parent.kind);
+  // The first transaction ends its message before any wait exists. The second does so later, but with an older snapshot.
+  for (const isFirst of [true, false]) {
+    const event = await sendIn(pool, approval, { name: 'a' }, { delay: '1h' });
+    const tx = await pool.connect();
+    await tx.query('begin isolation level repeatable read');
+    await cancelIn(tx, event);
+    if (isFirst) await tx.query('set constraints all immediate');
+    const id = await sendIn(pool, parent.kind, { name: event });
+    await until(id, { state: 'waiting', progress: 0 });
+    await runTasks('waits');
+    await tx.query('commit');
+    tx.release();
+    await until(id, { state: 'stored' });
+    expect(parent.seen.at(-1)).toMatchObject({
+      timedOut: false,
+      outcomes: [{ state: 'discarded', reason: 'canceled' }],
+    });
+  }
+});
+
+test('a deadline, a sleep and an empty list end without a message, and the last step can wait', async () => {
+  const kind = defineKind({
+    ...{ name: 'patient', data, keep: { result: '1d' } },
+    steps: {
+      none: () => waitFor([], { timeout }),
+      rest: () => sleepFor('300ms'),
+      last(_, { results }) {
+        expect(results).toEqual({ none: { timedOut: false, outcomes: [] }, rest: { timedOut: true, outcomes: [] } });
+        return waitFor([{ kind: approval, key: 'never' }], { timeout: '300ms' });
+      },
+    },
+  });
+  const { publisher, until, query } = await open(kind);
+  const id = await publisher.send(kind, { name: 'a' });
+  await until(id, { state: 'stored', result: { timedOut: true, outcomes: [{ kind: 'approval', state: 'unknown' }] } });
+  expect(await query(`select from messages where changed_at - first_seen_at >= '500 ms'`)).toHaveLength(1);
+});
+
+test('later steps get the outcomes of the moment when the wait ended, except for what was erased', async () => {
+  const child = childOf();
+  const seen: unknown[] = [];
+  let ids: string[] = [];
+  const kind = defineKind({
+    ...{ name: 'parent', data },
+    steps: {
+      split: (_, { send }) =>
+        waitFor((ids = ['bad', 'bad', 'ada'].map((name) => send(child.kind, { name }))), { timeout, onDead: 'pass' }),
+      rest: () => sleepFor('1d'),
+      finish: (_, { results }) => void seen.push(results.split),
+    },
+  });
+  const { pool, until, redrive, runNow } = await open(kind, child.kind);
+  const id = await sendIn(pool, kind, { name: 'p' });
+  await until(id, { state: 'waiting', attempt: 2 });
+  const [redriven = '', ...messageIds] = ids;
+  child.broken.clear();
+  await redrive(redriven);
+  await until(redriven, { state: 'stored' });
+  await eraseMessages(pool, {
+    messageIds,
+    orphans: [],
+    backlogged: [],
+    withFollowUps: false,
+    by: { actor: 'test', comment: '' },
+  });
+  await runNow(id);
+  await until(id, { state: 'stored' });
+  const outcomes = [
+    { state: 'dead', error: 'Ada is unknown' },
+    { state: 'dead', error: 'the error message was erased' },
+    { state: 'stored', result: null, resultNotKept: 'erased' },
+  ];
+  expect(seen).toMatchObject([{ timedOut: false, outcomes }]);
+});
+
+test('canceling a parent leaves its child to the other parent, and a replaced child has ended', async () => {
+  const child = defineKind({ name: 'child', data, debounce: { key: () => 'one', wait: '1h' }, handle: () => 0 });
+  const parent = parentOf((name, { send }) => waitFor([send(child, { name }, { key: 'shared' })], { timeout }));
+  const { pool, until, untilStates, untilEmpty } = await open(parent.kind, child);
+  const [first = '', second = ''] = await sendIn(pool, parent.kind, [{ name: 'a' }, { name: 'b' }]);
+  for (const id of [first, second]) await until(id, { progress: 0 });
+  await cancelIn(pool, first);
+  await untilStates({ discarded: 1, waiting: 2 });
+  await sendIn(pool, child, { name: 'newer' });
+  await untilEmpty('waits');
+  expect(parent.seen).toMatchObject([{ name: 'b', timedOut: false, outcomes: [{ state: 'replaced' }] }]);
+});
+
+const neverEnds = { state: 'dead', error: expect.stringContaining('can never end') as string };
+
+test('an ordered parent holds its group, and fails if it waits for a message behind it', async () => {
+  const ordered = { lane: 'accounts', ordered: true, group: ({ name }: { name: string }) => name } as const;
+  const entry = defineKind({ name: 'entry', data, ...ordered, handle: () => 0 });
+  const parent = parentOf(
+    (name, { send }) =>
+      waitFor([name === 'own' ? send(entry, { name }) : { kind: name === 'late' ? entry : approval, key: name }], {
+        timeout,
+      }),
+    ordered,
+  );
+  const { pool, until, untilStates, untilEmpty, redrive } = await open(parent.kind, entry);
+  const [own = '', late = '', fine = ''] = await sendIn(
+    pool,
+    parent.kind,
+    ['own', 'late', 'fine'].map((name) => ({ name })),
+  );
+  const behind = await sendIn(pool, entry, { name: 'fine' });
+  await until(own, neverEnds);
+  for (const id of [late, fine]) await until(id, { progress: 0 });
+  await untilEmpty('wait_changes');
+  await sendIn(pool, entry, { name: 'late' }, { key: 'late' });
+  await until(late, neverEnds);
+  expect(await outcome(pool, behind)).toMatchObject({ state: 'waiting', attempt: 0 });
+
+  await redrive(late);
+  await untilStates({ dead: 1, waiting: 2, stored: 2 });
+  await sendIn(pool, approval, { name: 'ada' }, { key: 'fine' });
+  await untilStates({ dead: 1, stored: 5 });
+  expect(parent.seen).toMatchObject([
+    { name: 'late', timedOut: true },
+    { name: 'fine', timedOut: false },
+  ]);
+});
+
+test('of messages that wait in a circle, one fails', async () => {
+  const parent = parentOf((key) => waitFor([randomUUID(), { kind: 'parent', key }], { timeout }));
+  const { pool, query, untilStates } = await open(parent.kind);
+  for (const [key, name] of Object.entries({ a: 'b', b: 'c', c: 'a', outside: 'a' }))
+    await sendIn(pool, parent.kind, { name }, { key });
+  await untilStates({ dead: 1, waiting: 3 });
+  expect(await query(`select state, error from jobs where state = 'dead'`)).toEqual([neverEnds]);
+});

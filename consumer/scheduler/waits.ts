@@ -1,0 +1,70 @@
+// The consumer's part of `waitFor` and `sleepFor`.
+import pLimit from 'p-limit';
+import { finishWait, reviewWaits, WAITS_WAKE_UP } from '../../db/destination/waits/waits.ts';
+import { failureOf, InvalidResultError } from '../../messages/failure.ts';
+import type { Message } from '../../messages/message.ts';
+import type { Progress } from '../../messages/steps.ts';
+import { NO_MESSAGES, SLEEP, waitIdOf, type WaitResult, waitResultOf } from '../../messages/wait.ts';
+import { deadlockError } from '../../messages/waiting.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import type { Needs } from '../context.ts';
+import type { Extension, RunHandler } from '../pipeline/extension.ts';
+import { attemptOf, type End } from '../pipeline/handlers.ts';
+
+/** The pause after each answer of a review, in milliseconds. */
+const PAUSES = { more: 0, done: 50, quiet: 250, unused: 250 };
+
+/** Wakes the messages whose waits have ended. Any consumer can do that for any kind. */
+export function waitsTask({ pool, wakeUps }: Needs<'pool' | 'wakeUps'>): Task {
+  let [isUnused, isWoken] = [false, false];
+  wakeUps.listen(WAITS_WAKE_UP, () => (isWoken = true));
+  return {
+    name: 'waits',
+    interval: PAUSES.quiet,
+    maxBackoff: 1_000,
+    warning: 'cannot check the waits of steps, so their messages continue late',
+    isIdle: () => isUnused && !isWoken,
+    async runOnce() {
+      isWoken = false;
+      const review = await reviewWaits(pool);
+      isUnused = review === 'unused';
+      return { nextIn: PAUSES[review] };
+    },
+  };
+}
+
+/** Gives a step the results of earlier waits. They can be large, so they are only read when it starts. */
+export function readWaitResults(context: Needs<'pool' | 'hold' | 'kinds' | 'decide' | 'cutOff'>): Extension {
+  const { pool, hold, kinds, decide, cutOff } = context;
+  // One read at a time keeps the pool's connections free for commits.
+  const inOrder = pLimit(1);
+
+  async function readAndRun(message: Message, progress: Progress, next: RunHandler): Promise<End> {
+    const fail = (error: Error) => attemptOf(message, decide(message, failureOf(error)));
+    const waited: Record<string, WaitResult> = {};
+    for (const [step, saved] of Object.entries(progress.results)) {
+      const id = waitIdOf(saved);
+      if (id === SLEEP || id === NO_MESSAGES) waited[step] = waitResultOf(id === SLEEP);
+      else if (id !== undefined) {
+        const wait = await inOrder(() =>
+          cutOff.aborted ? undefined : hold(() => finishWait(pool, message, id, kinds)),
+        );
+        if (cutOff.aborted) return undefined;
+        if (!wait)
+          return fail(
+            new InvalidResultError(`the wait of step ${step} is missing in the destination. Send the message again`),
+          );
+        if (wait.deadlockedBy) return fail(deadlockError(step, wait.deadlockedBy));
+        waited[step] = wait.result;
+      }
+    }
+    return next({ ...message, progress: { ...progress, waited } });
+  }
+
+  return {
+    aroundHandler: (next) => (message) =>
+      message.progress && Object.values(message.progress.results).some(waitIdOf)
+        ? readAndRun(message, message.progress, next)
+        : next(message),
+  };
+}
