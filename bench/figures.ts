@@ -50,6 +50,7 @@ export interface TableResult {
 const TABLES = {
   peers: 'Compared with other tools',
   'send-in': 'Sending in a transaction, with and without a broker',
+  flows: 'Parents that wait for their children',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',
@@ -69,6 +70,7 @@ const TABLES = {
 const IN_PERFORMANCE: readonly TableResult['name'][] = [
   'peers',
   'send-in',
+  'flows',
   'groups',
   'triggers',
   'keeping',
@@ -252,7 +254,7 @@ export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
 
 const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  ['peers', 'send-in', 'triggers', 'keeping', 'lookups'].includes(name)
+  ['peers', 'send-in', 'flows', 'triggers', 'keeping', 'lookups'].includes(name)
     ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
     : [];
 

@@ -50,7 +50,8 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
 
   async function runRound(entry: Entry): Promise<void> {
     const pause = row.isLowLoad ? PAUSE : 0;
-    const count = pause > 0 ? (plan.seconds * 1_000) / pause : (plan.messages ?? entry.rate * plan.seconds);
+    const usual = row.messages ? row.messages * plan.scale : entry.rate * plan.seconds;
+    const count = pause > 0 ? (plan.seconds * 1_000) / pause : (plan.messages ?? usual);
     const round = await entry.session.run(Math.ceil(count), { pause });
     entry.rate = round.rate;
     entry.rounds.push(round);

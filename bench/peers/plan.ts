@@ -26,6 +26,10 @@ export interface Workload {
   /** Pauses between messages, and measures their latency instead of their rate. */
   isLowLoad?: boolean;
   isOrdered?: boolean;
+  /** Every 100 messages are the children of a parent, which continues after them. With `results`, it also adds up what they return. */
+  joins?: 'ends' | 'results';
+  /** A fixed number of messages per round. */
+  messages?: number;
   /** The option of our config. */
   broker?: false;
   /** The number of kinds or queues, by default 1. Only the first one gets messages. */
@@ -41,6 +45,7 @@ export interface MessageRow extends Workload {
 const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'amqplib'];
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
+const FLOWS = { via: 'bulk', messages: 100_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
 
 export const ROWS = {
@@ -81,6 +86,11 @@ export const ROWS = {
     isOrdered: true,
     failEvery: 100,
   }),
+  flows: row('1,000 parents wait for 100 children each', ['ours', 'bullmq'], { ...FLOWS, joins: 'ends' }),
+  'flows-results': row('1,000 parents add up the results of 100 children each', ['ours', 'bullmq'], {
+    ...FLOWS,
+    joins: 'results',
+  }),
   idle: row('idle with six kinds', IN_POSTGRES, { via: 'http', kinds: 6 }),
   copy: { contenders: COPIERS },
   writers: { contenders: COPIERS },
@@ -105,11 +115,16 @@ function optionsOf(args: string[]) {
 }
 
 /** Returns the table of the manual that a run replaces. That takes exactly its rows, and no other option. */
-function publishedTableOf({ rows, ...others }: { rows?: string | undefined }): 'peers' | 'send-in' | undefined {
+function publishedTableOf({
+  rows,
+  ...others
+}: {
+  rows?: string | undefined;
+}): 'peers' | 'send-in' | 'flows' | undefined {
   if (Object.keys(others).length > 0) return undefined;
   if (rows === undefined) return 'peers';
-  const ofSendIn = Object.keys(ROWS).filter((name) => name.startsWith('send-in'));
-  return rows === ofSendIn.join() ? 'send-in' : undefined;
+  const rowsOf = (table: string) => Object.keys(ROWS).filter((name) => name.startsWith(table));
+  return (['send-in', 'flows'] as const).find((table) => rows === rowsOf(table).join());
 }
 
 /** Reads the options, which docs/orders/benchmarks.md describes. Throws if one is invalid. */
@@ -141,6 +156,7 @@ export function planOf(args: string[]) {
     seconds: numberOf('seconds', 3) * scale,
     /** A fixed number of messages per round, which overrides `seconds`. */
     messages: values.size === undefined ? undefined : size,
+    scale,
     tableRows: size,
     publishes: publishedTableOf(values),
   };

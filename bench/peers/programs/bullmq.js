@@ -1,22 +1,53 @@
 /** https://docs.bullmq.io/guide/parallelism-and-concurrency recommends a concurrency of 100 to 300. */
 import { timingSafeEqual } from 'node:crypto';
-import { Queue, Worker } from 'bullmq';
+import { FlowProducer, Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
-import { env, jobOf, NAME, PATH, Payment, signatureOf, workload } from './workload.js';
+import {
+  centsOf,
+  checkSum,
+  env,
+  familiesOf,
+  jobOf,
+  NAME,
+  PARENT,
+  PATH,
+  Payment,
+  signatureOf,
+  workload,
+} from './workload.js';
 
 const connection = new Redis(env.REDIS_URL, { maxRetriesPerRequest: null });
 
 export async function consume(handle) {
   const job = jobOf(handle);
-  const worker = new Worker(NAME, ({ data }) => job(data), { connection, concurrency: 200 });
   let completed = 0;
-  await worker.on('completed', () => (completed += 1)).waitUntilReady();
-  return ({ first, count }) => completed === first + count;
+  const work = (name, run) =>
+    new Worker(name, run, { connection, concurrency: 200 }).on('completed', () => (completed += 1)).waitUntilReady();
+  await work(NAME, ({ data }) => job(data));
+  if (workload.joins)
+    await work(PARENT, async (parent) => {
+      if (workload.joins === 'results') checkSum(Object.values(await parent.getChildrenValues()), parent.data.cents);
+    });
+  return ({ total }) => completed === total;
+}
+
+function connectFlows(opts) {
+  const flows = new FlowProducer({ connection });
+  const nodeOf = (name, data, children) => ({ name, queueName: name, data, opts, children });
+  const flowOf = (payments) =>
+    nodeOf(
+      PARENT,
+      { cents: centsOf(payments) },
+      payments.map((payment) => nodeOf(NAME, payment)),
+    );
+  return { sendMany: (payments) => flows.addBulk(familiesOf(payments).map(flowOf)) };
 }
 
 /** Removing completed jobs is faster, but the routes keep them to recognize repeated requests. */
 export function connect({ removeOnComplete = true } = {}) {
-  const queue = new Queue(NAME, { connection, defaultJobOptions: { attempts: 5, removeOnComplete } });
+  const defaultJobOptions = { attempts: 5, removeOnComplete };
+  if (workload.joins) return connectFlows(defaultJobOptions);
+  const queue = new Queue(NAME, { connection, defaultJobOptions });
   return {
     send: (data, jobId) => queue.add(NAME, data, { jobId }),
     sendMany: (payments) => queue.addBulk(payments.map((data) => ({ name: NAME, data }))),

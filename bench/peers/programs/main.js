@@ -8,7 +8,7 @@
  */
 import { Agent, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ACCOUNTS, env, now, PATH, paymentOf, pool, signatureOf, workload } from './workload.js';
+import { ACCOUNTS, env, now, parentsOf, PATH, paymentOf, pool, signatureOf, workload } from './workload.js';
 
 const [contender, role] = process.argv.slice(2);
 const load = (name = contender) => import(`./${name}.js`);
@@ -28,6 +28,7 @@ async function runConsumer() {
   // The offset spreads the failures over all accounts.
   const mustFail = (id) => workload.failEvery && (id + Math.floor(id / ACCOUNTS)) % workload.failEvery === 0;
   let round;
+  let total = 0;
   const { consume } = await load();
   const isCompleted = await consume((payment) => {
     const index = payment.id - round.first;
@@ -44,10 +45,14 @@ async function runConsumer() {
     return payment;
   });
   process.on('message', async ({ first, count, pause }) => {
+    const parents = workload.joins ? parentsOf(count) : 0;
+    total += count + parents;
     // One byte per message keeps this bookkeeping out of the memory figures.
     round = {
       first,
       count,
+      parents,
+      total,
       pause,
       since: new Date(),
       states: new Uint8Array(count),

@@ -1,7 +1,29 @@
 /** The built package, with its default settings and the config that `init` writes. */
-import { createPublisher, defineConfig, defineKind, sendIn, startConsumer, startWeb } from '../../../dist/index.js';
+import {
+  createPublisher,
+  defineConfig,
+  defineKind,
+  sendIn,
+  startConsumer,
+  startWeb,
+  Type,
+  waitFor,
+} from '../../../dist/index.js';
 import { github } from '../../../dist/webhooks.js';
-import { env, insertMany, insertOne, NAMES, Payment, valueOf, workload } from './workload.js';
+import {
+  centsOf,
+  checkSum,
+  env,
+  familiesOf,
+  insertMany,
+  insertOne,
+  NAME,
+  NAMES,
+  PARENT,
+  Payment,
+  valueOf,
+  workload,
+} from './workload.js';
 
 const resultOf = ({ result }) => result;
 const WRITES = {
@@ -18,7 +40,7 @@ const kindsOf = (handle) =>
       data: Payment,
       handle: async (payment) => {
         const { id, account, email, cents } = handle(payment);
-        return { id, account, email, cents };
+        return workload.joins ? { cents } : { id, account, email, cents };
       },
       ...WRITES[workload.writes],
       ...(workload.via === 'http' && { http: { path: `/${name}` } }),
@@ -27,12 +49,28 @@ const kindsOf = (handle) =>
       }),
       ...(existing && { from: { queue: existing.QUEUE, key: ({ data }) => String(data.id) } }),
       ...(workload.isOrdered && { group: ({ account }) => account, ordered: true }),
+      ...(workload.joins === 'results' && { keep: { result: '1d' } }),
       ...(workload.failEvery && { retries: { delays: ['1ms'] } }),
     }),
   );
+const parent = defineKind({
+  name: PARENT,
+  // `send` validates each payment.
+  data: Type.Object({ payments: Type.Array(Type.Unknown()), cents: Type.Integer() }),
+  steps: {
+    split: ({ payments }, { send }) =>
+      waitFor(
+        payments.map((payment) => send(NAME, payment)),
+        { timeout: '1d' },
+      ),
+    finish({ cents }, { results }) {
+      if (workload.joins === 'results') checkSum(results.split.outcomes.map(resultOf), cents);
+    },
+  },
+});
 const configOf = (handle) =>
   defineConfig({
-    kinds: kindsOf(handle),
+    kinds: kindsOf(handle).concat(workload.joins ? parent : []),
     ...(workload.broker === false && { broker: false }),
     keep: { stored: '30d', discarded: '90d' },
     settings: { DESK_READING: 'private' },
@@ -44,8 +82,8 @@ const RECORDED = 'select count(*)::int from ingestion_log.attempts where process
 export async function consume(handle) {
   await existing?.openQueue();
   await startConsumer(configOf(handle), { env });
-  return async ({ first, count, since, attempts }) =>
-    (await valueOf(STORED)) === first + count && (await valueOf(RECORDED, [since])) >= attempts;
+  return async ({ total, parents, since, attempts }) =>
+    (await valueOf(STORED)) === total && (await valueOf(RECORDED, [since])) >= attempts + 2 * parents;
 }
 
 export const serve = () => startWeb(configOf(), { env });
@@ -54,6 +92,8 @@ export function connect() {
   const [kind] = kindsOf();
   if (workload.via === 'transaction') return { sendIn: (client, data) => sendIn(client, kind, data) };
   const publisher = createPublisher(env.RABBITMQ_URL);
+  const parentOf = (payments) => ({ data: { payments, cents: centsOf(payments) } });
+  if (workload.joins) return { sendMany: (payments) => publisher.sendMany(parent, familiesOf(payments).map(parentOf)) };
   const withKey = (data) => ({ data, key: String(data.id) });
   return {
     send: (data) => publisher.send(kind, data, { key: String(data.id) }),

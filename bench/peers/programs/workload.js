@@ -60,6 +60,7 @@ export function jobOf(handle) {
     // The route has already validated a request.
     const payment = handle(workload.via === 'http' ? data : Payment.parse(data));
     if (workload.writes) await insert(payment);
+    return workload.joins === 'results' ? { cents: payment.cents } : undefined;
   };
 }
 
@@ -72,4 +73,16 @@ function createBatcher() {
       inserted = inserted.then(() => new Promise(setImmediate)).then(() => insertMany(pool, waiting.splice(0)));
     return inserted;
   };
+}
+
+const CHILDREN = 100;
+export const PARENT = 'settlement';
+export const parentsOf = (count) => Math.ceil(count / CHILDREN);
+export const familiesOf = (payments) =>
+  Array.from({ length: parentsOf(payments.length) }, (_, n) => payments.slice(n * CHILDREN, (n + 1) * CHILDREN));
+export const centsOf = (payments) => payments.reduce((sum, { cents }) => sum + cents, 0);
+
+/** A parent that throws never completes, which fails its row. */
+export function checkSum(results, cents) {
+  if (centsOf(results) !== cents) throw new Error('a parent got the wrong results');
 }
