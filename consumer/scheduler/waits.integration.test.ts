@@ -15,7 +15,10 @@ import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { eraseMessages } from '../../db/destination/erasure/erase.ts';
 import { change } from '../../db/destination/messages/change.ts';
+import { expireKept } from '../../db/destination/messages/kept.ts';
 import { beginCycle } from '../../db/destination/messages/transitions.ts';
+import { forgetPages } from '../../db/destination/retention/parts.ts';
+import { inTransaction } from '../../db/pool.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { runTasks } from '../../test/harness/tasks.ts';
@@ -220,6 +223,58 @@ test('canceling a parent leaves its child to the other parent, and a replaced ch
   await sendIn(pool, child, { name: 'newer' });
   await untilEmpty('waits');
   expect(parent.seen).toMatchObject([{ name: 'b', timedOut: false, outcomes: [{ state: 'replaced' }] }]);
+});
+
+test('retention keeps a child and its result until the parent has finished', async () => {
+  const child = childOf();
+  const parent = parentOf((name, { send }) => waitFor([send(child.kind, { name }), randomUUID()], { timeout }));
+  const { pool, untilStates, untilEmpty, runNow } = await open(parent.kind, child.kind);
+  const kinds = [{ kind: 'child', lane: 'none', stored: 0, deleted: 0, discarded: 0, history: 0 }];
+  const expire = async () => {
+    await untilEmpty('line');
+    await expireKept(pool, { kind: 'child', part: 'result', hidden: 0 }, 0);
+    return inTransaction(pool, (client) =>
+      forgetPages(client, 'messages', { kinds, unknown: null, audit: null }, { from: 0, to: 9 }),
+    );
+  };
+  const id = await sendIn(pool, parent.kind, { name: 'a' });
+  await untilStates({ waiting: 1, stored: 1 });
+  expect(await expire()).toBe(0);
+  await runNow(id);
+  await untilEmpty('waits');
+  expect(parent.seen).toMatchObject([{ timedOut: true, outcomes: [{ result: 'A' }, { state: 'unknown' }] }]);
+  expect(await expire()).toBe(1);
+});
+
+test('results beyond 64 MiB are marked as too large', async () => {
+  const child = defineKind({ name: 'child', data, keep: { result: '1d' }, handle: () => 'x'.repeat(256 * 1024 - 2) });
+  const parent = parentOf((name, { send }) => waitFor(Array<string>(257).fill(send(child, { name })), { timeout }));
+  const { pool, untilStates } = await open(parent.kind, child);
+  await sendIn(pool, parent.kind, { name: 'a' });
+  await untilStates({ stored: 2 });
+  const last = parent.seen[0]?.outcomes.slice(-2).map(({ result, resultNotKept }) => [result !== null, resultNotKept]);
+  expect(last).toEqual([
+    [true, undefined],
+    [false, 'too_large'],
+  ]);
+});
+
+test('one event continues each of many parents once, including one that was locked', async () => {
+  const parent = parentOf(() => waitFor([{ kind: approval, key: 'all' }], { timeout }));
+  const { pool, query, untilStates, untilEmpty } = await open(parent.kind);
+  const [id] = await sendIn(
+    pool,
+    parent.kind,
+    Array.from({ length: 500 }, (_, n) => ({ name: `${n}` })),
+  );
+  await eventually(async () => expect(await query('select from waits')).toHaveLength(500));
+  await inTransaction(pool, async (client) => {
+    await client.query('select from ingestion.messages where message_id = $1 for update', [id]);
+    await sendIn(pool, approval, { name: 'ada' }, { key: 'all' });
+    await untilStates({ stored: 500, waiting: 1 });
+  });
+  await untilEmpty('waits', 'arrivals');
+  expect(parent.seen.filter(({ timedOut }) => !timedOut)).toHaveLength(500);
 });
 
 const neverEnds = { state: 'dead', error: expect.stringContaining('can never end') as string };

@@ -131,6 +131,17 @@ const CASES: Record<string, Case> = {
     changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
     unless: ['error_kind = null'],
   },
+  'wake_waiters 1': {
+    run: sql(
+      `insert into waits values ($1, $1, 2, 3, 1, false)`,
+      `with child as (insert into messages (message_id, kind, source, state) values (gen_random_uuid(), 'old', 'old', 'stored') returning message_id)
+       insert into awaited select $1, 0, 0, message_id from child`,
+      'select review_waits(), $1::uuid',
+    ),
+    setUp: IN_FUTURE,
+    changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
+    unless: MOVED,
+  },
   'release_leases 1': {
     run: sql(`select release_leases(lock_lane('old'), now(), array[$1::uuid], '{1}', null)`),
     setUp: RUNNING,

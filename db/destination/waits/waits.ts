@@ -4,7 +4,7 @@ import type { Attempt, Message, NewWait, WaitEntry } from '../../../messages/mes
 import { type WaitResult, waitResultOf } from '../../../messages/wait.ts';
 import { bulkOf } from '../../bulk.ts';
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { JOB, type JobRow, outcomeOf } from '../outcomes/read.ts';
+import { type JobRow, outcomeOf } from '../outcomes/read.ts';
 import { holdRetention } from '../retention/step.ts';
 import { quoted } from '../send-in.ts';
 
@@ -69,24 +69,19 @@ export async function reviewWaits(pool: Pool): Promise<Review> {
   return row?.review ?? 'unused';
 }
 
-const OUTCOME_COLUMNS = [
-  'kind',
-  'state',
-  'attempt',
-  'progress',
-  'due_at',
-  'result',
-  'result_not_kept',
-  'error',
-  'reason',
-];
+/** The limit for all results of one wait, which could otherwise exhaust the consumer's memory. */
+const MAX_RESULT_BYTES = 64 * 1024 * 1024;
+const OUTCOME = 'kind, state, attempt, progress, due_at, result::text, result_not_kept, error, reason';
 const READ_ENDED = `
-  select w.timed_out as "timedOut", case when (w.cycle, w.attempt) = ($3, $4) then w.deadlocked_by end as "deadlockedBy", ${JOB} as job
-    from ingestion.waits w
-   cross join lateral (select message_id as id, * from ingestion.awaited where wait_id = w.id offset 0) i
-    left join lateral (select i.${OUTCOME_COLUMNS.join(', i.')} where i.state is not null
-                        union all (select ${OUTCOME_COLUMNS.join()} from ingestion.jobs where id = i.id and i.state is null limit 1)) j on true
-   where w.id = $1 and w.waiter = $2 and w.timed_out is not null order by i.nth`;
+  select timed_out as "timedOut", case when is_latest then deadlocked_by end as "deadlockedBy", id, kind, state, attempt, progress,
+         floor(date_part('epoch', due_at) * 1000) as "dueAt", case when fits then result end as result, error, reason,
+         case when fits then result_not_kept else 'too_large' end as "resultNotKept"
+    from (select w.timed_out, w.deadlocked_by, (w.cycle, w.attempt) = ($3, $4) as is_latest, a.nth, a.message_id as id, j.*,
+                 j.result is null or sum(octet_length(j.result)) over (order by a.nth rows unbounded preceding) <= ${MAX_RESULT_BYTES} as fits
+            from ingestion.waits w join ingestion.awaited a on a.wait_id = w.id
+            left join lateral (select ${OUTCOME} from (select a.*) copied where a.state is not null
+                                union all (select ${OUTCOME} from ingestion.jobs where id = a.message_id and a.state is null limit 1)) j on true
+           where w.id = $1 and w.waiter = $2 and w.timed_out is not null) outcomes order by nth`;
 const END_NOW = 'select ingestion.end_wait(id, true, null) from ingestion.waits where id = $1 and waiter = $2';
 
 /**
@@ -99,12 +94,19 @@ export async function finishWait(
   waitId: string,
   kinds: Kinds,
 ): Promise<{ result: WaitResult; deadlockedBy: string | null } | undefined> {
-  type Row = { timedOut: boolean; deadlockedBy: string | null; job: JobRow };
+  type Row = { timedOut: boolean; deadlockedBy: string | null; kind: string | null };
   const read = () =>
     rowsOf<Row>(pool, { name: 'read_wait', text: READ_ENDED, values: [waitId, messageId, cycle, attempt] });
   let rows = await read();
   if (rows.length === 0)
     rows = await pool.query({ name: 'end_wait', text: END_NOW, values: [waitId, messageId] }).then(read);
-  const outcomes = rows.map(({ job }) => outcomeOf(job, job.kind ? kinds.get(job.kind) : undefined));
+  const outcomes = rows.map((row) => outcomeOf(jobOf(row), row.kind ? kinds.get(row.kind) : undefined));
   return rows[0] && { result: waitResultOf(rows[0].timedOut, outcomes), deadlockedBy: rows[0].deadlockedBy };
+}
+
+function jobOf(row: Record<string, unknown>): JobRow {
+  const job: Record<string, unknown> = {};
+  for (const name in row)
+    if (row[name] !== null && name !== 'timedOut' && name !== 'deadlockedBy') job[name] = row[name];
+  return job as JobRow;
 }
