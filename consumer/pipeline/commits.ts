@@ -7,6 +7,18 @@ const BATCHES_AT_ONCE = 5;
 /** Maximum concurrent transactions per lane. Its share of the connections may allow fewer. */
 const COMMITS_AT_ONCE = 3;
 
+/** A batch ends once it has this many follow-ups and awaited messages, so that its transaction stays short. */
+const RELATIVES_AT_ONCE = 10_000;
+
+function sizeOfBatch(finished: readonly Attempt[], limit: number): number {
+  let relatives = 0;
+  const last = finished.findIndex(({ outcome: { followUps, wait } }, n) => {
+    relatives += (followUps?.length ?? 0) + (wait?.entries.length ?? 0);
+    return relatives >= RELATIVES_AT_ONCE || n + 1 >= limit;
+  });
+  return last < 0 ? finished.length : last + 1;
+}
+
 /** Batches a lane's finished attempts, and decides when to commit each batch. */
 export function createCommits(options: {
   /** Settles a batch and publishes its records, tickets and dead letters. Must commit through `inTurn`. */
@@ -47,7 +59,7 @@ export function createCommits(options: {
 
   function beginBatches(): void {
     while (finished.length > 0 && !activities.hasFailed() && mayBegin()) {
-      const batch = finished.slice(0, limit());
+      const batch = finished.slice(0, sizeOfBatch(finished, limit()));
       finished = finished.slice(batch.length);
       batches += 1;
       activities.run(

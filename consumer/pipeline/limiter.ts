@@ -56,6 +56,8 @@ export function createLimiter<Item>(options: {
   let onChange: (() => void) | undefined;
   let running = 0;
   let bytes = 0;
+  /** The memory of the follow-ups that are not committed yet. */
+  let sentBytes = 0;
   /** The current concurrency limit. After a hold, it increases each time a handler finishes. */
   let allowed = concurrency;
   let isPaused = false;
@@ -76,7 +78,7 @@ export function createLimiter<Item>(options: {
   const mayStart = (): boolean => {
     if (isPaused || isSuspended || isClosed || waiting.length === 0) return false;
     if (held ? !held.isDue : running >= allowed) return false;
-    if (bytes > 0 && !fits(waiting[0] as Item)) return false;
+    if (sentBytes > MAX_BYTES || (bytes > 0 && !fits(waiting[0] as Item))) return false;
     slice ??= { endsAt: performance.now() + TIME_SLICE, isOver: false, next: setImmediate(nextSlice) };
     slice.isOver = performance.now() > slice.endsAt;
     if (slice.isOver) return false;
@@ -212,8 +214,11 @@ export function createLimiter<Item>(options: {
       if (held?.probe === item) [held.probe, held.isDue] = [undefined, true];
       startNext();
     },
-    free(freed: number): void {
+    /** Counts the memory of an attempt's follow-ups, until `free` gets it as `sent`. No item starts while they exceed the limit. */
+    noteSent: (sent: number): void => void (sentBytes += sent),
+    free(freed: number, sent = 0): void {
       bytes -= freed;
+      sentBytes -= sent;
       startNext();
     },
     pause(shouldPause: boolean): void {

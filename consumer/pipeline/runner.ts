@@ -88,6 +88,7 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
     } else {
       // Queue this attempt first to preserve order, because `limiter.ended` may run the next handler synchronously.
       commits.add(end);
+      limiter.noteSent(sentBytesOf(end));
       const overrun = attempts().overrunOf(end.message);
       if (overrun) void overrun.then(() => limiter.ended(message));
       else limiter.ended(message);
@@ -99,9 +100,10 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
     const endTimer = metrics.batchDuration.startTimer();
     const endBatch = batchSize.begin();
     const bytes = batch.reduce((sum, { message }) => sum + bytesOf(message), 0);
+    const sent = batch.reduce((sum, attempt) => sum + sentBytesOf(attempt), 0);
     const concluding = attempts().conclude(batch, inTurn, inFlight.forget);
     return concluding.then(async ({ settled, others }) => {
-      if (bytes > 0) limiter.free(bytes);
+      if (bytes + sent > 0) limiter.free(bytes, sent);
       done(settled);
       if (others.length > 0) await again(others);
       endTimer();
@@ -127,3 +129,8 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
 }
 
 const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
+
+/** Roughly what a follow-up needs besides its body, in bytes. */
+const FOLLOW_UP_OVERHEAD = 2_000;
+const sentBytesOf = ({ outcome }: Attempt) =>
+  outcome.followUps?.reduce((sum, { body }) => sum + body.length + FOLLOW_UP_OVERHEAD, 0) ?? 0;

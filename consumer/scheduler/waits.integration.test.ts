@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   cancelIn,
   defineKind,
@@ -275,6 +276,34 @@ test('one event continues each of many parents once, including one that was lock
   });
   await untilEmpty('waits', 'arrivals');
   expect(parent.seen.filter(({ timedOut }) => !timedOut)).toHaveLength(500);
+});
+
+test('a lane starts no more parents while too many of their children are not committed', async () => {
+  const name = 'x'.repeat(200_000);
+  let started = 0;
+  const parent = parentOf(
+    (_, { send }) => {
+      started += 1;
+      return waitFor(
+        Array.from({ length: 20 }, () => send(approval, { name }, { key: 'same' })),
+        { timeout },
+      );
+    },
+    { lane: { concurrency: 1 } },
+  );
+  const { pool, untilStates } = await open(parent.kind);
+  await inTransaction(pool, async (client) => {
+    await client.query('lock ingestion.follow_ups');
+    await sendIn(
+      pool,
+      parent.kind,
+      Array.from({ length: 11 }, () => ({ name: 'p' })),
+    );
+    await eventually(() => expect(started).toBeGreaterThanOrEqual(9));
+    await sleep(300);
+    expect(started).toBe(9);
+  });
+  await untilStates({ stored: 12 });
 });
 
 const neverEnds = { state: 'dead', error: expect.stringContaining('can never end') as string };
