@@ -41,6 +41,14 @@ CREATE TABLE ingestion.audit (
 );
 CREATE INDEX audit_refusals ON ingestion.audit USING btree (at) WHERE (action = ANY (ARRAY['refused'::text, 'login_refused'::text]));
 
+CREATE TABLE ingestion.awaited (
+  wait_id uuid NOT NULL, nth integer NOT NULL, choice integer NOT NULL, message_id uuid NOT NULL, kind text, key text,
+  state text, attempt integer, progress real, due_at timestamp with time zone, result json, result_not_kept text,
+  error text, reason text,
+  CONSTRAINT awaited_pkey PRIMARY KEY (wait_id, nth, choice)
+);
+CREATE INDEX awaited_by_message ON ingestion.awaited USING btree (message_id);
+
 CREATE TABLE ingestion.chunks (
   message_id uuid NOT NULL, version bigint NOT NULL, start integer NOT NULL, bytes bytea NOT NULL,
   CONSTRAINT chunks_pkey PRIMARY KEY (message_id, version, start)
@@ -375,11 +383,23 @@ CREATE TABLE ingestion.verifications (
   CONSTRAINT verifications_pkey PRIMARY KEY (source, table_name, kind)
 );
 
+CREATE TABLE ingestion.wait_changes (
+  n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, ended uuid[], queued uuid[],
+  CONSTRAINT wait_changes_pkey PRIMARY KEY (n)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
+
 CREATE TABLE ingestion.waiting_work (
   place text NOT NULL, name text NOT NULL, progress text NOT NULL, queued bigint NOT NULL, allowed interval NOT NULL,
   since timestamp with time zone NOT NULL DEFAULT now(), seen_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT waiting_work_pkey PRIMARY KEY (place, name)
 );
+
+CREATE TABLE ingestion.waits (
+  id uuid NOT NULL, waiter uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL, size integer NOT NULL,
+  passes_dead boolean NOT NULL, timed_out boolean, deadlocked_by uuid,
+  CONSTRAINT waits_pkey PRIMARY KEY (id)
+) WITH (autovacuum_vacuum_threshold=0);
+CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
 
 CREATE TABLE ingestion.notifications (
   channel text NOT NULL, place bigint NOT NULL GENERATED ALWAYS AS IDENTITY, id uuid NOT NULL DEFAULT gen_random_uuid(),
