@@ -1,5 +1,6 @@
 // Turns the `Wait` that a step has returned into what the settling transaction registers.
 import { randomUUID } from 'node:crypto';
+import { stepOf } from './around.ts';
 import { InvalidResultError, storableText } from './failure.ts';
 import { FOLLOW_UP_SOURCE, type Sending } from './follow-ups.ts';
 import { firstNameOf } from './message-kind.ts';
@@ -11,6 +12,9 @@ const LONGEST_SHOWN_KEY = 200;
 
 /** @internal Throws an `InvalidResultError` if the wait could never end. The destination finds the deadlocks that involve other attempts. */
 export function planWait(parent: Message, wait: Wait, sent: readonly FollowUp[], sending: Sending): NewWait {
+  const kind = parent.content && 'kind' in parent.content ? parent.content.kind : undefined;
+  if (kind?.table !== undefined && stepOf(parent) === kind.steps?.at(-1))
+    throw new InvalidResultError('the last step of a kind with a table cannot wait. Add a step that returns the row');
   const entries = (wait.messages ?? []).map((one) => entryOf(one, parent, sending));
   const ids = new Set(entries.flatMap((entry) => entry.ids));
   if (ids.has(parent.messageId)) throw neverEnds('the message waits for itself');
@@ -44,7 +48,8 @@ function entryOf(given: AwaitedMessage, { content }: Message, { kindOf }: Sendin
   };
 }
 
-function refuseHeld({ content }: Message, { kind, placement }: FollowUp, { laneOf }: Sending): void {
+/** @internal Throws if the child cannot start before its parent has ended. */
+export function refuseHeld({ content }: Message, { kind, placement }: FollowUp, { laneOf }: Sending): void {
   if (!content || !('message' in content)) return;
   const { lane, group, debounce } = placement;
   if (content.kind.ordered && group && group === content.group && lane === laneOf(content.kind.name))
