@@ -8,7 +8,7 @@ const CHECKER = 'test/faults/checker/**';
 /** These integration tests run with the end-to-end tests, because they would take most of the time of `make test`. */
 const SLOW = [
   // They start their own processes or servers.
-  '{test/releases,examples/checkout}/*.integration.test.ts',
+  '{test/releases,examples/checkout,examples/contacts}/*.integration.test.ts',
   '{test/e2e,local/services}/*.broker.test.ts',
   // They mostly wait for periodic work or for a timeout.
   'test/{budgets,erasure,large-rows,overview,prefix,problems,retention,stale-rows,without-broker}.integration.test.ts',

@@ -36,7 +36,7 @@ import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
 import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
-import { type JobContext, type Row, runSteps, type Step } from './steps.ts';
+import { type JobContext, type Row, runSteps, type Step, type StepContext } from './steps.ts';
 import type { Store, StoreContext, StoreDeadContext, StoreMany } from './store.ts';
 
 /** A message whose kind was created by `defineKind`. `data` is the sender's input after the schema's defaults and transformations. */
@@ -128,7 +128,7 @@ export interface KindDefinition<
     >;
   };
   /** An alternative to `handle` that runs several steps in declaration order. The last step returns the result. */
-  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, JobContext>>> & Steps;
+  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, StepContext<NoInfer<StepName>>>>> & Steps;
   /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
   store?: Store<ResultOf<Result, Results>>;
   /** A faster alternative to `store` that writes the results of many messages in one call. */

@@ -139,7 +139,10 @@ test('every step sees the metadata', async () => {
   const kind = defineKind({
     name: 'billing',
     data: Type.Object({}),
-    steps: { first: (_, { routingKey }) => routingKey, second: (_, { results, headers }) => [results.first, headers] },
+    steps: {
+      first: (_, { routingKey }) => routingKey,
+      second: (_, { results, headers }) => [results.first as string, headers],
+    },
   });
   const tried = await tryKind(kind, {}, { routingKey: 'billing.eu', headers: { tenant: 'a' } });
   expect(tried.result).toEqual(['billing.eu', { tenant: 'a' }]);

@@ -4,7 +4,8 @@ import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 import type { WithServices } from './services.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
-import { isWaitResult, Wait } from './wait.ts';
+import { hasLostWait, type WaitUses, watchStep } from './lost-waits.ts';
+import { containsWait, isWaitResult, Wait } from './wait.ts';
 
 /** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
@@ -50,6 +51,12 @@ export interface HandlerContext extends AttemptContext, WithServices {
 export interface JobContext extends HandlerContext {
   /** Reports how much of this attempt is done, from 0 to 1. The kind's page shows it if the kind has a `timeout`. Calls are cheap and never throw. */
   progress: (fraction: number) => void;
+}
+
+/** The context of the steps in `defineKind`. For exact types, write `results.split as WaitResult<ResultOfKind<typeof line>>`. */
+export interface StepContext<Name extends string> extends JobContext {
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- TypeScript cannot type one function of an object by the result of another
+  results: JobContext['results'] & Readonly<Partial<Record<Name, any>>>;
 }
 
 /** Identifies the last finished attempt. Each redrive starts a new `cycle` and resets `attempt` to 0. */
@@ -121,10 +128,18 @@ export function runSteps<Data, Context extends AttemptContext>(steps: Readonly<R
     const name = nextStep(names, context.results) ?? '';
     // If the last step has waited, its result is that of the message.
     if (isWaitResult(context.results[name])) return context.results[name] as Row;
-    const result = await steps[name]?.(data, context);
+    const uses: WaitUses = [];
+    const result = await watchStep(uses, () => steps[name]?.(data, context));
+    if (hasLostWait(uses, result))
+      throw new InvalidResultError(
+        `step ${name} did not return its waitFor or sleepFor, so it has not waited. Return it instead of awaiting it, and move what follows to the next step`,
+      );
+    if (result instanceof Wait) return new StepDone(name, result);
+    // Results can be large, so a deep search needs a reason.
+    if (containsWait(result instanceof Ended ? result.row : result, uses.length > 0 ? 5 : 1))
+      throw new InvalidResultError(`waitFor and sleepFor must be the whole result of step ${name}`);
     if (result instanceof Ended) return result.row;
     if (result === notYet) return new StepDone(name, undefined, NOT_YET_DELAY);
-    if (result instanceof Wait) return new StepDone(name, result);
     if (name === names.at(-1)) return result as Row;
     try {
       return new StepDone(name, JSON.parse(JSON.stringify(result ?? null)));

@@ -5,6 +5,7 @@ import { faultOfOptions } from '../runtime/options.ts';
 import { fieldsOf, UUID_TEXT } from './body.ts';
 import { InvalidResultError, MAX_TIME_AHEAD } from './failure.ts';
 import type { MessageOutcome } from './job-state.ts';
+import { noteWait } from './lost-waits.ts';
 
 /**
  * A message's ID, or its kind with its ID or key. A key matches a message from `sendIn`, from a handler's `send`, or from a publisher with
@@ -41,6 +42,13 @@ export class Wait {
     this.messages = messages;
     this.timeout = timeout;
     this.onDead = onDead;
+    noteWait(this, false);
+  }
+
+  /** @internal `await` reads this, and so does the `return` of an async function. */
+  get then(): unknown {
+    noteWait(this, true);
+    return undefined;
   }
 
   /** @internal Inside another result, a wait would be saved as data, and the message would continue at once. */
@@ -54,6 +62,14 @@ recognizeAcrossCopies(Wait, 'Wait');
 export function refuseWait(returned: unknown, by: string): void {
   if (returned instanceof Wait)
     throw new InvalidResultError(`${by} returned waitFor or sleepFor, but only a step can wait. Use the option steps`);
+}
+
+/** Looks for a wait in arrays and plain objects, down to this depth. */
+export function containsWait(value: unknown, depth: number): boolean {
+  if (value instanceof Wait) return true;
+  if (depth === 0 || typeof value !== 'object' || value === null) return false;
+  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  return isPlain && Object.values(value).some((part) => containsWait(part, depth - 1));
 }
 
 const MAX_AWAITED = 10_000;

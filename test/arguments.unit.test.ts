@@ -78,7 +78,20 @@ const WRONG: Record<string, Calls> = {
   ...each('importQueue previewImport', { ...COMMAND, 'options.as': [env, config, { queue: 'a', kind: 'a', as: 'a' }] }),
   deskUser: { env: [null], args: [env] },
   init: { folder: [] },
-  tryKind: { kind: ['note', {}], options: [note, {}, 2], 'options.scheduledAt': [note, {}, { scheduledAt: 'now' }] },
+  tryKind: {
+    kind: ['note', {}],
+    options: [note, {}, 2],
+    'options.scheduledAt': [note, {}, { scheduledAt: 'now' }],
+    'options.waits': [note, {}, { waits: { a: [{ state: 'done' }] } }],
+  },
+  untilWaiting: { system: [], messageId: [database, 'a'], step: [database, crypto.randomUUID()] },
+  waitFor: {
+    messages: ['a'],
+    'messages[0]': [[note]],
+    'options.timeout': [[]],
+    'options.onDead': [[], { timeout: '1d', onDead: 'skip' }],
+  },
+  sleepFor: { duration: [5_000] },
 };
 const TAKE_ANYTHING = [
   'close',

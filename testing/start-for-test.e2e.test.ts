@@ -1,7 +1,17 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { defineConfig, defineKind, InvalidMessageError, outcome, RetryLater, sendIn, Type } from 'order-ingestion';
-import { startForTest } from 'order-ingestion/testing';
+import {
+  defineConfig,
+  defineKind,
+  InvalidMessageError,
+  outcome,
+  RetryLater,
+  sendIn,
+  sleepFor,
+  Type,
+  waitFor,
+} from 'order-ingestion';
+import { startForTest, untilWaiting } from 'order-ingestion/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connects } from '../local/services/process.ts';
 
@@ -18,6 +28,18 @@ const account = defineKind({
   handle: ({ email }, { send }) => {
     send(mail, { to: email });
     send(mail, { to: email }, { delay: '3d' });
+  },
+});
+
+const trial = defineKind({
+  name: 'trial',
+  data,
+  steps: {
+    confirm: ({ email }) => waitFor([{ kind: mail, key: email }], { timeout: '3d' }),
+    rest: async (_, { results }) => {
+      await Promise.resolve();
+      return (results.confirm as { timedOut: boolean }).timedOut ? void sleepFor('1h') : sleepFor('1h');
+    },
   },
 });
 
@@ -55,7 +77,7 @@ test.each([true, false])(
     onTestFinished(() => void vi.unstubAllEnvs());
     const config = defineConfig({
       broker,
-      kinds: [deposit, account, mail, digest],
+      kinds: [deposit, account, mail, digest, trial],
       settings: { QUEUE_MEMBERS: 3 },
       services: () => expect.fail('these would use the real servers'),
     });
@@ -131,6 +153,24 @@ test.each([true, false])(
     const blocker = await system.send(account, { email: 'bob' });
     const blocked = await system.send(account, { email: 'bob' });
     await expect(system.outcome(blocked, slowly)).rejects.toThrow(`behind the dead letter ${blocker}`);
+
+    const confirmed = await system.send(trial, { email: 'ana' });
+    expect(await untilWaiting(system, confirmed, 'confirm', slowly)).toMatchObject({
+      messages: [{ kind: 'mail', key: 'ana' }],
+      dueAt: expect.toSatisfy((at: Date) => Math.round((at.getTime() - Date.now()) / 86_400_000) === 3) as Date,
+      onDead: 'block',
+    });
+    await expect(system.outcome(confirmed, { timeout: 50 })).rejects.toThrow('waits for mail ana (not arrived)');
+    await expect(untilWaiting(system, confirmed, 'rest', { timeout: 50 })).rejects.toThrow('step confirm waits');
+    await system.send(mail, { to: 'ana@example.com' }, { key: 'ana' });
+    await expect(system.outcome(confirmed, slowly)).rejects.toThrow('sleeps in step rest');
+    await system.runNow(confirmed);
+    expect(await system.outcome(confirmed, slowly)).toMatchObject({ state: 'stored' });
+
+    const late = await system.send(trial, { email: 'bob' });
+    await untilWaiting(system, late, 'confirm', slowly);
+    await system.runNow(late);
+    await expect(untilWaiting(system, late, 'rest', slowly)).rejects.toThrow(/it is dead.*did not return its waitFor/);
 
     await system.stop();
     expect(existsSync(dirname(system.env.DESK_SECRETS_FOLDER ?? '.'))).toBe(false);

@@ -11,6 +11,7 @@ import { InvalidMessageError } from '../messages/failure.ts';
 import { type AnyKind, hasBroker, KIND_OR_NAME, type Kinds, mapKinds, NAMED } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
+import { watchWholeSteps } from '../messages/lost-waits.ts';
 import { isRecurring, runOf } from '../messages/runs.ts';
 import { adaptConfig } from '../plugins/preset/adapt.ts';
 import { countDown, deadlineSignal } from '../runtime/debugger.ts';
@@ -18,12 +19,20 @@ import type { ServicesContext } from '../messages/services.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { namesOf } from '../runtime/released-names.ts';
 import type { TestServices } from './doubles.ts';
-import { POLL_INTERVAL, type TestOutcome, type TestQuery, waitForOutcome } from './outcome.ts';
+import {
+  type OpenTestWait,
+  POLL_INTERVAL,
+  type TestOutcome,
+  type TestQuery,
+  waitForOutcome,
+  waitForStep,
+} from './outcome.ts';
 import {
   checkArguments,
   DATE,
   FLAG,
   FUNCTION,
+  hasMethods,
   LOGGER,
   MILLISECONDS,
   OBJECT,
@@ -67,12 +76,12 @@ export interface TestSystem {
   send(kind: AnyKind | string, data: object, options?: { key?: string } & When): Promise<string>;
   /**
    * Waits until a message is stored, dead or canceled. After `timeout` ms (default 10,000), rejects with an error explaining what the
-   * message is waiting for. Rejects immediately if the message is scheduled beyond the timeout or its group is blocked by a dead letter.
+   * message is waiting for. Rejects immediately if the message sleeps or is scheduled beyond the timeout, or if its group is blocked by a dead letter.
    */
   outcome(messageId: string, options?: { timeout?: number }): Promise<TestOutcome>;
   /**
-   * Runs a scheduled message or pending retry immediately. Waits up to `timeout` ms (default 10,000) for the message to be accepted.
-   * Rejects if the message has already finished.
+   * Runs a scheduled message or pending retry immediately, or lets the deadline of its current wait or sleep pass. Waits up to `timeout` ms
+   * (default 10,000) for the message to be accepted. Rejects if the message has already finished.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
   /** Creates a run of a kind's `schedule` and resolves with its message ID. `scheduledAt` defaults to now. */
@@ -107,6 +116,7 @@ const MESSAGE_ID = rule(
   'the ID that send resolves with',
   (value) => typeof value === 'string' && /^[\da-f-]{32,36}$/i.test(value),
 );
+const SYSTEM = rule('the result of startForTest', (value) => hasMethods(value, 'query'));
 const VALUES = optional(rule('an array', Array.isArray));
 
 const SHORT_DELAY = '50ms';
@@ -171,13 +181,13 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       signal: deadlineSignal(timeout),
       ...(logger && { logger }),
     };
-    const consumer = await startConsumer({ ...config, services: servicesOf(options, env) }, start);
+    const consumer = await watchWholeSteps(() =>
+      startConsumer({ ...config, services: servicesOf(options, env) }, start),
+    );
     closers.push('consumer', () => consumer.stop());
     const web = options.web ? await startWeb(config, start) : undefined;
     if (web) closers.push('web process', () => web.stop());
-    const publisher = hasBroker(given.kinds)
-      ? createPublisher(env.RABBITMQ_URL, { system: 'test', prefix })
-      : undefined;
+    const publisher = hasBroker(given.kinds) ? createPublisher(env.RABBITMQ_URL, { prefix }) : undefined;
     if (publisher) closers.push('publisher', () => publisher.close());
     return {
       ...{ env, url: web?.url, intakeUrl: web?.intake?.url, query, stop },
@@ -217,6 +227,25 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     await stop().catch(() => undefined);
     throw error;
   }
+}
+
+/**
+ * Resolves once a message waits or sleeps in this step. You can then send its event, or call `system.runNow` to let the deadline pass.
+ * Rejects if the message ends first, or after `timeout` ms (default 10,000).
+ */
+export async function untilWaiting(
+  system: TestSystem,
+  messageId: string,
+  step: string,
+  options: { timeout?: number } = {},
+): Promise<OpenTestWait> {
+  checkArguments('untilWaiting', {
+    system: [system, SYSTEM],
+    messageId: [messageId, MESSAGE_ID],
+    step: [step, STRING],
+    options: [options, WAITING],
+  });
+  return waitForStep(system.query, messageId, step, options.timeout ?? DEFAULT_TIMEOUT);
 }
 
 const servicesOf = ({ services }: TestOptions, env: TestSystem['env']): Config['services'] =>

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { createWrap } from '../consumer/pipeline/around.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
-import { createHandlers } from '../consumer/pipeline/handlers.ts';
+import { attemptOf, createHandlers } from '../consumer/pipeline/handlers.ts';
 import { createDecide } from '../consumer/pipeline/outcome.ts';
 import { afterFailedStore, needsStore } from '../consumer/pipeline/stores.ts';
 import { type Around, hasBuiltInHandler, markHandlerAsBuiltIn } from '../messages/around.ts';
@@ -11,8 +11,11 @@ import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { ANY_DATA } from '../messages/data.ts';
 import { type DataMessage, defineKind } from '../messages/define-kind.ts';
-import type { Failure } from '../messages/failure.ts';
+import { type Failure, failureOf } from '../messages/failure.ts';
 import { followUpsOf, type Sending, sendingOf } from '../messages/follow-ups.ts';
+import { JOB_STATES } from '../messages/job-state.ts';
+import { laneNameOf } from '../messages/lanes.ts';
+import { watchWholeSteps } from '../messages/lost-waits.ts';
 import { type AnyKind, KIND, type Kind, kindsOf } from '../messages/message-kind.ts';
 import {
   type Attempt,
@@ -29,9 +32,12 @@ import { type Metadata, metadataOf } from '../messages/received.ts';
 import { policiesOf } from '../messages/retries.ts';
 import { SERVICES, type Services } from '../messages/services.ts';
 import type { Query, Row } from '../messages/steps.ts';
-import { withoutUndefined } from '../runtime/options.ts';
+import { SLEEP, type WaitResult, waitResultOf } from '../messages/wait.ts';
+import { refuseHeld } from '../messages/waiting.ts';
+import { faultOfOptions, withoutUndefined } from '../runtime/options.ts';
 import type { TestServices } from './doubles.ts';
 import { type TestClient, tryStore } from './try-store.ts';
+import { endWait, type TestWait, type TestWaitEnd, testWaitOf } from './try-wait.ts';
 import {
   checkArguments,
   DATE,
@@ -57,6 +63,8 @@ export interface TryOptions extends Metadata {
   scheduledAt?: Date | undefined;
   /** Maps step names to results. These steps are treated as already completed. */
   results?: Readonly<Record<string, unknown>>;
+  /** Says how the waits of these steps end. At any other wait for messages, the state is `postponed`. */
+  waits?: Readonly<Record<string, TestWaitEnd>>;
   /** Stubs the handler's queries by returning rows for each one. By default, queries go to `client`. */
   query?: (text: string, values: readonly unknown[]) => Promise<object[]> | object[];
   /** The database client for `store`, `storeMany` or `storeDead`. If the client is already in a transaction, the writes are left uncommitted. */
@@ -113,7 +121,7 @@ type Ending<Result> =
   | In<'unavailable', Result, 'service'>
   /** The kind's `on` option has no handler for this type, so the message would be counted but not processed. */
   | In<'ignored', Result, never>
-  /** A step returned `notYet`. */
+  /** A step returned `notYet`, or waits for messages. */
   | In<'postponed', Result, 'step'>;
 
 /** The state that a real consumer would leave the message in after this attempt. */
@@ -122,9 +130,16 @@ export type Tried<Result = unknown> = Ending<Result> & {
   followUps: TriedFollowUp[];
   /** The fractions that the handler has passed to `progress`, if any. */
   progress?: number[];
+  /** The waits and sleeps that steps have begun, if any. */
+  waits?: TestWait[];
 };
 
 const SOURCE = 'test';
+
+const STATES: unknown[] = [...JOB_STATES, 'unknown', undefined];
+const isWaitEnd = (end: unknown) =>
+  end === 'timeout' ||
+  (Array.isArray(end) && end.every((one) => OBJECT.accepts(one) && STATES.includes(fieldsOf(one).state)));
 
 const OPTIONS = objectWith<TryOptions>({
   attempt: rule('an integer of at least 1', (value = 1) => Number.isInteger(value) && Number(value) >= 1),
@@ -132,6 +147,12 @@ const OPTIONS = objectWith<TryOptions>({
   messageId: optional(STRING),
   scheduledAt: optional(DATE),
   results: optional(OBJECT),
+  waits: optional(
+    rule(
+      "an object like { split: [{ state: 'stored', result }], review: 'timeout' }",
+      (value) => OBJECT.accepts(value) && Object.values(fieldsOf(value)).every(isWaitEnd),
+    ),
+  ),
   query: optional(FUNCTION),
   client: optional(rule('a client of pg', (value) => hasMethods(value, 'query'))),
   services: SERVICES,
@@ -147,7 +168,7 @@ const OPTIONS = objectWith<TryOptions>({
 
 /**
  * Runs one attempt using the real consumer code, with default settings and no servers. The data is round-tripped through JSON and validated
- * by the schema and `check`, so you can also test invalid or older payloads. Steps run in sequence until one fails.
+ * by the schema and `check`, so you can also test invalid or older payloads. Steps run in sequence until one fails or has to wait.
  */
 export async function tryKind<Input, Result>(
   kind: Kind<DataMessage<unknown, Input>, Result>,
@@ -155,12 +176,23 @@ export async function tryKind<Input, Result>(
   options: TryOptions = {},
 ): Promise<Tried<Result>> {
   checkArguments('tryKind', { kind: [kind, KIND], options: [options, OPTIONS] });
+  const fault = faultOfOptions('options.waits', options.waits ?? {}, kind.steps ?? []);
+  if (fault !== undefined) throw new TypeError(`tryKind: ${fault}`);
   const logs: LogLine[] = [];
   const sent: FollowUp[] = [];
   const progress: number[] = [];
-  const ending = (await attempt(kind, data, options, { logs, sent, progress })) as Ending<Result>;
+  const waits: TestWait[] = [];
+  const ending = (await watchWholeSteps(() =>
+    attempt(kind, data, options, { logs, sent, progress, waits }),
+  )) as Ending<Result>;
   const created = sent.filter((one) => one === sent.find(({ messageId }) => messageId === one.messageId));
-  return { ...ending, logs, followUps: created.map(triedFollowUpOf), ...(progress.length > 0 && { progress }) };
+  return {
+    ...ending,
+    logs,
+    followUps: created.map(triedFollowUpOf),
+    ...(progress.length > 0 && { progress }),
+    ...(waits.length > 0 && { waits }),
+  };
 }
 
 const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp): TriedFollowUp => ({
@@ -170,15 +202,25 @@ const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp
   ...withoutUndefined({ key: options.key, delay: options.delay, at: placement.at }),
 });
 
-/** Resolves a follow-up's kind. `tryKind` has no config to check against, so any kind is accepted. If given by name, its data is not validated. */
-const anyKind: Sending['kindOf'] = (given) =>
-  typeof given === 'string' ? defineKind({ name: given, data: ANY_DATA, handle: () => undefined }) : (given as AnyKind);
+/** `tryKind` has no config to check against, so it accepts any kind. If another kind is given by name, its data is not validated. */
+function sendingFor(own: AnyKind): Sending {
+  const lanes = new Map([[own.name, laneNameOf(own)]]);
+  return {
+    ...sendingOf(kindsOf(own), (name) => lanes.get(name) ?? name),
+    kindOf(given) {
+      if (given === own.name) return own;
+      if (typeof given === 'string') return defineKind({ name: given, data: ANY_DATA, handle: () => undefined });
+      lanes.set(given.name, laneNameOf(given as AnyKind));
+      return given as AnyKind;
+    },
+  };
+}
 
 async function attempt(
   given: AnyKind,
   data: unknown,
   options: TryOptions,
-  { logs, sent, progress }: { logs: LogLine[]; sent: FollowUp[]; progress: number[] },
+  { logs, sent, progress, waits }: { logs: LogLine[]; sent: FollowUp[]; progress: number[]; waits: TestWait[] },
 ): Promise<Ending<unknown>> {
   if (options.type !== undefined && given.handles?.(options) === false) return { state: 'ignored' };
   let result: unknown;
@@ -200,7 +242,7 @@ async function attempt(
     { write: (line) => void logs.push(JSON.parse(line) as LogLine) },
   );
   const cutOff = new AbortController().signal;
-  const sending = { ...sendingOf(kinds, (name) => name), kindOf: anyKind };
+  const sending = sendingFor(kind);
   const services = options.services as Services | undefined;
   const wrap = createWrap(options.around);
   const runHandler = createHandlers({
@@ -210,14 +252,28 @@ async function attempt(
     isAnswering: () => Promise.resolve(true),
   });
 
+  const waited: Record<string, WaitResult> = {};
   for (let message = messageOf(kind, data, options); ;) {
     const end = await runHandler(message);
     if (end === undefined) throw new Error('the handler was interrupted');
     if ('unavailable' in end) return { state: 'unavailable', service: end.unavailable };
     const { outcome } = end;
-    if (outcome.state === 'waiting' && outcome.progress && outcome.delay === 0) {
+    if (outcome.state === 'waiting' && outcome.progress && (outcome.wait || outcome.delay === 0)) {
       sent.push(...followUpsOf(end));
-      message = messageAfter(end);
+      message = { ...messageAfter(end), progress: { ...outcome.progress, waited } };
+      if (!outcome.wait) continue;
+      const wait = testWaitOf(outcome.progress.step, outcome.delay, outcome.wait, sent);
+      waits.push(wait);
+      try {
+        // In production, the destination finds these: children with a key, and those of earlier steps.
+        for (const child of sent)
+          if (wait.messages.some(({ id }) => id === child.messageId)) refuseHeld(message, child, sending);
+      } catch (error) {
+        return endingOf((await store(attemptOf(message, decide(message, failureOf(error))))).outcome);
+      }
+      const supplied = wait.messages.length > 0 ? options.waits?.[wait.step] : [];
+      if (!supplied) return endingOf(outcome);
+      waited[wait.step] = outcome.wait.id === SLEEP ? waitResultOf(true) : endWait(wait, supplied, sent);
       continue;
     }
     const last = await store(end);

@@ -18,6 +18,9 @@ const KINDS = `
   export const row = api.defineKind({ name: 'row', data, table: 'rows', columns: ['text'], handle: (given) => given });
   export const steps = api.defineKind({ name: 'steps', data, steps: {
     first: ({ text }) => (text ? api.notYet : new api.Ended({})), second: async () => 1, last: () => ({ at: new Date() }) } });
+  export const parent = api.defineKind({ name: 'parent', data, steps: {
+    split: (given, { send }) => api.waitFor([send(job, given)], { timeout: '1d' }), last: (_, context) => ({ context, late: context.results.split.timedOut }) } });
+  export const waits = [api.sleepFor('1h'), { ...api.sleepFor('1h') }] as const;
   export const outcomes = [{ ...(await api.outcome(null!, { kind: steps, key: 'a' })) }, await api.findMessages(null!, { kind: row })] as const;
   export const hook = api.defineKind({ name: 'hook', on: { paid: (_, context) => ({ ...context }) } });
   export const parts = [{ ...job }, { ...row.http }, { ...job.read({}).data }, { ...api.createPublisher('') }] as const;
@@ -34,6 +37,7 @@ const PROGRAMS: Record<string, string> = {
   'order-ingestion/testing': `
     export const system = { ...(await api.startForTest(null!)) };
     export const results = [{ ...(await api.tryKind(null!, {})) }, { ...(await system.outcome('')) }] as const;
+    export const wait = api.untilWaiting(system, '', '');
     export const rows = system.transaction((client) => client.query('select 1'));`,
   'order-ingestion/webhooks': `
     export const hook = api.stripe({ secret: 'a' });

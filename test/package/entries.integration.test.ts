@@ -49,6 +49,16 @@ test('the errors and kinds of a minified copy are recognized', async () => {
     });
   const tried = (first: () => unknown) => tryKind(kindWith(first), { n: 1 });
   expect(await tried(() => own.notYet)).toMatchObject({ state: 'postponed' });
+  for (const { sleepFor } of [own, other]) {
+    expect(await tried(() => sleepFor('1s'))).toMatchObject({ state: 'stored', waits: [{ timeout: 1_000 }] });
+    expect(await tried(() => void sleepFor('1s'))).toMatchObject({ state: 'dead' });
+  }
+  const sleeper = other.defineKind({
+    name: 'a',
+    data: other.Type.Object({}),
+    steps: { last: () => other.sleepFor('1s') },
+  });
+  expect(await tryKind(sleeper, {})).toMatchObject({ result: { timedOut: true } });
   expect(await tried(() => new own.Ended({ by: 'first' }))).toMatchObject({ result: { by: 'first' } });
   expect(await tried(() => Promise.reject(new other.RetryLater('7s')))).toMatchObject({ delay: 7_000 });
   expect(

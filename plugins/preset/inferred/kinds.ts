@@ -42,6 +42,7 @@ export type { DataSchema, InputOf, OutputOf } from '../../../messages/data.ts';
 export type { DataMessage, KindDefinition } from '../../../messages/define-kind.ts';
 export type { Failure, FailureKind, HoldOptions } from '../../../messages/failure.ts';
 export type { From, FromOptions, QueueDelivery } from '../../../messages/from.ts';
+export type { JobState, MessageOutcome } from '../../../messages/job-state.ts';
 export type { When } from '../../../messages/later.ts';
 export type { Log } from '../../../messages/log.ts';
 export type {
@@ -66,7 +67,7 @@ export type { Metadata } from '../../../messages/received.ts';
 export type { RowKey } from '../../../messages/row-key.ts';
 export type { FollowUpOptions, KindWith, Send } from '../../../messages/send.ts';
 export type { Services, ServicesContext } from '../../../messages/services.ts';
-export type { AttemptContext, JobContext, Query, Row, Step, StepDone } from '../../../messages/steps.ts';
+export type { AttemptContext, JobContext, Query, Row, Step, StepContext, StepDone } from '../../../messages/steps.ts';
 export type {
   Store,
   StoreClient,
@@ -76,4 +77,5 @@ export type {
   StoreMany,
   StoreManyContext,
 } from '../../../messages/store.ts';
+export type { AwaitedMessage, Wait, WaitResult } from '../../../messages/wait.ts';
 export type { Webhook, WebhookEvent, WebhookRequest } from '../../webhooks/hook.ts';

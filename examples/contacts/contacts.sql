@@ -1,0 +1,4 @@
+create table contacts (
+  message_id uuid primary key,
+  email      text not null check (email like '%@%')
+);
