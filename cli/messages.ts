@@ -48,7 +48,7 @@ withLimit(subcommand(messages, 'running', 'lists the running handlers, with thei
 
 const CHANGES = {
   cancel: 'cancels a waiting message or a running job for good',
-  run: 'makes a waiting message due now',
+  run: 'makes a waiting message due now, or ends the wait of its step',
 };
 for (const [change, description] of Object.entries(CHANGES))
   subcommand(messages, `${change} <id>`, description).action((id: string, options: WebOptions) =>

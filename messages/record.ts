@@ -9,6 +9,8 @@ import type { AnyKind, Kinds } from './message-kind.ts';
 import type { Attempt, Content, KeptMessage, MessageState } from './message.ts';
 import { titleOfRow } from './source-table.ts';
 import { endingOf, nextAttempt, nextStep, type Position, type Progress } from './steps.ts';
+import { SLEEP } from './wait.ts';
+import { currentWaitOf } from './waiting.ts';
 
 /** Identifies this process in attempt records. */
 export const CONSUMER = `${hostname()}:${process.pid}`;
@@ -47,7 +49,7 @@ export function recordOf(
       processing_info:
         error?.kind === 'canceled'
           ? `Canceled at the ${attempt} attempt.`
-          : infoOf(outcome, attempt, maxAttempts, content.step, delay > 0),
+          : infoOf(outcome, message, maxAttempts, content.step, delay > 0),
       processing_times: content.processing_times,
     },
     processed_at: textOfEnd(settledAt.getTime()),
@@ -74,14 +76,24 @@ const textOfNextAttempt = rememberingLast(isoTime);
 const successAt = rememberingLast((attempt: number) => `SUCCESS at the ${attempt} attempt.`);
 const failureAt = rememberingLast((attempt: number) => `It was not successful at the ${attempt} attempt.`);
 
-function infoOf(outcome: AttemptOutcome, attempt: number, maxAttempts: number, step = '', isDelayed = false): string {
+function infoOf(
+  outcome: AttemptOutcome,
+  message: KeptMessage,
+  maxAttempts: number,
+  step = '',
+  isDelayed = false,
+): string {
+  const { attempt } = message;
   switch (outcome) {
     case 'succeeded':
       return successAt(attempt);
-    case 'advanced':
+    case 'advanced': {
+      const wait = currentWaitOf(message);
+      if (wait) return `Step ${step} is ${wait === SLEEP ? 'sleeping' : 'waiting for other messages'}.`;
       return isDelayed
         ? `Step ${step} is waiting for an outside system.`
         : `Step ${step} finished at the ${attempt} attempt.`;
+    }
     case 'retrying':
       return failureAt(attempt);
     case 'dead':

@@ -4,6 +4,7 @@ import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT, WebError } from './client.ts';
 import type { ExportedLetter, ExportPage } from '../../apis/web/dead-letters/export.ts';
+import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
@@ -21,7 +22,7 @@ import {
 import type { Terminal } from './terminal.ts';
 import { ago, type Column, escapeControls, fields, moment, number, section, table } from './text.ts';
 
-type Letter = Static<typeof schemas.Letter>;
+type Letter = Static<typeof LetterPage>['dead_letters'][number];
 export type LetterDetails = Static<typeof schemas.LetterDetails>;
 
 const LETTERS = { path: '/v0/dead-letters', field: 'dead_letters', none: 'No letter matches.' };
@@ -29,7 +30,11 @@ const COLUMNS: Column<Letter>[] = [
   { title: 'ID', of: ({ message_id: id }) => id },
   { title: 'died', of: ({ died_at: at }) => ago(at), isRight: true },
   { title: 'kind', of: ({ kind }) => kind },
-  { title: 'state', of: ({ state }) => (state === 'dead' ? '' : state), isOptional: true },
+  {
+    title: 'state',
+    of: ({ state, holds_wait: holds }) => (holds ? 'holds a wait' : state === 'dead' ? '' : state),
+    isOptional: true,
+  },
   { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
   { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
   { title: 'error', of: ({ error_message: error }) => error, isText: true },

@@ -6,13 +6,14 @@ import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/de
 import type { JobContent } from '../../apis/web/messages/job.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
+import type { OpenWait } from '../../apis/web/messages/wait.ts';
 import type { RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { QueuePosition } from '../../apis/web/scheduler/queue-position.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, printList, readId, readList } from './lists.ts';
 import type { Terminal } from './terminal.ts';
-import { ago, type Column, fields, moment, section, table } from './text.ts';
+import { ago, type Column, fields, moment, number, section, table } from './text.ts';
 
 export interface FindOptions extends ListOptions {
   kind?: string;
@@ -44,6 +45,7 @@ export async function findMessages(
       { title: 'changed', of: ({ changed_at: at }) => ago(at), isRight: true },
       { title: 'kind', of: (message) => message.kind },
       { title: 'state', of: stateOf },
+      { title: 'progress', of: ({ job }: Partial<FoundMessage>) => percentOf(job?.progress), isOptional: true },
       { title: 'matched', of: ({ matched }) => matched, isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
       { title: 'error', of: ({ job }: Partial<FoundMessage>) => job?.error, isText: true, isOptional: true },
@@ -78,7 +80,7 @@ export async function showMessage({ web, print, note, command, width }: Terminal
     note('The data and the result require the login of a viewer. Set INGESTION_TOKEN.');
     return reduced;
   });
-  const { state, job, settled_at: settled, next_attempt_at: due } = message;
+  const { state, job, wait, settled_at: settled, next_attempt_at: due } = message;
   print(message, () => [
     ...fields(
       [
@@ -89,9 +91,10 @@ export async function showMessage({ web, print, note, command, width }: Terminal
         ['state', stateOf(message)],
         ['started', job?.started_at && `${moment(job.started_at)} (${ago(job.started_at)})`],
         ['progress', percentOf(job?.progress)],
+        ['wait', wait && describeWait(wait)],
         ['line', queuePositionOf(message.line)],
         ['changed', settled && `${moment(settled)} (${ago(settled)})`],
-        ['due', due && moment(due)],
+        [wait?.total ? 'deadline' : 'due', due && moment(due)],
         ['reason', message.reason],
         ['error', message.error?.message],
       ],
@@ -102,7 +105,9 @@ export async function showMessage({ web, print, note, command, width }: Terminal
     ...contentLines('result', message.result),
     ...stackLines(message.stack),
     ...attemptLines(message.timeline, width),
+    ...(wait ? linkedLines('WAITS FOR', wait.messages, wait.total > wait.messages.length, width) : []),
     ...relativeLines(message, width),
+    ...(wait ? [`To end the wait: ${command(`messages run ${message.message_id}`)}`] : []),
     ...(state === 'dead' || state === 'discarded'
       ? ['To see its body and its history:', `  ${command(`dead-letters show ${message.message_id}`)}`]
       : []),
@@ -176,10 +181,31 @@ const RELATIVE_COLUMNS: Column<Relative>[] = [
   { title: 'state', of: ({ job_state, state }) => job_state ?? state },
 ];
 
+function describeWait({ step, deadline, total, ended, blocking }: OpenWait): string {
+  if (total === 0) return `step ${step} sleeps until ${moment(deadline)}`;
+  const held = blocking > 0 ? `, held by ${counted(blocking, 'dead letter')}` : '';
+  return `step ${step}, ${number(ended)} of ${number(total)} ended${held}`;
+}
+
+type Linked = Partial<OpenWait['messages'][number]>;
+const LINKED_COLUMNS: Column<Linked>[] = [
+  { title: 'ID', of: ({ message_id: id }) => id },
+  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'state', of: ({ state }) => (state === 'unknown' ? 'has not arrived' : state) },
+  { title: 'key', of: ({ key }) => key, isText: true, isOptional: true },
+  { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+];
+const linkedLines = (heading: string, rows: Linked[], hasMore: boolean, width: number) =>
+  section(hasMore ? `${heading} (first ${rows.length})` : heading, table(LINKED_COLUMNS, rows, width));
+
 export const relativeLines = (
-  { parent, follow_ups: sent = [], more_follow_ups: more }: Relatives,
+  { parent, follow_ups: sent = [], more_follow_ups: more, waiters = [], ...rest }: Relatives & { state: string },
   width: number,
 ): string[] => [
+  ...linkedLines('AWAITED BY', waiters, rest.more_waiters === true, width),
+  ...(rest.state === 'dead' && waiters.some((one) => one.is_held)
+    ? ['This dead letter holds a wait until its deadline. Redrive or discard it, or end the wait.', '']
+    : []),
   ...section('SENT BY', table(RELATIVE_COLUMNS, parent ? [parent] : [], width)),
   ...section(more ? 'LAST FOLLOW-UPS' : 'FOLLOW-UPS', table(RELATIVE_COLUMNS, sent, width)),
 ];

@@ -16,7 +16,7 @@ import { DAY_COLUMNS, readDays } from './history.ts';
 const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
 
 /** A web process of release 1.4.0 lacks these fields. */
-type Newer = 'waiting' | 'waiting_is_exact' | 'running' | 'retrying';
+type Newer = 'waiting' | 'waiting_is_exact' | 'running' | 'retrying' | 'in_waits';
 type ShownKind = Omit<KindOverview, Newer> & Partial<Pick<KindOverview, Newer>>;
 
 const waitingOf = ({ backlog, waiting = backlog, waiting_is_exact: isExact = true }: ShownKind): string =>
@@ -26,6 +26,7 @@ const kindColumns = (now: number): Column<ShownKind>[] => [
   { title: 'kind', of: ({ kind }) => kind },
   { title: 'rate/s', of: ({ rate }) => rate && Number(rate.toFixed(rate < 10 ? 1 : 0)), isRight: true },
   { title: 'waiting', of: waitingOf, isRight: true },
+  { title: 'in waits', of: ({ in_waits: count }) => count, isOptional: true },
   { title: 'oldest', of: ({ oldest_waiting_at: at }) => at && duration((now - Date.parse(at)) / 1_000), isRight: true },
   { title: 'running', of: ({ running }) => running, isOptional: true },
   { title: 'retrying', of: ({ retries, retrying = retries }) => retrying },

@@ -4,6 +4,7 @@ import type { MessageState } from '../../messages/message.ts';
 import { type Compared, digestsOf, forKeys, type Key, lookupOf } from '../capture/compare.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { TOTALS_NOW } from '../../db/destination/totals.ts';
+import { IN_WAITS } from '../../db/destination/waits/counts.ts';
 
 /** The message for a source row. `version` is null if the message was stored before release 1.2.0. */
 export interface RowMessage {
@@ -94,18 +95,20 @@ export async function listCountedMessages(
   return { messages: page?.messages ?? [], last: page?.last ?? undefined };
 }
 
-/** Counts waiting messages for these kinds, excluding scheduled messages. If `dueFor` is set, only counts messages overdue by more than that many milliseconds. */
+/** Counts waiting messages for these kinds, excluding scheduled ones and those in waits. If `dueFor` is set, only counts messages overdue by more than that many milliseconds. */
 export async function countWaiting(
   pool: Pool,
   source: string,
   kinds: readonly string[],
   dueFor?: number,
 ): Promise<number> {
+  const inWaits = `select count(*)::int from (${IN_WAITS}) w where source = $1 and kind = any ($2)`;
   const all = `
-    select coalesce(sum(messages), 0)::int as n from ${TOTALS_NOW} t
+    select greatest(0, sum(messages) - (${inWaits}))::int as n from ${TOTALS_NOW} t
      where state = 'waiting' and reason is null and source = $1 and kind = any ($2)`;
   const due = `
-    select count(*)::int as n from ingestion.messages where due_at < now() - $3 * interval '1 ms' and source = $1 and kind = any ($2)`;
+    select count(*)::int - (${inWaits} and due_at < now() - $3 * interval '1 ms') as n
+      from ingestion.messages where due_at < now() - $3 * interval '1 ms' and source = $1 and kind = any ($2)`;
   const [row] = await (dueFor === undefined
     ? rowsOf<{ n: number }>(pool, all, [source, kinds])
     : rowsOf<{ n: number }>(pool, due, [source, kinds, dueFor]));

@@ -13,7 +13,7 @@ export interface MadeUpOverview extends Omit<Overview, 'as_of'> {
 export const fakeKind = (kind: string, of: Partial<KindOverview> = {}): KindOverview => ({
   ...{ kind, configured: true, verdict: 'ok', problems: [], tables: [], lane: null, top_cause: null },
   ...{ rate: 0, last_minute: { succeeded: 0, retrying: 0, dead: 0 }, last_active_at: null, oldest_waiting_at: null },
-  ...{ backlog: 0, retries: 0, scheduled: 0, blocked: 0, stored: 0, dead: 0, discarded: 0 },
+  ...{ backlog: 0, retries: 0, scheduled: 0, blocked: 0, in_waits: 0, stored: 0, dead: 0, discarded: 0 },
   ...{ waiting: 0, waiting_in_broker: 0, waiting_is_exact: true, running: 0, retrying: 0, replaced: 0 },
   ...of,
 });

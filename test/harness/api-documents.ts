@@ -55,7 +55,7 @@ export async function webApp(kinds: Kinds, services: Partial<Parameters<typeof c
     notReady: () => undefined,
     maxClients: 1,
     queues: unused,
-    readSchedulerCounts: () => Promise.resolve({ backlogs: [], scheduled: [], blocked: [] }),
+    readSchedulerCounts: () => Promise.resolve({ backlogs: [], scheduled: [], blocked: [], inWaits: [] }),
     monitor: {
       read: () => Promise.resolve({ reports: [], standstills: [] }),
       probeWrites: () => Promise.resolve(undefined),

@@ -96,6 +96,12 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { kind: { blocked: 9 }, scheduler: scheduler({ blockedGroups: 2, blocked: 9 }) },
     { scheduler: undefined },
   ],
+  waits_blocked: [
+    'problem',
+    'waits_blocked:people',
+    { blockedWaits: [{ kind: 'people', waiters: 2, example: 'a1' }] },
+    { blockedWaits: undefined },
+  ],
   failing: [
     'warning',
     'failing:people',
@@ -163,6 +169,12 @@ describe.each(Object.entries(CASES))('%s', (code, [verdict, key, state, unsure])
       expect(eventsOf(state, {})).toMatchObject(code === 'schema_added' ? [open] : [open, over]);
       expect(JSON.stringify(eventsOf(state, {}))).not.toMatch(new RegExp(`${DETAIL}|undefined`));
     });
+});
+
+test('the notification of a blocked wait links to a waiter', () => {
+  expect(notifiedOf({}, CASES.waits_blocked[2])).toMatchObject([
+    { url: 'https://desk.example/desk#message=a1', items: [{ command: 'npx order-ingestion messages show a1' }] },
+  ]);
 });
 
 test('a held group does not silence late messages, which may belong to other groups', () => {

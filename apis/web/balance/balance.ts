@@ -173,7 +173,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     const receiver = receivers.get(source);
     const own = receiver ?? counted.get(source) ?? nothingOf(source);
     const { stored, dead, discarded } = own;
-    const { scheduled, blocked } = restingOf(own, reads.lines);
+    const { scheduled, blocked, inWaits } = restingOf(own, reads.lines);
     const state = states.get(source);
     const { tables, ...counts } = state ?? { running: null, rows: null, unpublished: null, tables: undefined };
     const verified = reads.sources.has(source) ? verifiedOf(source, tables, reads.verifications) : [];
@@ -199,6 +199,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       ...(filtered > 0 && { filtered }),
       ...(replaced > 0 && { replaced }),
       ...(scheduled > 0 && { scheduled }),
+      ...(inWaits > 0 && { in_waits: inWaits }),
       ...(blocked > 0 && { blocked }),
       // Unknown if a table is stopped, because its rows may be missing from the count.
       in_flight: state === undefined || state.stopped ? null : state.rows - state.unpublished - accounted,

@@ -109,7 +109,13 @@ export const Balance = named('Balance', {
       ),
       scheduled: Type.Optional(
         Type.Integer({
-          description: 'Messages that were sent for later and are not due yet. Missing if there are none.',
+          description:
+            'Messages that were sent for later and are not due yet, plus `in_waits`. Missing if there are none.',
+        }),
+      ),
+      in_waits: Type.Optional(
+        Type.Integer({
+          description: 'Messages whose step waits or sleeps, and those behind them. Missing if there are none.',
         }),
       ),
       blocked: Type.Optional(

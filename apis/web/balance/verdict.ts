@@ -29,10 +29,12 @@ export function judgeSource(source: Source): NonNullable<Source['verdict']> {
 }
 
 export function judgeBalance({ balanced, quiet, sources, queues }: Balance): NonNullable<Balance['verdict']> {
+  const inWaits = sources.reduce((sum, source) => sum + (source.in_waits ?? 0), 0);
+  const ofWaits = inWaits > 0 ? `\nScheduled includes ${counted(inWaits, 'message')} in or behind a waiting step.` : '';
   if (balanced === true) {
     const blocked = sources.reduce((sum, source) => sum + (source.blocked ?? 0), 0);
     const note = `\n${blocked} messages wait behind dead letters. Redrive or discard those at the desk, which lists the blocked groups.`;
-    return { state: 'ok', text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}` };
+    return { state: 'ok', text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}${ofWaits}` };
   }
   const repair = 'order-ingestion verify lists the rows, and --repair corrects them.';
   const faults = sources.flatMap((one) =>
@@ -56,7 +58,7 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
     const text =
       'Balanced as far as the destination knows: nothing is in flight, and every message that has arrived is accounted for.\n' +
       'Publishers do not count what they send, so there is nothing to compare with. If a source has an API, add it to SOURCE_API_URLS.';
-    return { state: 'ok', text };
+    return { state: 'ok', text: text + ofWaits };
   }
   if (quiet) {
     const names = sources.flatMap((one) => (judgeSource(one) === 'away' ? one.source : [])).join(' and ');

@@ -8,6 +8,7 @@ import {
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { findHolding } from '../../../db/destination/waits/links.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -83,7 +84,11 @@ export const LetterQuery = strict('LetterQuery', {
   after: After,
   limit: Limit,
 });
-export const LetterPage = named('LetterPage', { dead_letters: Type.Array(Letter), next: Next });
+const ListedLetter = named('Letter', {
+  ...Letter.properties,
+  holds_wait: Type.Optional(Type.Boolean({ description: 'True if a message waits for it. Otherwise missing.' })),
+});
+export const LetterPage = named('LetterPage', { dead_letters: Type.Array(ListedLetter), next: Next });
 const lettersSchema = {
   tags,
   summary: 'List dead letters, sorted by the time of dead-lettering',
@@ -98,6 +103,16 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   const { kinds, pool, queues, guard } = services;
   const onRequest = guard.reading;
   const readerOf = async (request: FastifyRequest) => ({ pool, kinds, readsData: await guard.isViewer(request) });
+
+  async function shownLetters(rows: DeadLetterRow[]): Promise<Static<typeof ListedLetter>[]> {
+    const ids = rows.map(({ messageId }) => messageId);
+    const holding = await onDestination(() => findHolding(pool, ids));
+    return rows.map((row) => ({
+      ...shown(row),
+      ...titled(row.title),
+      ...(holding.has(row.messageId) && { holds_wait: true }),
+    }));
+  }
 
   app.get('/v0/dead-letters/summary', { onRequest, schema: summarySchema }, async ({ query }) => {
     const [counts, queue] = await Promise.all([
@@ -138,18 +153,16 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     if (filter === undefined) return { dead_letters: [], next: null };
     if (message_id !== undefined) {
       const letter = await onDestination(() => findDeadLetter(pool, message_id, filter));
-      return { dead_letters: letter === undefined ? [] : [shownLetter(letter)], next: null };
+      return { dead_letters: letter === undefined ? [] : await shownLetters([letter]), next: null };
     }
     const letters = await onDestination(() => readDeadLetters(pool, filter, range));
     const { page, next } = pageOf(letters, limit, (last) => writeCursor(last.died, last.messageId));
-    return { dead_letters: page.map(shownLetter), next };
+    return { dead_letters: await shownLetters(page), next };
   });
 
   registerExport(app, services);
   registerLetter(app, services);
 }
-
-const shownLetter = (row: DeadLetterRow): Static<typeof Letter> => ({ ...shown(row), ...titled(row.title) });
 
 const shownGroup = ({ parts, ...group }: KnownGroup, kinds: Kinds): Static<typeof LetterGroup> => ({
   ...shown(group),

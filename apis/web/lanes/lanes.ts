@@ -29,7 +29,9 @@ const Line = Type.Object(
     total: Limits('The limits for all consumers together.'),
     per_group: Limits('The limits for each group.'),
     running: Type.Integer({ description: 'Messages that a consumer has leased.' }),
-    backlog: Type.Integer({ description: 'Messages that wait for their turn, except blocked ones.' }),
+    backlog: Type.Integer({
+      description: 'Messages that wait for their turn, except blocked ones and those in waits.',
+    }),
     ready_since: nullable(Time('When the oldest message that could start became due'), 'Null if none could start.'),
     scheduled: Type.Integer({ description: 'Messages that were sent for later and are not due yet.' }),
     blocked: Type.Integer({ description: 'Messages that wait behind a dead letter.' }),

@@ -31,6 +31,7 @@ import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-positi
 import { createContentReader, ReceivedField, sizedOf } from './content.ts';
 import { actionsOf, JobDetails, jobOf, readJobContents } from './job.ts';
 import { readRelatives, Relatives } from './relatives.ts';
+import { OpenWait, readShownWait } from './wait.ts';
 
 export const TimelineAttempt = named('TimelineAttempt', {
   cycle: Type.Integer(),
@@ -92,7 +93,7 @@ export const MessageDetails = named('MessageDetails', {
   timeline: Type.Array(TimelineAttempt, { description: 'Sorted by cycle and attempt.' }),
   ...Relatives.properties,
 });
-export type MessageDetails = Static<typeof MessageDetails> & Static<typeof JobDetails>;
+export type MessageDetails = Static<typeof MessageDetails> & Static<typeof JobDetails> & { wait?: OpenWait };
 
 export const detailsSchema = <Details extends TSchema>(details: Details) => ({
   tags: ['messages'],
@@ -171,6 +172,7 @@ export function registerMessageDetails(
       named('MessageDetails', {
         ...MessageDetails.properties,
         ...JobDetails.properties,
+        wait: Type.Optional(OpenWait),
         received: ReceivedField,
         ...added,
       }),
@@ -192,6 +194,7 @@ export function registerMessageDetails(
       ...details,
       ...(found && { job: jobOf(found) }),
       actions: actionsOf(kinds, message, found),
+      ...(await readShownWait(services, message, () => guard.isViewer(request))),
       ...(received && message && { received: (await readContent(sizedOf(message))).received }),
       ...(content && (await readJobContents(pool, kinds, message))),
     }));

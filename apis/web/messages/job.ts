@@ -20,8 +20,11 @@ export const PublicState = Type.Enum([...JOB_STATES], { description: 'The state 
 export const Job = named('Job', {
   state: PublicState,
   attempt: Type.Integer({ description: 'The running attempt, or else the last finished one.' }),
-  progress: nullable(Type.Number(), 'From 0 to 1. Only set while a job with a timeout runs and reports it.'),
-  due_at: nullable(Time('When its next attempt is due'), 'Null once it has ended.'),
+  progress: nullable(
+    Type.Number(),
+    'From 0 to 1. What a running job reports, or the share of awaited messages that have ended.',
+  ),
+  due_at: nullable(Time('When its next attempt is due, or the deadline of its wait'), 'Null once it has ended.'),
   started_at: nullable(Time('When its handler started'), 'Null unless it is running.'),
   ended_at: nullable(Time('When it ended'), 'Null until then.'),
   error: nullable(Type.String(), 'The last error, unless it has succeeded.'),

@@ -6,6 +6,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import { named, nullable, Time } from '../schemas.ts';
 import { PublicState } from './job.ts';
+import { readShownWaiters, Waiters } from './wait.ts';
 
 const MAX_LISTED = 100;
 
@@ -30,6 +31,7 @@ export const Relatives = Type.Object({
     }),
   ),
   more_follow_ups: Type.Optional(Type.Boolean({ description: 'True if it has sent more messages than those.' })),
+  ...Waiters.properties,
 });
 export type Relatives = Static<typeof Relatives>;
 
@@ -49,6 +51,7 @@ export async function readRelatives(
     ...(parent && { parent: shown(parent) }),
     ...(followUps.length > 0 && { follow_ups: followUps.slice(-MAX_LISTED).map(shown) }),
     ...(followUps.length > MAX_LISTED && { more_follow_ups: true }),
+    ...(await readShownWaiters(pool, messageId)),
   };
 }
 

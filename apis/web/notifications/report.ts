@@ -46,18 +46,18 @@ export const shorten = (text: string, longest = LONGEST): string =>
 
 export function reportOf(notification: Notification, details: Details, context: ReportContext): Report {
   const { type, status, troubles, more } = notification;
-  const { section } = RULES[type];
-  const linkTo = (query: string) =>
+  const linkTo = (query: string, section = RULES[type].section) =>
     context.deskUrl === undefined ? null : `${context.deskUrl}/${section ? `desk${query}#${section}` : ''}`;
   const items = troubles.map((problem): Item => {
     const { example, detail } = details.get(problem.key) ?? {};
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const shown = example && causeKey !== null ? exampleOf(causeKey, example) : { cause: null, example: null };
     const isOpen = status === 'open';
+    const opened = 'message_id' in problem ? `message=${problem.message_id}` : undefined;
     return {
       summary: summaryOf(problem, isOpen, context),
       facts: isOpen ? factsOf(problem, shown, detail, context) : [],
-      url: linkTo(causeKey === null ? '' : `?cause_key=${causeKey}`),
+      url: linkTo(causeKey === null ? '' : `?cause_key=${causeKey}`, opened),
       command: isOpen ? `npx order-ingestion ${commandOf(problem)}` : null,
       fields: isOpen
         ? { ...problem, ...(causeKey === null ? { detail: detail === undefined ? null : shorten(detail) } : shown) }
@@ -148,5 +148,6 @@ function factsOf(
 
 function commandOf(problem: StoredProblem): string {
   if (problem.type === 'dead_letters') return `dead-letters list --cause ${problem.cause_key ?? ''}`;
+  if (problem.message_id) return `messages show ${problem.message_id}`;
   return problem.type === 'differences' ? 'verify' : 'status';
 }

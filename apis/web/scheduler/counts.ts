@@ -2,6 +2,7 @@
 import { type Backlog, readBacklogs } from '../../../db/destination/scheduler/backlogs.ts';
 import { type BlockedCount, countBlocked } from '../../../db/destination/scheduler/blocked.ts';
 import { countScheduled, type ScheduledCount } from '../../../db/destination/scheduler/scheduled.ts';
+import { countInWaits, type WaitCount } from '../../../db/destination/waits/counts.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
@@ -13,6 +14,7 @@ export interface SchedulerCounts {
   backlogs: readonly Backlog[];
   scheduled: readonly ScheduledCount[];
   blocked: readonly BlockedCount[];
+  inWaits: readonly WaitCount[];
 }
 
 /** Once this many messages are waiting, counts are cached for `CACHE_FACTOR` times the query duration, capped at `MAX_CACHE_TIME` ms. */
@@ -32,10 +34,11 @@ export function createSchedulerCounter(pool: Pool, countingPool = pool): () => P
       // Assume a huge backlog until the query succeeds, so that after a timeout the next call uses `countingPool`, which allows more time.
       queued = Infinity;
       const backlogs = await readBacklogs(suitable);
-      queued = backlogs.reduce((sum, backlog) => sum + backlog.queued, 0);
+      const inWaits = await countInWaits(suitable);
+      queued = backlogs.reduce((sum, backlog) => sum + backlog.queued, sumOf(inWaits));
       const scheduled = await countScheduled(suitable);
       const blocked = backlogs.some(({ hasBlocked }) => hasBlocked) ? await countBlocked(countingPool) : [];
-      return { backlogs, scheduled, blocked };
+      return { backlogs, scheduled, blocked, inWaits };
     },
     (took) => (queued < MANY ? 0 : Math.min(took * CACHE_FACTOR, MAX_CACHE_TIME)),
   );
@@ -47,6 +50,7 @@ const sumOf = (counts: readonly { messages: number }[]): number =>
 /**
  * Returns how many of a source's waiting messages are scheduled or blocked. The two arguments were read at different times, so the sum is
  * capped at the number of waiting messages. Otherwise, the balance could miss a discrepancy or report a false one.
+ * Messages in waits count as scheduled, so that the equation that clients check needs no new term.
  */
 export function restingOf(
   { source, waiting }: { source: string; waiting: number },
@@ -54,9 +58,10 @@ export function restingOf(
 ) {
   const own = (all: readonly { source: string; messages: number }[] = []) =>
     sumOf(all.filter((one) => one.source === source));
-  const scheduled = Math.min(waiting, own(counts?.scheduled));
+  const inWaits = Math.min(waiting, own(counts?.inWaits));
+  const scheduled = Math.min(waiting, own(counts?.scheduled) + inWaits);
   const blocked = Math.min(waiting - scheduled, own(counts?.blocked.flatMap(({ sources }) => sources)));
-  return { source, scheduled, blocked };
+  return { source, scheduled, blocked, inWaits };
 }
 
 export interface SchedulerCount {
@@ -87,9 +92,10 @@ export function countsByLane(counts: SchedulerCounts, { kinds, lanes }: { kinds:
     } = counts.backlogs.find(({ lane }) => lane === name) ?? {};
     const { groups = 0, since = null, sources = [] } = counts.blocked.find(({ lane }) => lane === name) ?? {};
     const blocked = sumOf(sources);
+    const inWaits = counts.inWaits.reduce((sum, one) => sum + (one.lane === name ? one.queued : 0), 0);
     return {
       running,
-      backlog: Math.max(0, queued - groups - blocked),
+      backlog: Math.max(0, queued - groups - blocked - inWaits),
       readySince,
       scheduled: sumOf(counts.scheduled.filter(({ kind }) => lanes.of(kind) === name)),
       blocked,

@@ -3,6 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/queue-position.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
+import { currentWaitOf } from '../../../messages/waiting.ts';
 import { onDestination } from '../requests.ts';
 import { nullable } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -15,7 +16,7 @@ export const QueuePosition = Type.Object(
     status: Type.Enum([...STATUSES], {
       description:
         'scheduled: it was sent for later. ready: it waits for a consumer, or for the limits of its lane or group. retry: its next ' +
-        'attempt is not due yet. behind: an earlier message of its ordered group or debounce key is not finished. held: a handler has held its group. ' +
+        'attempt is not due yet. waiting: its step waits or sleeps. behind: an earlier message of its ordered group or debounce key is not finished. held: a handler has held its group. ' +
         'blocked: it waits behind a dead letter. blocking: it is that dead letter.',
     }),
     behind: nullable(
@@ -40,5 +41,6 @@ export async function readShownQueuePosition(
 ): Promise<{ line?: QueuePosition }> {
   const position =
     message?.placement && (await onDestination(() => readQueuePosition(services.pool, message.messageId)));
+  if (message && position?.status === 'retry' && currentWaitOf(message)) position.status = 'waiting';
   return position ? { line: { ...position, group: (await keysFor(request, services))(position) } } : {};
 }

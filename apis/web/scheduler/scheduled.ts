@@ -72,9 +72,9 @@ const CHANGES = {
   },
   run: {
     change: runMessageNow,
-    summary: 'Make a waiting message due now',
+    summary: 'Make a waiting message due now, or end the wait of its step',
     description:
-      'It does not overtake the messages of its group, and the limits of its lane still apply. A held group is probed at once.',
+      'It does not overtake the messages of its group, and the limits of its lane still apply. A held group is probed at once. A wait ends as at its deadline.',
   },
 };
 const response = {

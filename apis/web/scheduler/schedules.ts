@@ -60,6 +60,7 @@ export async function showSchedules({ pool, kinds }: Pick<Services, 'pool' | 'ki
       last_at: stored?.lastAt?.toISOString() ?? null,
       last_message_id: stored?.lastId ?? null,
       last_state: stored?.lastState ?? null,
+      ...(stored?.waitsUntil && { waits_until: stored.waitsUntil.toISOString() }),
     });
   }
   return shown;

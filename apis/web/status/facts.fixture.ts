@@ -47,7 +47,7 @@ export function factsWith(changes: Changes = {}): Facts {
   const kind = {
     ...{ kind: 'people', configured: true, rate: 0, last_minute: null, last_active_at: null, top_cause: null, lane },
     ...{ backlog: 0, oldest_waiting_at: null, retries: 0, scheduled: 0, blocked: 0, stored: 0, dead: 0, discarded: 0 },
-    ...{ waiting: 0, waiting_in_broker: 0, waiting_is_exact: true, running: 0, retrying: 0, replaced: 0 },
+    ...{ waiting: 0, waiting_in_broker: 0, waiting_is_exact: true, running: 0, retrying: 0, replaced: 0, in_waits: 0 },
     ...changes.kind,
   };
   const answer = { system: 'crm', state: 'idle', rows: 100, unpublished: 0, tables: [COUNTS], ...changes.answer };
@@ -56,6 +56,7 @@ export function factsWith(changes: Changes = {}): Facts {
   const parts = {
     scheduler: new Map(),
     drift: [],
+    blockedWaits: [],
     balance: balanceWith(),
     reports: [],
     losses: [],

@@ -1,6 +1,7 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
+import { type BlockedWaits, countBlockedWaits } from '../../../db/destination/waits/links.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { filledIn } from '../../../messages/table-names.ts';
@@ -13,7 +14,7 @@ import { readVerifications } from '../../../tables/verify/verifications.ts';
 import { type BalanceServices, createBalanceReader } from '../balance/balance.ts';
 import type { Balance } from '../balance/schema.ts';
 import { readSources } from '../balance/source-apis.ts';
-import { currentName } from '../by-kind.ts';
+import { byKind, currentName, sumOf } from '../by-kind.ts';
 import { receivingSourcesOf } from '../plugin.ts';
 import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
 import { showSchedules } from '../scheduler/schedules.ts';
@@ -30,8 +31,9 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
   lanes: readonly LaneFacts[];
   tables: readonly TableFacts[];
-  /** Keyed by lane. This field, `drift` and `balance` are each undefined if the read failed. */
+  /** Keyed by lane. This field, `blockedWaits`, `drift` and `balance` are each undefined if the read failed. */
   scheduler: ReadonlyMap<string, Pick<SchedulerCount, 'blocked' | 'blockedGroups' | 'heldGroups'>> | undefined;
+  blockedWaits: readonly BlockedWaits[] | undefined;
   drift: readonly Drift[] | undefined;
   balance: Pick<Balance, 'sources'> | undefined;
 }
@@ -59,6 +61,10 @@ export async function createHealth(
     () => withClient(pool, (client) => readDrift(client, kinds)),
     sharedFor(30, 0, 60_000),
   );
+  const readBlockedWaits = async () =>
+    byKind(await countBlockedWaits(services.deskPool), kinds).flatMap(([kind, own]) =>
+      own[0] ? { ...own[0], kind, waiters: sumOf(own, 'waiters') } : [],
+    );
   const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
 
   /** Makes a read best-effort, so that the other facts are still reported if it is slow or fails. */
@@ -70,6 +76,7 @@ export async function createHealth(
   }
   const parts = {
     scheduler: optional('scheduler', async () => countsByLane(await services.readSchedulerCounts(), services)),
+    waits: optional('waits', shareReading(readBlockedWaits, sharedFor(20, 0, 30_000))),
     drift: optional('drift', readDrifts),
     balance: optional('balance', shareReading(readBalance, sharedFor(10, 5_000, 15_000))),
   };
@@ -80,8 +87,9 @@ export async function createHealth(
     // Run this query first, so that a destination outage causes one error rather than one per reader.
     const verifications = await readVerifications<TableResult>(pool);
     const reading = [readKinds(), readAnswers(), parts.scheduler(), parts.drift(), parts.balance()] as const;
-    const [reads, answers, scheduler, drift, balance, monitored] = await Promise.all([
+    const [reads, answers, scheduler, drift, balance, blockedWaits, monitored] = await Promise.all([
       ...reading,
+      parts.waits(),
       services.monitor.read(),
     ]);
 
@@ -100,7 +108,8 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    return { ...monitored, ...ofSources, now: new Date(), losses, kinds: shown, lanes, scheduler, drift, balance };
+    const ofParts = { scheduler, blockedWaits, drift, balance };
+    return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, kinds: shown, lanes };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };
 }

@@ -109,7 +109,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
     const own = sharers.get(lane ?? '')?.length === 1 ? (queued ?? 0) - sumOf(waits, 'announced') : 0;
     const inBroker = Math.max(0, own) + Math.max(0, inFlight - sumOf(runs, 'withoutRow'));
     const retrying = Math.max(0, sumOf(waits, 'failed') - sumOf(runs, 'failed'));
-    const rows = sumOf(waits, 'due') + sumOf(waits, 'retries') + sumOf(waits, 'blocked');
+    const rows = sumOf(waits, 'due') + sumOf(waits, 'retries') + sumOf(waits, 'blocked') + sumOf(waits, 'inWaits');
     return {
       waiting: Math.max(0, rows - retrying - sumOf(runs, 'running') + sumOf(runs, 'withoutRow')) + inBroker,
       waiting_in_broker: inBroker,
@@ -140,6 +140,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
       retries: sumOf(waits, 'retries'),
       scheduled: sumOf(waits, 'scheduled'),
       blocked: sumOf(waits, 'blocked'),
+      in_waits: sumOf(waits, 'inWaits'),
       stored: inState('stored'),
       dead: inState('dead'),
       discarded: inState('discarded'),

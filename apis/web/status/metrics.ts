@@ -4,7 +4,7 @@ import { onScrape } from '../metrics.ts';
 import type { Services } from '../services.ts';
 import { factsOfKinds, type KindReads } from './kinds.ts';
 
-const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'stored', 'dead', 'discarded'] as const;
+const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'in_waits', 'stored', 'dead', 'discarded'] as const;
 /** These overlap with `backlog` and `retries`, so a sum over one gauge would count them twice. */
 const UNFINISHED = ['waiting', 'running', 'retrying'] as const;
 

@@ -75,5 +75,6 @@ function problemOf(found: Finding): Problem {
   const { type: code, severity = rule.severity, count, since, detail } = found;
   const text = rule.text?.(found) ?? `${rule.summary(found)}. ${detail ?? ''}`.trim();
   const name = found.table ?? found.lane ?? found.queue ?? found.source ?? found.process ?? found.operation;
-  return { code, severity, text, name, count, since, detail, section: rule.section } as Problem;
+  const section = found.message_id ? `message=${found.message_id}` : rule.section;
+  return { code, severity, text, name, count, since, detail, section } as Problem;
 }

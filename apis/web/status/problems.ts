@@ -21,6 +21,7 @@ import {
   STANDSTILL,
 } from './rule.ts';
 import { stalled } from './stalled.ts';
+import { waitsBlocked } from './waits-blocked.ts';
 
 /** A message or change counts as late after this many seconds. The alerts use the same threshold. */
 const LATE = 300;
@@ -66,7 +67,8 @@ export const RULES: Record<ProblemType, Rule> = {
   check_failed: rule({
     severity: 'unknown',
     find: (facts) =>
-      facts.scheduler && facts.drift && facts.balance && (facts.standstills || facts.unwritable || isBrokerDown(facts))
+      [facts.scheduler, facts.drift, facts.balance, facts.blockedWaits].every(Boolean) &&
+      (facts.standstills || facts.unwritable || isBrokerDown(facts))
         ? []
         : [{ kinds: [] }],
     summary: () => 'The health check is incomplete. The log of the web process says why',
@@ -351,6 +353,7 @@ export const RULES: Record<ProblemType, Rule> = {
     over: ({ lane }) => `no group in lane ${lane} is blocked`,
     many: ['Dead letters block groups in # lanes', '# lanes no longer have blocked groups'],
   }),
+  waits_blocked: waitsBlocked,
   failing: rule({
     severity: 'warning',
     find: (facts) =>
@@ -375,7 +378,7 @@ export const RULES: Record<ProblemType, Rule> = {
     find: (facts) =>
       eachKind(facts, ({ schedule }) => {
         const since = schedule?.next_at ?? null;
-        return isLate(since, facts) && { since };
+        return !schedule?.waits_until && isLate(since, facts) && { since };
       }),
     summary: () =>
       `The next run is more than ${LATE / 60} minutes overdue. Another run has not ended, or no consumer has this schedule`,
@@ -386,10 +389,7 @@ export const RULES: Record<ProblemType, Rule> = {
   not_configured: rule({
     severity: 'warning',
     find: (facts) =>
-      eachKind(
-        facts,
-        ({ configured, backlog, retries, scheduled }) => !configured && ifAny(backlog + retries + scheduled),
-      ),
+      eachKind(facts, (one) => !one.configured && ifAny(one.backlog + one.retries + one.scheduled + one.in_waits)),
     summary: ({ count }) => `${messagesWait(count)}, but the config lacks this kind`,
     absence: () => 'over',
     over: () => 'messages no longer wait for this kind to be configured',

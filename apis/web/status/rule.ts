@@ -26,6 +26,8 @@ export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   Partial<Pick<Problem, 'count' | 'since' | 'detail' | 'severity'>> & {
     /** The affected kinds. If the list is empty, the problem may affect any kind. */
     kinds: string[];
+    /** An affected message. Links open it instead of the rule's section. */
+    message_id?: string;
   };
 export type Finding = Fields & { type: ProblemType };
 

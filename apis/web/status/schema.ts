@@ -21,6 +21,7 @@ export const Problem = named('Problem', {
     'groups_held',
     'dead_letters',
     'blocked',
+    'waits_blocked',
     'failing',
     'late',
     'schedule_overdue',
@@ -75,6 +76,7 @@ const ScheduleOverview = Type.Object({
   last_at: nullable(Time('The `scheduledAt` of the last run'), 'Null before the first run.'),
   last_message_id: nullable(Type.String(), 'Null before the first run, or if retention has deleted the last one.'),
   last_state: nullable(Type.String(), 'The state of that message. It is waiting until the run has ended.'),
+  waits_until: Type.Optional(Time('The deadline, while a step of the last run waits or sleeps')),
 });
 export type ScheduleOverview = Static<typeof ScheduleOverview>;
 
@@ -89,7 +91,7 @@ export const KindOverview = named('KindOverview', {
   last_minute: nullable(OutcomeCounts, 'The attempts of the last minute. Null if no consumer has ever reported them.'),
   last_active_at: nullable(Time('When its latest attempt ended'), 'Null if no consumer has reported one.'),
   waiting: count(
-    'Messages that have not ended, and are not `scheduled`, `running` or `retrying`. It includes `waiting_in_broker` and `blocked`.',
+    'Messages that have not ended, and are not `scheduled`, `running` or `retrying`. It includes `waiting_in_broker`, `blocked` and `in_waits`.',
   ),
   waiting_in_broker: count('Waiting messages that the destination does not have yet, so they cannot be listed.'),
   waiting_is_exact: Type.Boolean({
@@ -108,6 +110,7 @@ export const KindOverview = named('KindOverview', {
   retries: count('Messages that wait for a later attempt, which is not due yet.'),
   scheduled: count('Messages that were sent for later and are not due yet.'),
   blocked: count('Messages that wait behind a dead letter of their group.'),
+  in_waits: count('Messages whose step waits or sleeps, and those behind them in an ordered group or debounce key.'),
   stored: count('It includes messages that retention has deleted.'),
   dead: Type.Integer(),
   discarded: count('It includes messages that retention has deleted.'),

@@ -20,10 +20,12 @@ const PLACES = {
   overdue: ['lane', `A message is overdue, and the sweeper has not queued it again. ${CHECK_CONSUMERS}`],
   kind: ['kind', 'Messages wait, but no running consumer has this kind. Deploy a config that has it.'],
   operation: ['operation', 'Check the logs of the web processes, or cancel it.'],
+  waits: ['queue', `No consumer checks the waits of steps, so they last until their deadlines. ${CHECK_CONSUMERS}`],
 } as const satisfies Record<Standstill['place'], [keyof Fields, string]>;
 
 /** Whether another problem already says why this work waits. */
 function isExplained({ place, name }: Standstill, { lanes, kinds, standstills = [] }: Facts): boolean {
+  if (place === 'waits') return lanes.every(({ consumers }) => !consumers);
   if (place === 'kind') return kinds.some(({ kind, lane }) => kind === name && !lane?.consumers);
   if (place === 'queue') {
     const unread = lanes.filter((lane) => lane.consumers === 0 && lane.kinds.length > 0);

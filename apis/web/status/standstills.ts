@@ -52,6 +52,7 @@ export function sightingsOf(reads: WorkReads, lanes: Lanes): Sighting[] {
       servedAt === null && listed.has(kind) ? [] : sighting('kind', kind, servedAt),
     ),
     ...reads.lanes.flatMap((lane) => inLane(lane, reads, lanes)),
+    ...(reads.firstWaitChange ? [sighting('waits', 'ingestion.wait_changes', reads.firstWaitChange)] : []),
     ...reads.operations.map(({ id, progress }) => sighting('operation', id, progress)),
   ];
 }

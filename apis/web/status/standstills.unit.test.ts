@@ -8,7 +8,16 @@ function sightingsAfter(acknowledged: number, isRunnable: boolean) {
   const lane = { name: 'mail', kinds: [], mustWait: false, hasLeases: false, isRunnable, firstPending: null };
   const queues = new Map([['lane_mail', { ready: 9 - acknowledged, consumers: 1, unacknowledged: 0, acknowledged }]]);
   return sightingsOf(
-    { lanes: [lane], queues, kinds: [], activity: [], operations: [], hasClaims: false, prefix: '' },
+    {
+      lanes: [lane],
+      queues,
+      kinds: [],
+      activity: [],
+      operations: [],
+      hasClaims: false,
+      firstWaitChange: null,
+      prefix: '',
+    },
     lanes,
   );
 }

@@ -2,7 +2,17 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { BEHIND, blockerOf } from './blocked.ts';
 import { IS_DEFERRED } from './scheduled.ts';
 
-export const STATUSES = ['scheduled', 'ready', 'running', 'retry', 'behind', 'held', 'blocked', 'blocking'] as const;
+export const STATUSES = [
+  'scheduled',
+  'ready',
+  'running',
+  'retry',
+  'waiting',
+  'behind',
+  'held',
+  'blocked',
+  'blocking',
+] as const;
 
 /** Explains why a message is waiting in the scheduler, or what it is blocking. */
 export interface QueuePosition {

@@ -8,6 +8,7 @@ import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts
 import { CONFIRM_INTERVAL } from '../kinds.ts';
 import { countReceived, insertWaiting } from '../messages/accept.ts';
 import { escapeMessage, writeOrEscape } from '../messages/encoding.ts';
+import { IS_IN_WAIT } from '../waits/counts.ts';
 
 /** Times are epoch milliseconds by the destination's clock. See the table `schedules` for their meaning. */
 export interface LockedSchedule {
@@ -97,12 +98,14 @@ export interface ListedSchedule extends Pick<LockedSchedule, 'cron' | 'timeZone'
   lastAt: Date | null;
   lastId: string | null;
   lastState: MessageState | null;
+  waitsUntil: Date | null;
 }
 
 /** The result includes removed schedules. */
 export const readSchedules = (pool: Pool): Promise<ListedSchedule[]> =>
   rowsOf(
     pool,
-    `select names, cron, time_zone as "timeZone", next_at as "nextAt", last_at as "lastAt", message_id as "lastId", state as "lastState"
-       from ingestion.schedules left join ingestion.messages on message_id = last_id order by id`,
+    `select names, cron, time_zone as "timeZone", next_at as "nextAt", last_at as "lastAt", message_id as "lastId", state as "lastState",
+            case when ${IS_IN_WAIT} then due_at end as "waitsUntil"
+       from ingestion.schedules left join ingestion.messages m on message_id = last_id order by id`,
   );

@@ -8,7 +8,7 @@ import { WITHOUT_STANDBY } from './reports.ts';
 
 /** Work that waits in one place. It has moved if `progress` has changed, or if `queued` has fallen. */
 export interface Sighting {
-  place: 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'operation';
+  place: 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'operation' | 'waits';
   name: string;
   progress: string;
   queued: number;
@@ -40,6 +40,8 @@ export interface DueWork {
   }[];
   /** Whether any attempt is running. A first attempt has no row, so its kind is unknown. */
   hasClaims: boolean;
+  /** Identifies the oldest change that consumers have yet to review, while a wait is open. */
+  firstWaitChange: string | null;
   /** The running operations, except for canaries that wait for their messages. */
   operations: { id: string; progress: string }[];
 }
@@ -74,7 +76,8 @@ export async function readDueWork(pool: Pool): Promise<DueWork> {
         select * from (select message_id, kind, cycle, attempt, due_at, lane from ingestion.messages
                         where due_at <= now() order by due_at limit ${MAX_DUE}) m
          where lane is null and message_id not in (table claimed))
-      select ${listOf(LANES)} as lanes, ${listOf(KINDS)} as kinds, ${listOf(OPERATIONS)} as operations, exists (table claimed) as "hasClaims"`,
+      select ${listOf(LANES)} as lanes, ${listOf(KINDS)} as kinds, ${listOf(OPERATIONS)} as operations, exists (table claimed) as "hasClaims",
+             (select min(n)::text from ingestion.wait_changes where exists (select from ingestion.open_waits)) as "firstWaitChange"`,
   });
   return row as DueWork;
 }

@@ -8,7 +8,7 @@ import { changeFilter, commandFilter, queryOf } from './filter.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { FilterForm } from './filter.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').Letter>} Letter */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterPage>['dead_letters'][number]} Letter */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterPage>} LetterPage */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroup>} LetterGroup */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroupPage>} LetterGroupPage */
@@ -103,6 +103,7 @@ export function createLetters(page, filter, sum) {
           <span class="row-line line note">
             <span class="row-label toned firm">${known(`reason.${reason}`, reason)}</span>
             ${foreignText(`${letter.kind} · ${page.text.source(letter.source)}`, 'row-source')}
+            ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
             <span>${cycle > 0 ? text('messages.cycle', { cycle }) : ''}</span>
           </span>
         </button>

@@ -182,7 +182,8 @@ function row(page, message, isCurrent) {
   const { symbol, tone } = STATE_LOOKS[job.state];
   const at = job.started_at ?? job.due_at ?? message.changed_at;
   const left = Date.parse(at) - page.clock.now();
-  let when = job.due_at ? text('jobs.due', { when: formats.fromNow(left) }) : formats.fromNow(Math.min(-1, left));
+  const label = job.progress !== null && left > 0 ? 'jobs.deadline' : 'jobs.due';
+  let when = job.due_at ? text(label, { when: formats.fromNow(left) }) : formats.fromNow(Math.min(-1, left));
   if (job.started_at) when = text('message.running-for', { duration: formats.duration(Math.max(1000, -left)) });
   if (!isCurrent && job.state !== 'stored') when = text('jobs.moved');
   const facts = [

@@ -97,6 +97,7 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
   const link = (state, content) => (kind ? html`<a href=${kindLink({ name, state })}>${content}</a>` : content);
   const facts = kind && [
     link('stored', count('overview.stored', kind.stored)),
+    kind.in_waits > 0 && link('waiting', count('overview.in-waits', kind.in_waits)),
     kind.scheduled > 0 && link('scheduled', count('overview.scheduled', kind.scheduled)),
     kind.last_active_at &&
       !kind.rate &&

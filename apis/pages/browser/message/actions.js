@@ -75,26 +75,36 @@ export function actions(page, message) {
   const isJob = message.job?.state === 'running';
   const send = (/** @type {'cancel' | 'run'} */ change) =>
     sendChange(page, `/v0/messages/${id}/${change}`, text(`scheduled.done.${change}`));
-  const cancel = () =>
+  /** @param {'cancel' | 'run'} change @param {string} lead */
+  const confirming = (change, lead) => () =>
     openForm(page, {
-      title: text('scheduled.cancel.title'),
+      title: text(change === 'run' ? 'wait.end.title' : 'scheduled.cancel.title'),
       className: 'is-narrow',
       first: '.dialog-foot button',
       cancel: page.text.text('operation.cancel.keep'),
       view: () =>
         html`<p class="firm clamp">${foreignText(nameOf(message))}</p>
-          <p>${text(isJob ? 'running.cancel.lead' : 'scheduled.cancel.lead')}</p>`,
+          <p>${lead}</p>`,
       submit: () =>
         html`<button type="submit" class="button is-danger">
-          ${icon('close')}${text('scheduled.cancel.submit')}
+          ${icon(change === 'run' ? 'play' : 'close')}${text(change === 'run' ? 'wait.end.submit' : 'scheduled.cancel.submit')}
         </button>`,
-      send: () => send('cancel'),
+      send: () => send(change),
     });
+  const cancel = confirming(
+    'cancel',
+
+    text(isJob ? 'running.cancel.lead' : message.wait?.total ? 'wait.cancel.lead' : 'scheduled.cancel.lead'),
+  );
+  const endWait = confirming('run', text('wait.end.lead'));
   const command = { selection: { message_ids: [id] }, scope: page.text.text('scope.this') };
   const isDead = allowed.includes('redrive');
   const canSendAgain = letter?.state === 'stored' && letter.sends_back && letter.body;
   const buttons = [
-    allowed.includes('run') && directButton(page, text('scheduled.run'), '', () => send('run')),
+    message.wait &&
+      allowed.includes('run') &&
+      operatorButton(page, 'run', endWait, { className: 'is-small', label: text('wait.end.submit') }),
+    !message.wait && allowed.includes('run') && directButton(page, text('scheduled.run'), '', () => send('run')),
     allowed.includes('cancel') &&
       operatorButton(page, 'cancel', cancel, { className: 'is-small', label: text('scheduled.cancel.submit') }),
     isDead && commandButtons(page, 'dead', command, { hasPrimary: true }),

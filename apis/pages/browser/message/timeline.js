@@ -37,7 +37,8 @@ export function timeline({ text: texts, formats, clock }, message) {
 
   /** @param {TimelineAttempt} attempt */
   function entry({ cycle, attempt, record, at, error, ...more }) {
-    const outcome = shownOutcome({ ...more, outcome: more.outcome ?? 'unknown' });
+    const isWaiting = message.wait && cycle === position?.cycle && attempt === position.attempt;
+    const outcome = isWaiting ? 'waiting' : shownOutcome({ ...more, outcome: more.outcome ?? 'unknown' });
     const title = more.step === undefined ? text('message.attempt', { attempt, of }) : stepOf(texts, more);
     const facts = [
       more.duration_ms !== null && text('message.took', { duration: formats.duration(more.duration_ms) }),
@@ -55,7 +56,7 @@ export function timeline({ text: texts, formats, clock }, message) {
       <p class="headline">
         <strong>${foreignText(cycle > 0 ? `${title}, ${text('messages.cycle', { cycle })}` : title)}</strong>
         <span class="small toned firm"
-          >${outcome === 'ended' ? endedBecause(texts, more.result) : text(`outcome.${outcome}`)}</span
+          >${outcome === 'ended' ? endedBecause(texts, more.result) : text(outcome === 'waiting' ? 'message.state.waiting' : `outcome.${outcome}`)}</span
         >
         ${at && html`<time class="note" datetime=${at} title=${formats.dateTime(at)}>${formats.preciseTime(at)}</time>`}
       </p>
@@ -80,6 +81,7 @@ export function timeline({ text: texts, formats, clock }, message) {
         </p>
       </li>`;
     }
+    if (message.wait) return nothing;
     // A message queued behind another has no known start time.
     if (message.line?.behind || message.state !== 'waiting' || !due || !position || !of) return nothing;
     const last = message.timeline.at(-1);

@@ -8,6 +8,7 @@ import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
+import { waitLinks, waitNote } from './wait.js';
 
 /** @import { Desk, Details } from '../desk/components.js' */
 
@@ -23,7 +24,8 @@ export function messageView(page, message) {
     message.timeline.length > 0 || (state === 'waiting' && !message.line?.behind) || message.job?.started_at;
   return html`
     ${stateOf(page, message)} ${messageTitle(page.text, message.title ?? (isLetter ? null : message.kind))}
-    ${errorOf(page, message)} ${positionOf(page, message)} ${actions(page, message)} ${dataAndResult(page, message)}
+    ${errorOf(page, message)} ${waitNote(page, message)} ${positionOf(page, message)} ${actions(page, message)}
+    ${waitLinks(page, message)} ${dataAndResult(page, message)}
     <h3>${text('message.timeline')}</h3>
     ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))}
     ${hasAttempts ? timeline(page, message) : html`<p class="quiet">${text('letter.no-attempt')}</p>`}
@@ -63,7 +65,7 @@ function errorOf({ text: { text, known } }, { state, error, stack = '' }) {
 /** @param {Desk} page @param {Details} message */
 function positionOf(page, message) {
   const { message_id: id, line } = message;
-  if (!line) return nothing;
+  if (!line || (message.wait && line.group === '')) return nothing;
   const release = line.status === 'held' ? releaseButton(page, id, line.group) : nothing;
   return queuePositionNote(
     page,

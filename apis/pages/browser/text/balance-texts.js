@@ -5,7 +5,7 @@ export const balanceTexts = {
   'balance.rows.unknown': ['row count unavailable', 'número de linhas indisponível'],
   'balance.unpublished': ['Unpublished', 'Não publicadas'],
   'balance.in_flight': ['In flight', 'Em trânsito'],
-  'balance.scheduled': ['Scheduled', 'Agendadas'],
+  'balance.scheduled': ['Scheduled or in a wait', 'Agendadas ou em espera'],
   'balance.blocked': ['Blocked', 'Bloqueadas'],
   'balance.stored': ['Stored', 'Gravadas'],
   'balance.dead': ['Dead', 'Mortas'],

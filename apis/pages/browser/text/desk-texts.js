@@ -123,6 +123,7 @@ export const deskTexts = {
   'groups.good': ['No dead letters.', 'Nenhuma mensagem morta.'],
 
   'letters.title': ['Dead letters', 'Mensagens mortas'],
+  'letters.holds-wait': ['Holds a wait', 'Bloqueia uma espera'],
   'letters.choose': ['Select {title}', 'Selecionar {title}'],
   'letters.choose-page': ['Select all listed', 'Selecionar todas as listadas'],
   'letters.none-chosen': ['None selected.', 'Nenhuma selecionada.'],

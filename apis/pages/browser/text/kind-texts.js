@@ -19,6 +19,7 @@ export const kindTexts = {
   ],
   'jobs.moved': ['has left this page', 'saiu desta página'],
   'jobs.due': ['due {when}', 'prevista {when}'],
+  'jobs.deadline': ['deadline {when}', 'prazo {when}'],
   'jobs.attempt': ['attempt {attempt}', 'tentativa {attempt}'],
   'jobs.first': ['First page', 'Primeira página'],
   'jobs.next': ['Next page', 'Próxima página'],

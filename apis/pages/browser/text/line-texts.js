@@ -19,6 +19,7 @@ export const schedulerTexts = {
   'line.status.ready': ['Waiting for its turn.', 'Aguardando a sua vez.'],
   'line.status.running': ['A consumer is processing it.', 'Um consumidor está processando a mensagem.'],
   'line.status.retry': ['Its next attempt is due on {time}.', 'A próxima tentativa será em {time}.'],
+  'line.status.waiting': ['It continues when its wait ends.', 'Ela continua quando a espera terminar.'],
   'line.status.behind': [
     'Waiting for an earlier message of its group or key.',
     'Aguardando uma mensagem anterior do seu grupo ou da sua chave.',
@@ -68,6 +69,33 @@ export const schedulerTexts = {
   'held.released': ['The group was released.', 'O grupo foi liberado.'],
   'held.why': ['Reason', 'Motivo'],
   'held.until': ['Next try: {time}.', 'Próxima tentativa: {time}.'],
+
+  'wait.for': ['Step {step} waits for {n} {message|messages}.', 'A etapa {step} aguarda {n} {mensagem|mensagens}.'],
+  'wait.sleeps': ['Step {step} sleeps until {time}.', 'A etapa {step} está em pausa até {time}.'],
+  'wait.ended': ['{ended} of {n} ended · Deadline: {time}', 'Encerradas: {ended} de {n} · Prazo: {time}'],
+  'wait.blocked': [
+    '{n} dead {letter holds|letters hold} this wait. Redrive or discard {it|them}.',
+    '{n} {mensagem morta bloqueia|mensagens mortas bloqueiam} esta espera. Reenvie ou descarte.',
+  ],
+  'wait.holding': [
+    'This dead letter holds a wait until its deadline. Redrive or discard it, or end the wait.',
+    'Esta mensagem morta bloqueia uma espera até o prazo. Reenvie-a, descarte-a ou encerre a espera.',
+  ],
+  'wait.awaited': ['Waits for', 'Aguarda'],
+  'wait.waiters': ['Awaited by', 'Aguardada por'],
+  'wait.first': ['(first {n})', '(primeiras {n})'],
+  'wait.not-arrived': ['Has not arrived', 'Ainda não chegou'],
+  'wait.key': ['key {key}', 'chave {key}'],
+  'wait.end.title': ['End this wait?', 'Encerrar esta espera?'],
+  'wait.end.lead': [
+    'It continues now, as if its deadline had passed.',
+    'Ela continua agora, como se o prazo tivesse vencido.',
+  ],
+  'wait.end.submit': ['End the wait', 'Encerrar a espera'],
+  'wait.cancel.lead': [
+    'It will not continue, and cannot be restored. The messages that it waits for are not canceled.',
+    'Ela não continuará e não poderá ser restaurada. As mensagens que ela aguarda não são canceladas.',
+  ],
 
   'running.title': ['Running jobs', 'Tarefas em execução'],
   'running.show': ['Show what is running', 'Mostrar o que está em execução'],

@@ -28,6 +28,7 @@ export const overviewTexts = {
   'overview.verdict.warning': ['Warning', 'Aviso'],
   'overview.verdict.problem': ['Problem', 'Problema'],
   'overview.stored': ['{n} stored', '{n} {gravada|gravadas}'],
+  'overview.in-waits': ['{n} in or behind a waiting step', '{n} em uma etapa em espera ou atrás dela'],
   'overview.scheduled': ['{n} scheduled', '{n} {agendada|agendadas}'],
   'overview.running': ['{n} running', '{n} em execução'],
   'overview.retrying': ['{n} retrying', '{n} a repetir'],
@@ -82,6 +83,10 @@ export const overviewTexts = {
   'problem.groups_held': ['{n} {group is|groups are} held.', '{n} {grupo está suspenso|grupos estão suspensos}.'],
   'problem.dead_letters': ['{n} dead {letter|letters}.', '{n} {mensagem morta|mensagens mortas}.'],
   'problem.cause': ['{n} died of:', '{n} {morreu|morreram} por:'],
+  'problem.waits_blocked': [
+    '{n} {message waits|messages wait} for a dead letter. Redrive or discard it, or end the wait.',
+    '{n} {mensagem aguarda|mensagens aguardam} uma mensagem morta. Reenvie-a, descarte-a ou encerre a espera.',
+  ],
   'problem.blocked': [
     '{n} {message waits|messages wait} behind a dead letter.',
     '{n} {mensagem aguarda|mensagens aguardam} atrás de uma mensagem morta.',
