@@ -7,15 +7,17 @@ import { watchBudget } from './features/budget.ts';
 import { FAULTS } from './features/faults.ts';
 import { startOperator } from './features/operator.ts';
 import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
-import { readRuns } from './features/reports.ts';
+import { readContinuations, readRuns } from './features/reports.ts';
 import {
   abortJob,
   deleteRowsOfOfflineTenant,
+  endLongWait,
   endSchedule,
   keepChangingRows,
   keepTransactionOpen,
   outlastLeases,
   runLongJob,
+  startFamilies,
   untilIsolated,
 } from './features/scenes.ts';
 import { createSenders } from './features/senders.ts';
@@ -42,19 +44,24 @@ for (const { title, broker, transport } of groundsHere()) {
     const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
     const senders = createSenders(stage, plan.kinds);
+    const background = startFamilies(stage, senders);
     const verdict = createVerdict(stage, plan.kinds, senders.sent, startOperator(stage, senders.sent));
     const standstills = watchStandstills(stage);
     const expectWithinBudget = watchBudget(stage, plan.surroundings.connections);
 
-    const play = ({ series, rows, faults }: Round) => [
-      ...series.map(senders.sendSeries),
-      senders.changeRows(rows),
-      ...faults.map(async ({ after, fault, lane }) => {
-        await sleep(after);
-        await FAULTS[fault](stage, lane);
-      }),
-    ];
+    const play = ({ series, families, rows, faults }: Round) => {
+      background.send(families);
+      return [
+        ...series.map(senders.sendSeries),
+        senders.changeRows(rows),
+        ...faults.map(async ({ after, fault, lane }) => {
+          await sleep(after);
+          await FAULTS[fault](stage, lane);
+        }),
+      ];
+    };
 
+    background.send([plan.longWait.family]);
     // The first round has no faults, so that retention can delete its messages during the others.
     await verdict.checkAfter([
       runLongJob(stage, senders, plan.long),
@@ -77,6 +84,8 @@ for (const { title, broker, transport } of groundsHere()) {
       deleteRowsOfOfflineTenant(stage),
       keepTransactionOpen(stage, senders, plan.uncommittedAtSource),
       endSchedule(stage),
+      endLongWait(stage, senders, plan.longWait),
+      background.untilSent(),
     ]);
     await verdict.untilDrained();
 
@@ -87,6 +96,10 @@ for (const { title, broker, transport } of groundsHere()) {
     );
     if (seed === FIXED_SEED) expect(missingFeatures(plan, tried), 'features that no message has used').toEqual([]);
     if (seed === FIXED_SEED) expect(verdict.shownStates, 'the states of the view').toEqual(new Set(JOB_STATES));
+    const given = readContinuations(stage.reports).flatMap(({ outcomes }) => outcomes.map(({ state }) => state));
+    expect([...new Set(given)], 'the states that parents were given').toEqual(
+      expect.arrayContaining(['stored', 'dead', 'discarded', 'replaced', 'unknown']),
+    );
 
     // No fault has lost data or lasted a minute, so a last one puts the rule for standstills to the test.
     await eventually(async () =>

@@ -40,7 +40,7 @@ export interface Sent extends Named {
   mayRepeat?: boolean;
   /** The time for which it was scheduled. */
   notBefore?: number;
-  /** When an operator began to discard or erase it. */
+  /** When an operator began to discard, cancel or erase it. */
   discardedAt?: number;
   /** For a follow-up, the name of the message that sends it. It must exist if and only if that message took effect. */
   parent?: string;
@@ -53,6 +53,10 @@ export interface Sent extends Named {
   priority?: number;
   /** Set if it is meant to die, and its kind has `storeDead`. */
   storeDead?: 'writes' | 'fails' | undefined;
+  /** What its first step waits for. `awaited` has names, which include those of events that are never sent. */
+  wait?: { awaited: readonly string[]; timeout: number; onDead?: 'pass' | undefined; sleeps: boolean };
+  /** When an operator began to end its wait. */
+  wokenAt?: number;
 }
 
 export interface Effect {

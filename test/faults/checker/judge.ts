@@ -156,7 +156,10 @@ function cyclesOf(evidence: Evidence, find: Find): Cycle[] {
   }
   const { cycle, attempt, state, hasFailed, settledAt } = message;
   const outcome = state === 'waiting' ? (hasFailed ? 'retrying' : 'advanced') : OUTCOMES[state];
-  const wasWaiting = isCanceled(message) && !message.wasAborted;
+  // An erasure leaves no trace of the previous state, but a step that has finished cannot have been a death.
+  const last = evidence.records.find((record) => nameOf(record) === nameOf(message));
+  const isErasedBetweenSteps = message.reason === 'erased' && last?.step !== undefined && !last.hasFailed;
+  const wasWaiting = isErasedBetweenSteps || (isCanceled(message) && !message.wasAborted);
   return [...cycles, { cycle, attempt, outcome: wasWaiting ? 'canceled' : outcome, begunAt, settledAt }];
 }
 

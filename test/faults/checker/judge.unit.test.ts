@@ -268,6 +268,7 @@ describe('of a message with steps', () => {
     ['a step that waits longer than there are attempts', purchaseOf('waiting', [...CHECKED, ...PENDING])],
     ['a failed step that waits for its retry', purchaseOf('waiting', [...CHECKED, ['pay', 'retrying']])],
     ['no attempt yet', purchaseOf('waiting', [])],
+    ['an erasure between steps', withMessage(purchaseOf('waiting', CHECKED), { state: 'discarded', reason: 'erased' })],
     ['a dead letter', purchaseOf('dead', [...CHECKED, ['pay', 'dead']])],
     ['a redrive from the failed step', purchaseOf('stored', [...CHECKED, ['pay', 'dead']], [['pay', 'succeeded']])],
   ])('%s is correct', (_, evidence) => {

@@ -17,6 +17,10 @@ const FINAL = {
   priority_ignored: 'the message started before others that were ahead of it',
   wrong_cleanup: 'the writes or the error of storeDead do not match the deaths of the message',
   wrong_outcome: 'the view or `outcome` differs from what has happened',
+  continued_early: 'the parent continued before its wait had ended',
+  continued_twice: 'the parent continued more than once',
+  child_repeated: 'an awaited message ran again after it had finished',
+  wrong_wait_result: 'the result of a wait differs from what has happened',
   time_doubled: 'the schedule has created several messages for one time',
   row_reverted: 'an older version of the row was stored after a newer one',
 } as const;
@@ -25,6 +29,8 @@ const FINAL = {
 const UNTIL_DRAINED = {
   effect_missing: 'the message has no effect, and nothing is ahead of it',
   stuck: 'the message has no effect, and neither has an earlier one of its group',
+  never_continued: 'the parent has not continued',
+  wait_left: 'a table of waits is not empty',
   wrong_state: 'the message is not in its planned state',
   title_missing: 'the desk cannot find the message by its title',
   not_erased: 'the content of an erased message is still stored',

@@ -6,16 +6,19 @@ import {
   InvalidMessageError,
   type JobContext,
   RetryLater,
+  sleepFor,
   type StoreContext,
   type StoreDeadContext,
   type StoreEntry,
   Unavailable,
+  waitFor,
 } from 'order-ingestion';
 import { github } from 'order-ingestion/webhooks';
 import { z } from 'zod';
 import type { Limits } from '../checker/history.ts';
+import type { Continuation } from '../checker/waits.ts';
 import { type KindPlan, rulesOf, TIMES } from './options.ts';
-import { isAllowed, isFirstTime, reporting } from './reports.ts';
+import { isAllowed, isFirstTime, reportContinuation, reporting } from './reports.ts';
 
 export interface Job {
   name: string;
@@ -40,9 +43,32 @@ export interface Job {
   /** Schedules a webhook or a message from a queue. */
   at?: string;
   /** Every run sends it, before it fails or succeeds. */
-  followUp?: { kind: string; job: Omit<Job, 'secret'> };
+  followUp?: Outgoing;
   sentBy?: string;
+  /** The children that its first step sends and waits for, and the events. `timeout` is in milliseconds. */
+  wait?: {
+    entries: (Outgoing | { kind: string; key: string })[];
+    timeout: number;
+    onDead?: 'pass' | undefined;
+    sleeps?: boolean;
+  };
 }
+
+/** A message that a handler sends. Its sender must not contain a value that only this message hides or erases. */
+interface Outgoing {
+  kind: string;
+  job: Omit<Job, 'secret'> & { secret: undefined };
+  options: { key?: string; delay?: string };
+}
+
+export const outgoingOf = (
+  { kind, job, delay }: { kind: string; job: Job; delay?: number },
+  hasKey = false,
+): Outgoing => ({
+  kind,
+  job: { ...job, secret: undefined },
+  options: { ...(hasKey && { key: job.name }), ...(delay !== undefined && { delay: `${delay}ms` }) },
+});
 
 export const RETRIES = { attempts: 4, delays: ['200ms'] };
 export const KEEP = { stored: `${TIMES.keep}ms`, discarded: `${TIMES.keep}ms` };
@@ -108,7 +134,7 @@ export const limitOf = ({ concurrency, perSecond }: Limits) => ({
   ...(perSecond !== undefined && { rate: `${perSecond}/s` }),
 });
 
-function handlersOf({ lane, followUps, sink }: KindPlan) {
+function handlersOf({ lane, followUps, sink, waits }: KindPlan) {
   const reported =
     <Result>(step: (job: Job, context: JobContext, run: string) => Result | Promise<Result>) =>
     (job: Job, context: JobContext) =>
@@ -123,7 +149,11 @@ function handlersOf({ lane, followUps, sink }: KindPlan) {
       return resultOf(job, await work(job, context), run);
     }),
     steps: {
-      work: reported(work),
+      ...(waits && { wait: reported(beginWait) }),
+      work: reported((job, context) => {
+        if (waits) reportContinuation({ ...(context.results.wait as Continuation), name: job.name, at: Date.now() });
+        return work(job, context);
+      }),
       finish: reported((job, context, run) => {
         if (followUps === 'handler') sendFollowUp(job, run, context);
         return resultOf(job, context.results.work as number, run);
@@ -162,6 +192,15 @@ async function work(job: Job, { attempt, signal, log, progress }: JobContext): P
   throw new InvalidMessageError(`the handler refuses ${job.secret}`);
 }
 
-function sendFollowUp({ followUp }: Job, sentBy: string, { send }: Pick<StoreContext, 'send'>): void {
-  if (followUp) send(followUp.kind, { ...followUp.job, secret: secretOf(followUp.job.name), sentBy });
+function beginWait({ wait = { entries: [], timeout: TIMES.timeout } }: Job, context: JobContext, run: string) {
+  const timeout = `${wait.timeout}ms`;
+  const awaited = wait.entries.map((entry) => ('job' in entry ? sendOutgoing(entry, run, context) : entry));
+  return wait.sleeps ? sleepFor(timeout) : waitFor(awaited, { timeout, onDead: wait.onDead });
+}
+
+const sendOutgoing = ({ kind, job, options }: Outgoing, sentBy: string, { send }: Pick<StoreContext, 'send'>) =>
+  send(kind, { ...job, secret: secretOf(job.name), sentBy }, options);
+
+function sendFollowUp({ followUp }: Job, sentBy: string, context: Pick<StoreContext, 'send'>): void {
+  if (followUp) sendOutgoing(followUp, sentBy, context);
 }

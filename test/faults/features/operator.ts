@@ -41,17 +41,17 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
   const actions = {
     discard: giveUp('/v0/dead-letters/discard'),
     erase: giveUp('/v0/erasures'),
-    cancel: ({ id }) => desk('POST', `/v0/messages/${id}/cancel`),
-    abort({ id }, message) {
+    cancel({ id }, message) {
       message.discardedAt ??= Date.now();
       return desk('POST', `/v0/messages/${id}/cancel`);
     },
     cancelIn({ id }, message) {
-      if (message.end === 'discarded') message.discardedAt ??= Date.now();
+      message.discardedAt ??= Date.now();
       return cancelIn(pools.destination, id);
     },
     redriveInVain: ({ id }) => desk('POST', '/v0/dead-letters/redrive', select(id)),
     run({ id }, message) {
+      message.wokenAt ??= Date.now();
       if (message.notBefore !== undefined) message.notBefore = Math.min(message.notBefore, Date.now());
       return desk('POST', `/v0/messages/${id}/run`);
     },
@@ -79,13 +79,16 @@ export function startOperator({ desk, pools, reports }: Stage, sent: readonly Pl
       'canceled with cancelIn': { waiting: 'cancelIn' },
       'run now at the desk': { waiting: 'run' },
       'held until released': attempt === 1 ? { waiting: 'run' } : {},
+      'woken at the desk': attempt === 1 ? { waiting: 'run' } : {},
+      'canceled while waiting': attempt === 1 ? { waiting: 'cancel' } : {},
+      'erased while waiting': attempt === 1 ? { waiting: 'erase' } : {},
       redriven: { dead: 'redrive' },
       'redriven twice': { dead: cycle === 0 ? 'redriveInVain' : 'redrive' },
       edited: { dead: 'edit' },
       discarded: { dead: 'discard' },
       restored: { dead: wereDiscarded.has(id) ? 'redrive' : 'discard', discarded: 'restore' },
       erased: { dead: 'erase', deleted: 'erase' },
-      'canceled while running': wereRunning.has(id) ? { waiting: 'abort' } : {},
+      'canceled while running': wereRunning.has(id) ? { waiting: 'cancel' } : {},
       'aborted with cancelIn': wereRunning.has(id) ? { waiting: 'cancelIn' } : {},
       'erased when stored': { stored: 'erase' },
       'erased while running': wereRunning.has(id) ? { waiting: 'erase' } : {},

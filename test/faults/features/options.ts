@@ -51,7 +51,7 @@ const [LANES, KINDS, JOBS] = [6, 9, 3];
 
 type Options = Readonly<Record<string, readonly unknown[]>>;
 type Dealt<Some extends Options> = { [Name in keyof Some]: Some[Name][number] };
-export type KindPlan = Dealt<typeof OPTIONS> & { name: string; lane: string };
+export type KindPlan = Dealt<typeof OPTIONS> & { name: string; lane: string; waits?: boolean };
 
 const isPossible = ({ order, limit, followUps, sink, keep, inlet }: KindPlan): boolean =>
   (limit !== 'perGroup.rate' || order !== 'none') &&
@@ -59,6 +59,8 @@ const isPossible = ({ order, limit, followUps, sink, keep, inlet }: KindPlan): b
   (followUps !== 'store' || sink !== 'table') &&
   // Idempotency keys would have to expire as quickly as the messages, for all kinds.
   !(keep && inlet === 'http');
+
+const isPlain = ({ order, limit, timeout }: KindPlan) => order === 'none' && limit === 'none' && !timeout;
 
 /** Every seed uses every value, in other combinations. At least one kind does without the scheduler. */
 export function drawKinds(random: Random): KindPlan[] {
@@ -74,9 +76,24 @@ export function drawKinds(random: Random): KindPlan[] {
     );
     const jobs = deal(random, { ...KIND_OPTIONS, ...JOB_OPTIONS }, JOBS);
     const all = [...kinds, ...jobs.map((options, n) => ({ name: `job${n}`, lane: `job${n}`, ...options }))];
-    const isPlain = ({ order, limit, timeout }: KindPlan) => order === 'none' && limit === 'none' && !timeout;
     if (all.every(isPossible) && all.some(isPlain)) return all;
   }
+}
+
+/** The kinds whose first step waits. Each shares the lane and most options of a drawn kind. */
+export function waitingKindsOf(drawn: readonly KindPlan[]) {
+  function like(name: string, fits: (kind: KindPlan) => boolean, more?: Partial<KindPlan>): KindPlan {
+    const model = drawn.find(fits);
+    if (!model) throw new Error(`no drawn kind is ${name}`);
+    return { ...model, name, waits: true, steps: true, inlet: 'webhook', followUps: 'handler', keep: false, ...more };
+  }
+  return {
+    plain: like('plain', isPlain),
+    grouped: like('grouped', ({ order }) => order === 'grouped', { timeout: true }),
+    ordered: like('ordered', ({ order }) => order === 'block'),
+    debounced: like('debounced', ({ debounce }) => debounce !== 'none'),
+    expiring: like('expiring', isPlain, { keep: true, keepsResult: true }),
+  };
 }
 
 function deal<Some extends Options>(random: Random, options: Some, count: number): Dealt<Some>[] {

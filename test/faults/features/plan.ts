@@ -1,16 +1,17 @@
 /** Draws everything that a run does. The plan depends only on the seed, but the timing of a run does not. */
 import type { SentMessage } from '../checker/stored.ts';
 import { isWhole } from '../form.ts';
-import { createRandom, type Random } from '../random.ts';
+import { createRandom, type Random, seedFor } from '../random.ts';
+import { createFamilyPlanner, type Family } from './families.ts';
 import { type Fault, FAULTS, FAULTS_OF_BROKER } from './faults.ts';
-import { contentOf, type Job, secretOf } from './kinds.ts';
+import { contentOf, type Job, outgoingOf, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
-import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES } from './options.ts';
+import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES, waitingKindsOf } from './options.ts';
 import { drawSurroundings } from './surroundings.ts';
 
 const SEND_IN = ['sendIn', 'sendIn at the source'] as const;
 const COMMON_WAYS = ['publisher', 'outbox', ...SEND_IN] as const;
-const WAYS = [...COMMON_WAYS, ...OPTIONS.inlet, 'follow-up'] as const;
+const WAYS = [...COMMON_WAYS, ...OPTIONS.inlet, 'follow-up', 'child'] as const;
 export type Way = (typeof WAYS)[number];
 
 /** Milliseconds over which a round spreads its messages, row changes and faults. */
@@ -29,6 +30,7 @@ interface FateRule {
 }
 /** The publisher shares its keys with `sendIn`. */
 const byPublisher = (way: Way) => way === 'publisher' || way === 'sendIn';
+const isParent = (_: Way, { waits = false }: KindPlan) => waits;
 const ABORTED: FateRule = { end: 'discarded', job: { awaitsAbort: true }, needs: (_, { timeout }) => timeout };
 
 /** What can happen to a message. `senders.ts` and `operator.ts` carry it out. */
@@ -64,6 +66,9 @@ const FATES = {
   'aborted with cancelIn': ABORTED,
   'erased while running': ABORTED,
   'erased when stored': { end: 'stored', needs: (_, { keep, followUps }) => !keep && followUps === 'none' },
+  'woken at the desk': { end: 'stored', needs: isParent },
+  'canceled while waiting': { end: 'canceled', needs: isParent },
+  'erased while waiting': { end: 'canceled', needs: isParent },
 } satisfies Record<string, FateRule>;
 export type Fate = keyof typeof FATES;
 
@@ -75,6 +80,7 @@ export interface Planned extends SentMessage {
   /** Milliseconds from the time at which it is sent. */
   delay?: number;
   followUp?: Planned;
+  children?: Planned[];
   id?: string;
 }
 
@@ -93,6 +99,7 @@ export interface RowChange extends Pick<Item, 'tenant' | 'name'> {
 
 export interface Round {
   series: Series[];
+  families: Family[];
   rows: RowChange[];
   faults: { after: number; fault: Fault; lane: string }[];
 }
@@ -104,6 +111,9 @@ export function drawPlan(seed: number) {
   const surroundings = drawSurroundings(seed);
   let hasBroker = surroundings.beginsWithBroker;
   const { mixed, uniform, edits, backlog, single } = createSeriesPlanner(random, kinds, () => hasBroker);
+  const ofWaits = createRandom(seedFor(seed, 'waits'));
+  const members = createSeriesPlanner(ofWaits, kinds, () => hasBroker, 'w');
+  const { families, longWait } = createFamilyPlanner(ofWaits, kinds, members.single, members.available);
   const debounced = kinds.filter(({ debounce }) => debounce !== 'none');
   const round = (faults: Fault[]): Round => ({
     series: [
@@ -111,6 +121,7 @@ export function drawPlan(seed: number) {
       ...debounced.flatMap((kind) => times(3, () => edits(kind))),
       ...kinds.filter(({ priority }) => priority).map(backlog),
     ],
+    families: families(ROUND, isWhole || faults.length === 0 ? 'all' : 'half'),
     rows: times(hasBroker ? 40 : 0, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
     faults: faults.map((fault) => ({
       after: Math.round(random.between(0.2, 0.6) * ROUND),
@@ -153,6 +164,7 @@ export function drawPlan(seed: number) {
   const crash = (fate: Fate) => single(pick(random, keptForever), fate, { untilAllowed: 'crashes', failures: 0 });
   const firstHalf = {
     calm,
+    longWait: longWait(),
     long: single(pick(random, withTimeout), 'stored', { untilAllowed: 'waits' }),
     aborted: (['canceled while running', 'aborted with cancelIn', 'erased while running'] as const).map((fate) =>
       single(pick(random, withTimeout), fate),
@@ -170,7 +182,7 @@ export function drawPlan(seed: number) {
   hasBroker = true;
   return {
     ...firstHalf,
-    kinds,
+    kinds: [...kinds, ...Object.values(waitingKindsOf(kinds))],
     surroundings,
     lateRounds: roundsOf(late),
     uncommittedAtSource: uniform(pick(random, keptForever), [{}, {}], 'sendIn at the source'),
@@ -195,7 +207,7 @@ function drawRowChange(random: Random): RowChange {
   return { after: random.between(0, ROUND), tenant: `tenant${n % 3}`, name: `row${n}`, behavior };
 }
 
-function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBroker: () => boolean) {
+function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBroker: () => boolean, prefix = '') {
   const available = (way: Way): Way => (hasBroker() || way === 'http' || way === 'webhook' ? way : 'sendIn');
   let [messages, groups] = [0, 0];
   const uses = new Map<Fate, number>();
@@ -216,13 +228,13 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
 
   function plan(kind: KindPlan, group: string, way: Way, fate: Fate, more: Partial<Job> = {}): Planned {
     const { end, due, isEdited = false, job: ofFate }: FateRule = FATES[fate];
-    const name = `m${(messages += 1)}`;
+    const name = `${prefix}m${(messages += 1)}`;
     const death = random.oneOf([
       'fails',
       'is invalid',
       kind.sink !== 'table' ? 'is invalid in store' : 'is invalid',
     ] as const);
-    const dies = end !== 'stored' && !due && !ofFate?.awaitsAbort;
+    const dies = end !== 'stored' && end !== 'canceled' && !due && !ofFate?.awaitsAbort;
     const job: Job = {
       name,
       group,
@@ -268,12 +280,11 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
       drawFate('follow-up', kind),
     );
     parent.followUp = { ...child, parent: parent.name };
-    // The parent must not contain a value that only the follow-up hides or erases.
-    const job = { ...child.job, secret: undefined };
-    parent.job.followUp = { kind: kind.name, job };
+    parent.job.followUp = outgoingOf(child);
   }
 
   return {
+    available,
     /** Order is only promised within one way in, so a group keeps its way. It mixes the kinds of its lane that accept this way. */
     mixed: (lane: string): Series => {
       const group = `g${(groups += 1)}`;
@@ -295,7 +306,8 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
       const group = `g${(groups += 1)}`;
       return { after: 0, messages: jobs.map((job) => plan(kind, group, way, 'stored', { failures: 0, ...job })) };
     },
-    single: (kind: KindPlan, fate: Fate, job?: Partial<Job>) => plan(kind, `g${(groups += 1)}`, 'sendIn', fate, job),
+    single: (kind: KindPlan, fate: Fate, job?: Partial<Job>, way: Way = 'sendIn') =>
+      plan(kind, `${prefix}g${(groups += 1)}`, way, fate, job),
     /** Messages with one debounce key, which spans two groups. */
     edits: (kind: KindPlan, way = available(random.oneOf<Way>([...COMMON_WAYS, kind.inlet]))): Series => {
       const debounceKey = `g${(groups += 1)}`;
@@ -320,18 +332,27 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
   };
 }
 
-/** Returns the ways, fates and values of options that none of these messages has. */
+/** Returns the ways, fates, sorts of parents and values of options that none of these messages has. */
 export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): string[] {
-  const used = messages.map(({ way, fate, kind }): Record<string, unknown> => ({
+  const used = messages.map(({ way, fate, kind, wait }): Record<string, unknown> => ({
+    parent: wait?.awaited.length && `${kind} by ${way}`,
     way,
     fate,
     ...kinds.find(({ name }) => name === kind),
   }));
-  return Object.entries<readonly (string | boolean)[]>({ ...OPTIONS, way: WAYS, fate: Object.keys(FATES) }).flatMap(
-    ([feature, values]) =>
-      values
-        .filter((value) => !used.some((one) => one[feature] === value))
-        .map((value) => `${feature}: ${String(value)}`),
+  const parent = ['plain', 'grouped', 'ordered', 'debounced'].flatMap((kind) => [
+    `${kind} by sendIn`,
+    `${kind} by publisher`,
+  ]);
+  return Object.entries<readonly (string | boolean)[]>({
+    ...OPTIONS,
+    way: WAYS,
+    fate: Object.keys(FATES),
+    parent,
+  }).flatMap(([feature, values]) =>
+    values
+      .filter((value) => !used.some((one) => one[feature] === value))
+      .map((value) => `${feature}: ${String(value)}`),
   );
 }
 

@@ -4,6 +4,7 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import type { Run } from '../checker/history.ts';
 import type { RowWrite } from '../checker/stored.ts';
+import type { Continuation } from '../checker/waits.ts';
 
 type ReportedRun = Run & { id: string; messageId: string };
 
@@ -34,6 +35,14 @@ export async function reporting<T>(
 export const readRuns = (folder: string): ReportedRun[] => [
   ...new Map(readLines<ReportedRun>(folder, 'runs').map((report) => [report.id, report])).values(),
 ];
+
+/** It is encoded, because a line that is cut off after an inner brace would look complete. */
+export const reportContinuation = (continuation: Continuation): void =>
+  append('continuations', { text: encodeURIComponent(JSON.stringify(continuation)) });
+export const readContinuations = (folder: string): Continuation[] =>
+  readLines<{ text: string }>(folder, 'continuations').map(
+    ({ text }) => JSON.parse(decodeURIComponent(text)) as Continuation,
+  );
 
 export const writeToIndex = (write: RowWrite): void => append('index', write);
 export const readIndex = (folder: string): RowWrite[] => readLines(folder, 'index');

@@ -1,12 +1,13 @@
 /** Situations that chance would rarely produce. Every run arranges them among its random messages. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
 import { despiteOutage } from '../outage.ts';
+import type { Family } from './families.ts';
 import { LONGER_THAN_A_LEASE } from './faults.ts';
 import { OFFLINE } from './mirror.ts';
 import { TIMES } from './options.ts';
-import type { Planned, Series } from './plan.ts';
+import type { Plan, Planned, Series } from './plan.ts';
 import { allow, readRuns } from './reports.ts';
 import type { Senders } from './senders.ts';
 import type { Stage } from './stage.ts';
@@ -123,6 +124,61 @@ export async function keepTransactionOpen(stage: Stage, senders: Senders, { mess
     expect(runsOf(stage, second), 'runs before the commit').toEqual([]);
     senders.note(second);
   });
+}
+
+const REACHED = `
+  select name || ' has taken effect' as fact from effects where name = any ($1)
+   union all
+  select name || ' waits' from ingestion.messages, split_part(title, ' ', 1) name where state = 'waiting' and attempt > 0 and name = any ($1)`;
+
+/** Sends families in the background. Faults can hold one back for several rounds, so only `untilSent` has a time limit. */
+export function startFamilies({ pools }: Stage, senders: Senders) {
+  const held = new Map<Series, { name: string; fact: string }>();
+  const sending: Promise<void>[] = [];
+
+  function release(series: Series): void {
+    held.delete(series);
+    const sent = senders.sendSeries(series);
+    sent.catch(() => undefined);
+    sending.push(sent);
+  }
+
+  const stop = new AbortController();
+  const watching = (async () => {
+    while (!stop.signal.aborted) {
+      const names = [...held.values()].map(({ name }) => name);
+      const { rows } = await pools.destination.query<{ fact: string }>(REACHED, [names]).catch(() => ({ rows: [] }));
+      for (const [series, { fact }] of held) if (rows.some((row) => row.fact === fact)) release(series);
+      await sleep(1_000);
+    }
+  })();
+  onTestFinished(() => {
+    stop.abort();
+    return watching;
+  });
+
+  return {
+    send(families: readonly Family[]): void {
+      for (const { once, ...series } of families.flat())
+        if (once) held.set(series, { name: once[0].name, fact: `${once[0].name} ${once[1]}` });
+        else release(series);
+    },
+    async untilSent(): Promise<void> {
+      await until(() => expect([...held.values()], 'what senders still wait for').toEqual([]));
+      await Promise.all(sending);
+    },
+  };
+}
+
+/** Ends the wait once retention has deleted a message that is younger than the awaited child, and of the same kind. */
+export async function endLongWait(
+  stage: Stage,
+  senders: Senders,
+  { unawaited, release }: Plan['longWait'],
+): Promise<void> {
+  const text = `select from effects where name = $1 and not exists (select from ingestion.messages where starts_with(title, $1 || ' '))`;
+  await untilFound(stage, `whether retention has deleted ${unawaited.name}`, text, unawaited.name);
+  await senders.sendSeries({ after: 0, messages: [release] });
 }
 
 /** The schedule has to go on after the faults, and despite a dead run. It is then postponed, so that the system can become quiet. */

@@ -107,6 +107,7 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
     if (message.delay !== undefined) message.notBefore = message.sentAt + message.delay;
     sent.push(message);
     if (message.followUp) note(message.followUp);
+    for (const child of message.children ?? []) if (!sent.includes(child)) note(child);
   }
 
   /** Uses one call of `sendIn` if the messages allow that. */

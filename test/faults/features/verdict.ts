@@ -27,13 +27,14 @@ import {
 } from '../checker/stored.ts';
 import { SETTLED_ONCE, whereabouts } from '../checker/system.fixture.ts';
 import { isFinal, type Violation, VIOLATIONS } from '../checker/violation.ts';
+import { judgeWaits, type LoggedAttempt } from '../checker/waits.ts';
 import { despiteOutage } from '../outage.ts';
 import { RETRIES } from './kinds.ts';
 import { MIRROR_RULES } from './mirror.ts';
 import type { Operator } from './operator.ts';
 import { type KindPlan, rulesOf, TIMES } from './options.ts';
 import type { Planned } from './plan.ts';
-import { readIndex, readRuns } from './reports.ts';
+import { readContinuations, readIndex, readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
 import { TICK_TIMEOUT } from './tick.ts';
 import { watchOutcomes } from './outcomes.ts';
@@ -50,6 +51,11 @@ const MESSAGES = `
          (select count(*)::int from cleanups where message_id = m.message_id) as writes,
          (select state from ingestion.jobs where id = m.message_id) as "publicState"
     from ingestion.messages m`;
+const ATTEMPTS = `
+  select message_id as id, document ->> 'step' as step, document ->> 'outcome' as outcome,
+         extract(epoch from (document ->> 'processed_at')::timestamptz)::float8 * 1000 as at
+    from ingestion_log.attempts order by cycle, attempt`;
+const WAIT_TABLES = ['ingestion.waits', 'ingestion.awaited', 'ingestion.wait_changes'];
 const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
 
 export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: readonly Planned[], operator: Operator) {
@@ -65,6 +71,8 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   const plannedAs = (name: string | undefined) => sent.find((message) => message.name === name);
 
   async function judgeMessages(): Promise<Violation[]> {
+    const continuations = readContinuations(reports);
+    const attempts = await read<LoggedAttempt>(pools.attemptLog, ATTEMPTS);
     const effects = await read<Effect>(pools.destination, EFFECTS);
     const rows = await read<Omit<StoredMessage & Deaths, 'name'> & { id: string; shown: string }>(
       pools.destination,
@@ -89,6 +97,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     const replaced = messages.flatMap(({ name, state }) => (state === 'deleted' ? [name] : []));
     return [
       ...judgeHistory(history),
+      ...judgeWaits({ ...history, continuations, attempts, names }),
       ...outcomes.found,
       ...judgeDebounce(history, replaced),
       ...judgePriorities(history),
@@ -155,10 +164,16 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     ))
       differences.push({ about: names.get(id) ?? id, detail: 'it still holds its debounce key' });
     const attemptLog = await dump(pools.attemptLog, 'ingestion_log');
+    const tables = await dump(pools.destination, 'ingestion');
     return [
+      ...WAIT_TABLES.filter((table) => tables[table] !== '').map((about): Violation => ({
+        kind: 'wait_left',
+        about,
+        detail: String(tables[about]),
+      })),
       ...differences.map((difference): Violation => ({ kind: 'stores_differ', ...difference })),
       ...findShownSecrets(sent, { ...attemptLog, 'the log of a process': stage.logs() }),
-      ...findErasedSecrets(sent, { ...attemptLog, ...(await dump(pools.destination, 'ingestion')) }),
+      ...findErasedSecrets(sent, { ...attemptLog, ...tables }),
     ];
   }
 
