@@ -3,9 +3,11 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { defineKind, Type } from 'order-ingestion';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
+import type { AnyKind } from '../messages/message-kind.ts';
 import { FORMAT } from '../runtime/format.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
@@ -66,12 +68,22 @@ test('a column that is missing after all migrations is named', async () => {
   await expect(prepareDestination(endput, noKinds, logger)).rejects.toMatchObject(incomplete);
 });
 
-test('the migrations of a kind of messages change its table once, whether the table is new or not', async () => {
+test('the migrations that two kinds share change a table once, whether the table is new or not', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'migrations-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const migrations = pathToFileURL(`${folder}/`);
   await writeFile(join(folder, '0002_new_orders.sql'), 'alter table new_orders add column ward text;');
-  const kinds = new Map([[newOrder.name, { ...newOrder, migrations }]]);
+  const other = defineKind({
+    name: 'other',
+    data: Type.Object({}),
+    migrations,
+    handle: () => 0,
+    store: () => undefined,
+  });
+  const kinds = new Map<string, AnyKind>([
+    [newOrder.name, { ...newOrder, migrations }],
+    [other.name, other],
+  ]);
   for (const create of [createEndput, createDatabase]) {
     const endput = await newDatabase(create);
     await prepareDestination(endput, kinds, logger);

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
 import type { Share } from '../budget.ts';
@@ -70,12 +71,19 @@ async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   const steps: Step[][] = [await findOwnSteps(client, own)];
   // Also count migrations recorded in the `public` schema. An older release that still uses this database records a kind's migrations only there.
   const run = new Set([...(await listRun(client, SCHEMA)), ...(released.has(own.released.first) ? released : [])]);
-  for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run)));
+  const folders = new Set<string>();
+  for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run, folders)));
   return steps.filter(({ length }) => length > 0);
 }
 
-async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySet<string>): Promise<Step[][]> {
-  const { migrations } = kind;
+/** Kinds can share a folder of migrations, so `folders` collects those that already have their steps. */
+async function findStepsOfKind(
+  client: pg.Client,
+  kind: AnyKind,
+  run: ReadonlySet<string>,
+  folders: Set<string>,
+): Promise<Step[][]> {
+  const folder = kind.migrations && resolve(fileURLToPath(kind.migrations));
   const [{ path } = { path: '' }] = await rowsOf<{ path: string }>(
     client,
     `select current_setting('search_path') as path`,
@@ -85,12 +93,9 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
   const after = () => keepSearchPath(client);
   const runSchema = (file: URL) => runFile(client, file, searchPath).then(after);
   const steps = [await findTableSteps(client, kind, runSchema)];
-  if (migrations) {
-    const files = await findFiles(
-      client,
-      { folder: fileURLToPath(migrations), schema: SCHEMA, searchPath, after },
-      run,
-    );
+  if (folder && !folders.has(folder)) {
+    folders.add(folder);
+    const files = await findFiles(client, { folder, schema: SCHEMA, searchPath, after }, run);
     steps.push(...files.map((file) => [file]));
   }
   return steps;
