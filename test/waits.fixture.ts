@@ -14,7 +14,7 @@ const line = defineKind({
   },
 });
 
-export const sleeper = (name: string, options: object): AnyKind =>
+export const sleeper = (name: string, options: object) =>
   defineKind({
     name,
     data: Type.Object({}),
