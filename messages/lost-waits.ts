@@ -5,26 +5,48 @@ import { sharedByCopies } from '../runtime/copies.ts';
 /** What a step has done with waits. */
 export type WaitUses = { wait: object; isAwaited: boolean }[];
 
-const scope = sharedByCopies<{ now?: WaitUses | undefined; later: AsyncLocalStorage<WaitUses> }>('uses of waits', {
-  later: new AsyncLocalStorage(),
-});
+interface Scope {
+  now?: WaitUses | undefined;
+  later: AsyncLocalStorage<WaitUses>;
+  /** The number of running steps that use `later`. */
+  followed: number;
+  followsAll?: boolean;
+}
+const scope = sharedByCopies<Scope>('uses of waits', { later: new AsyncLocalStorage(), followed: 0 });
 
-export const noteWait = (wait: object, isAwaited: boolean): void =>
-  void (scope.now ?? scope.later.getStore())?.push({ wait, isAwaited });
+/** From now on, follows every step beyond its first `await`. */
+export const watchWholeSteps = (): void => void (scope.followsAll = true);
 
-/** Collects the uses up to the step's first `await`, or all of them inside `watchWholeSteps`. */
-export function watchStep(uses: WaitUses, step: () => unknown): unknown {
+export function noteWait(wait: object, isAwaited: boolean): void {
+  const uses = scope.now ?? scope.later.getStore();
+  if (uses) uses.push({ wait, isAwaited });
+  else if (!isAwaited) watchWholeSteps();
+}
+
+/** Guesses from its source whether a step creates a wait after an `await`. If a helper or a minifier hides that, its first wait shows it. */
+export const mayWaitLate = (step: unknown): boolean =>
+  /waitFor|sleepFor/.test(String(step)) && /await|yield|then/.test(String(step));
+
+/** Collects a step's uses. Before Node 24, an active `AsyncLocalStorage` slows down every promise, so only some steps get it. */
+export function watchStep(uses: WaitUses, waitsLate: boolean, step: () => unknown): unknown {
   const outer = scope.now;
   scope.now = uses;
   try {
-    return scope.later.getStore() ? scope.later.run(uses, step) : step();
+    return waitsLate || scope.followsAll ? follow(uses, step) : step();
   } finally {
     scope.now = outer;
   }
 }
 
-/** Only for tests, because before Node 24, an active `AsyncLocalStorage` slows down every promise of the process. */
-export const watchWholeSteps = <Result>(work: () => Result): Result => scope.later.run([], work);
+async function follow(uses: WaitUses, step: () => unknown): Promise<unknown> {
+  scope.followed += 1;
+  try {
+    return await scope.later.run(uses, step);
+  } finally {
+    scope.followed -= 1;
+    if (scope.followed === 0) scope.later.disable();
+  }
+}
 
 /** A step may prepare a wait, and then decide to return something else. */
 export const hasLostWait = (uses: WaitUses, result: unknown): boolean =>

@@ -4,7 +4,7 @@ import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 import type { WithServices } from './services.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
-import { hasLostWait, type WaitUses, watchStep } from './lost-waits.ts';
+import { hasLostWait, mayWaitLate, type WaitUses, watchStep } from './lost-waits.ts';
 import { containsWait, isWaitResult, Wait } from './wait.ts';
 
 /** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
@@ -124,12 +124,13 @@ export type Step<Data, Context extends AttemptContext = AttemptContext> = (data:
 /** Creates a handler that runs the next step of a message. The last step returns the row. */
 export function runSteps<Data, Context extends AttemptContext>(steps: Readonly<Record<string, Step<Data, Context>>>) {
   const names = Object.keys(steps);
+  const late = new Set(names.filter((name) => mayWaitLate(steps[name])));
   return async (data: Data, context: Context): Promise<Row | StepDone> => {
     const name = nextStep(names, context.results) ?? '';
     // If the last step has waited, its result is that of the message.
     if (isWaitResult(context.results[name])) return context.results[name] as Row;
     const uses: WaitUses = [];
-    const result = await watchStep(uses, () => steps[name]?.(data, context));
+    const result = await watchStep(uses, late.has(name), () => steps[name]?.(data, context));
     if (hasLostWait(uses, result))
       throw new InvalidResultError(
         `step ${name} did not return its waitFor or sleepFor, so it has not waited. Return it instead of awaiting it, and move what follows to the next step`,

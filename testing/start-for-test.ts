@@ -181,9 +181,8 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       signal: deadlineSignal(timeout),
       ...(logger && { logger }),
     };
-    const consumer = await watchWholeSteps(() =>
-      startConsumer({ ...config, services: servicesOf(options, env) }, start),
-    );
+    watchWholeSteps();
+    const consumer = await startConsumer({ ...config, services: servicesOf(options, env) }, start);
     closers.push('consumer', () => consumer.stop());
     const web = options.web ? await startWeb(config, start) : undefined;
     if (web) closers.push('web process', () => web.stop());

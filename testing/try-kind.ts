@@ -182,9 +182,8 @@ export async function tryKind<Input, Result>(
   const sent: FollowUp[] = [];
   const progress: number[] = [];
   const waits: TestWait[] = [];
-  const ending = (await watchWholeSteps(() =>
-    attempt(kind, data, options, { logs, sent, progress, waits }),
-  )) as Ending<Result>;
+  watchWholeSteps();
+  const ending = (await attempt(kind, data, options, { logs, sent, progress, waits })) as Ending<Result>;
   const created = sent.filter((one) => one === sent.find(({ messageId }) => messageId === one.messageId));
   return {
     ...ending,
