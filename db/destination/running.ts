@@ -1,10 +1,10 @@
 // Writes table `running`, from which view `jobs` learns which handlers run.
-import { escapeUnicode } from '../../messages/failure.ts';
 import type { Message } from '../../messages/message.ts';
 import { keptTitleOf } from '../../messages/title.ts';
 import { bulkOf } from '../bulk.ts';
 import type { Pool } from '../pool.ts';
 import { WITHOUT_STANDBY } from './status/reports.ts';
+import { quoted } from './send-in.ts';
 
 /** A row counts for this many milliseconds, unless its consumer renews it. */
 export const RUNNING_TTL = 10_000;
@@ -16,7 +16,6 @@ export interface Running {
 }
 
 /** The encoding of the database may lack a character, so `ingestion.storable` decodes these texts. */
-const quoted = (text: string | undefined) => text && escapeUnicode(JSON.stringify(text));
 
 const ROWS = bulkOf<Running>({
   id: ['uuid', ({ message }) => message.messageId],
