@@ -39,12 +39,14 @@ function entryOf(given: AwaitedMessage, { content }: Message, { kindOf }: Sendin
   const { id, key = '', system } = given as { id?: string; key?: string; system?: string };
   if (id !== undefined) return { ids: [id.toLowerCase()], kind: kind.name };
   if (kind.verbatim) throw neverEnds(`kind "${name}" copies a table, and its messages have no keys`);
-  const systems = system === undefined ? [DEFAULT_SYSTEM, FOLLOW_UP_SOURCE] : [system];
-  const mask = content && 'kind' in content ? content.mask : undefined;
+  const own = content && 'kind' in content ? content : undefined;
+  const systems = (system === undefined ? [DEFAULT_SYSTEM, FOLLOW_UP_SOURCE] : [system]).concat(
+    own?.kind.testSystem ?? [],
+  );
   return {
     ids: systems.map((one) => idOfKey({ system: one, kind: firstNameOf(kind), key })),
     kind: kind.name,
-    key: storableText(mask?.(key) ?? key, LONGEST_SHOWN_KEY),
+    key: storableText(own?.mask?.(key) ?? key, LONGEST_SHOWN_KEY),
   };
 }
 
