@@ -143,13 +143,14 @@ function handlersOf({ lane, followUps, sink, waits }: KindPlan) {
     const row = { name: job.name, attempt, content: contentOf(job), run, sent_by: job.sentBy ?? null };
     return sink === 'table' ? row : { ...row, job };
   };
+  const firstStep: object = waits ? { wait: reported(beginWait) } : {};
   return {
     handle: reported(async (job, context, run) => {
       if (followUps === 'handler') sendFollowUp(job, run, context);
       return resultOf(job, await work(job, context), run);
     }),
     steps: {
-      ...(waits && { wait: reported(beginWait) }),
+      ...firstStep,
       work: reported((job, context) => {
         if (waits) reportContinuation({ ...(context.results.wait as Continuation), name: job.name, at: Date.now() });
         return work(job, context);
