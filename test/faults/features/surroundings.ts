@@ -36,5 +36,9 @@ export async function changeOwners(url: string): Promise<void> {
     `select format('%I.%I', schemaname, tablename) as name from pg_tables where tableowner = 'ingestion'`,
   );
   await asSuperuser(url, 'grant usage on schema ingestion to owners');
-  for (const { name } of tables) await asSuperuser(url, `alter table ${name} owner to owners`);
+  for (const { name } of tables) {
+    // A rollback to a savepoint unlocks a table but not its sequence, so a sender can deadlock with this statement. We give up first.
+    const timeout = name.includes('outbox') ? `set lock_timeout = '200ms';` : '';
+    await asSuperuser(url, `${timeout} alter table ${name} owner to owners`);
+  }
 }
