@@ -1,7 +1,7 @@
 // Sums up the attempts of each kind by minute and by hour. Times are kept as histograms, because percentiles cannot be added up.
+import { escapeUnicode } from '../../messages/failure.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import { WITHOUT_STANDBY } from './status/reports.ts';
-import { quoted } from './send-in.ts';
 
 /** Counts by bucket. A row stores each entry as `count * BUCKETS + bucket`, so changing these constants needs a migration. */
 export type Histogram = Map<number, number>;
@@ -34,7 +34,7 @@ const merged = (column: string) =>
 /** Adds to the minute and the hour of `at`, by default the destination's current time. */
 export async function addHistory(pool: Pool, byKind: ReadonlyMap<string, Sums>, at?: Date): Promise<void> {
   const rows = [...byKind].map(([kind, sums]) => ({
-    ...{ ...sums, kind: quoted(kind) },
+    ...{ ...sums, kind: escapeUnicode(JSON.stringify(kind)) },
     ...{ durations: packed(sums.durations), waits: packed(sums.waits) },
   }));
   await pool.query(

@@ -15,8 +15,7 @@ export interface Running {
   elapsed: number;
 }
 
-/** The encoding of the database may lack a character, so `ingestion.storable` decodes these texts. */
-
+/** The encoding of the database may lack a character, so `ingestion.storable` decodes the texts. */
 const ROWS = bulkOf<Running>({
   id: ['uuid', ({ message }) => message.messageId],
   kind: ['text', ({ message }) => quoted(message.kind)],
