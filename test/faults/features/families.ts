@@ -2,7 +2,7 @@
 import type { Random } from '../random.ts';
 import { type Job, outgoingOf } from './kinds.ts';
 import { type KindPlan, waitingKindsOf } from './options.ts';
-import type { Fate, Planned, Series, Way } from './plan.ts';
+import type { Fate, Planned, Series, Way } from './planned.ts';
 
 /** The default deadline lies far beyond the run, so that a timeout cannot hide a lost wake-up. */
 const [DAY, SHORT] = [86_400_000, 2_000];

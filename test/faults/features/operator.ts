@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { PROGRESS } from './kinds.ts';
-import type { Fate, Planned } from './plan.ts';
+import type { Fate, Planned } from './planned.ts';
 import { allow } from './reports.ts';
 import type { Stage } from './stage.ts';
 import { cancelIn } from 'order-ingestion';

@@ -7,7 +7,7 @@ import { onTestFinished } from 'vitest';
 import { judgeOutcomes, type Shown } from '../checker/outcomes.ts';
 import type { Violation } from '../checker/violation.ts';
 import { despiteOutage } from '../outage.ts';
-import type { Planned } from './plan.ts';
+import type { Planned } from './planned.ts';
 import { readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
 

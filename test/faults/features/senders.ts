@@ -8,7 +8,8 @@ import { withChannel } from '../../harness/vhosts.ts';
 import { despiteOutage } from '../outage.ts';
 import { type Job, kindOf, queueOf, WEBHOOK_SECRET } from './kinds.ts';
 import type { KindPlan } from './options.ts';
-import type { Fate, Planned, RowChange, Series, Way } from './plan.ts';
+import type { RowChange } from './plan.ts';
+import type { Fate, Planned, Series, Way } from './planned.ts';
 import type { Stage } from './stage.ts';
 
 export function createSenders({ urls, web, pools }: Stage, plans: readonly KindPlan[]) {

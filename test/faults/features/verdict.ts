@@ -33,7 +33,7 @@ import { RETRIES } from './kinds.ts';
 import { MIRROR_RULES } from './mirror.ts';
 import type { Operator } from './operator.ts';
 import { type KindPlan, rulesOf, TIMES } from './options.ts';
-import type { Planned } from './plan.ts';
+import type { Planned } from './planned.ts';
 import { readContinuations, readIndex, readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
 import { TICK_TIMEOUT } from './tick.ts';
