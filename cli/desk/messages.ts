@@ -57,7 +57,8 @@ export async function findMessages(
 const stateOf = ({ job, state }: Pick<MessageDetails, 'job' | 'state'>): string =>
   state === 'deleted' && job?.state === 'stored' ? 'stored (row deleted)' : (job?.state ?? state);
 
-const percentOf = (progress: number | null = null) => (progress === null ? null : `${Math.round(progress * 100)}%`);
+const percentOf = (progress: number | null = null) =>
+  progress === null ? null : `${Math.min(Math.round(progress * 100), progress < 1 ? 99 : 100)}%`;
 
 function contentLines(part: 'data' | 'result', content: JobContent | undefined): string[] {
   if (!content || content.missing === 'not_yet') return [];

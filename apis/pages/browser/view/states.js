@@ -37,6 +37,6 @@ export const progress = ({ text: { text }, formats }, share) =>
   typeof share === 'number'
     ? html`<span class="line note"
         ><progress aria-label=${text('message.progress')} value=${share}></progress
-        >${formats.percent(Math.round(share * 100) / 100)}</span
+        >${formats.percent(Math.min(Math.round(share * 100) / 100, share < 1 ? 0.99 : 1))}</span
       >`
     : nothing;
