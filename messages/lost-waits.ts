@@ -2,8 +2,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { sharedByCopies } from '../runtime/copies.ts';
 
-/** What a step has done with waits. */
-export type WaitUses = { wait: object; isAwaited: boolean }[];
+/** The waits that a step has created. */
+export type WaitUses = object[];
 
 interface Scope {
   now?: WaitUses | undefined;
@@ -17,10 +17,10 @@ const scope = sharedByCopies<Scope>('uses of waits', { later: new AsyncLocalStor
 /** From now on, follows every step beyond its first `await`. */
 export const watchWholeSteps = (): void => void (scope.followsAll = true);
 
-export function noteWait(wait: object, isAwaited: boolean): void {
+export function noteWait(wait: object): void {
   const uses = scope.now ?? scope.later.getStore();
-  if (uses) uses.push({ wait, isAwaited });
-  else if (!isAwaited) watchWholeSteps();
+  if (uses) uses.push(wait);
+  else watchWholeSteps();
 }
 
 /** Guesses from its source whether a step creates a wait after an `await`. If a helper or a minifier hides that, its first wait shows it. */
@@ -47,7 +47,3 @@ async function follow(uses: WaitUses, step: () => unknown): Promise<unknown> {
     if (scope.followed === 0) scope.later.disable();
   }
 }
-
-/** A step may prepare a wait, and then decide to return something else. */
-export const hasLostWait = (uses: WaitUses, result: unknown): boolean =>
-  uses.some(({ wait, isAwaited }) => wait !== result && (isAwaited || result === undefined));

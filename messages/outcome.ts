@@ -22,17 +22,11 @@ export interface Returning<Result> {
   readonly '~result'?: Returning<Result>;
 }
 
-/** TypeScript does not know which property comes last, so this is the result of any step. */
+/** TypeScript does not know which property comes last, so this is the result of any step. Waits only count if all steps wait. */
 export type ResultOfSteps<Steps> = Steps[keyof Steps] extends (...given: never[]) => infer Result
-  ? OfStep<Awaited<Result>>
+  ? OfStep<Awaited<Result>> | ([Awaited<Result>] extends [Wait] ? WaitResult : never)
   : unknown;
-type OfStep<Result> = Result extends symbol
-  ? never
-  : Result extends Ended
-    ? Row
-    : Result extends Wait
-      ? WaitResult
-      : Result;
+type OfStep<Result> = Result extends symbol | Wait ? never : Result extends Ended ? Row : Result;
 
 /** The type of a kind's result after a round trip through JSON. */
 export type ResultOfKind<Of> = AsJson<

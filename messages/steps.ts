@@ -4,8 +4,8 @@ import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 import type { WithServices } from './services.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
-import { hasLostWait, mayWaitLate, type WaitUses, watchStep } from './lost-waits.ts';
-import { containsWait, isWaitResult, Wait } from './wait.ts';
+import { mayWaitLate, type WaitUses, watchStep } from './lost-waits.ts';
+import { isWaitResult, Wait } from './wait.ts';
 
 /** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
@@ -131,14 +131,11 @@ export function runSteps<Data, Context extends AttemptContext>(steps: Readonly<R
     if (isWaitResult(context.results[name])) return context.results[name] as Row;
     const uses: WaitUses = [];
     const result = await watchStep(uses, late.has(name), () => steps[name]?.(data, context));
-    if (hasLostWait(uses, result))
+    if (uses.some((wait) => wait !== result))
       throw new InvalidResultError(
-        `step ${name} did not return its waitFor or sleepFor, so it has not waited. Return it instead of awaiting it, and move what follows to the next step`,
+        `step ${name} did not return its waitFor or sleepFor, so it has not waited. The wait must be the whole result. Return it instead of awaiting it, and move what follows to the next step`,
       );
     if (result instanceof Wait) return new StepDone(name, result);
-    // Results can be large, so a deep search needs a reason.
-    if (containsWait(result instanceof Ended ? result.row : result, uses.length > 0 ? 5 : 1))
-      throw new InvalidResultError(`waitFor and sleepFor must be the whole result of step ${name}`);
     if (result instanceof Ended) return result.row;
     if (result === notYet) return new StepDone(name, undefined, NOT_YET_DELAY);
     if (name === names.at(-1)) return result as Row;

@@ -42,13 +42,7 @@ export class Wait {
     this.messages = messages;
     this.timeout = timeout;
     this.onDead = onDead;
-    noteWait(this, false);
-  }
-
-  /** @internal `await` reads this, and so does the `return` of an async function. */
-  get then(): unknown {
-    noteWait(this, true);
-    return undefined;
+    noteWait(this);
   }
 
   /** @internal Inside another result, a wait would be saved as data, and the message would continue at once. */
@@ -62,14 +56,6 @@ recognizeAcrossCopies(Wait, 'Wait');
 export function refuseWait(returned: unknown, by: string): void {
   if (returned instanceof Wait)
     throw new InvalidResultError(`${by} returned waitFor or sleepFor, but only a step can wait. Use the option steps`);
-}
-
-/** Looks for a wait in arrays and plain objects, down to this depth. */
-export function containsWait(value: unknown, depth: number): boolean {
-  if (value instanceof Wait) return true;
-  if (depth === 0 || typeof value !== 'object' || value === null) return false;
-  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
-  return isPlain && Object.values(value).some((part) => containsWait(part, depth - 1));
 }
 
 const MAX_AWAITED = 10_000;
@@ -105,6 +91,8 @@ function faultOfList(messages: unknown): string | undefined {
 
 function faultOfEntry(name: string, entry: unknown): string | undefined {
   if (isId(entry)) return undefined;
+  if (typeof fieldsOf(entry).then === 'function')
+    return `${name} is a promise. Await it first. The send of a step needs no await`;
   const { kind, id, key, system } = fieldsOf(entry);
   if (!isName(fieldsOf(kind).name ?? kind)) return `${name} must be the ID of a message, { kind, key } or { kind, id }`;
   if (id !== undefined)

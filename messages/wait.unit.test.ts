@@ -149,17 +149,20 @@ test('a step that drops its wait fails, and the steps beside it do not', async (
     await rest();
     return rest();
   };
-  const wrong = [twice, () => void rest(), async () => String((await rest()).timeout)];
-  const right = [
-    async () => await rest(),
-    () => Promise.resolve().then(rest),
-    () => Promise.resolve(),
-    () => [rest(), 'skipped'][1],
-  ];
+  const wrong = [twice, () => [rest(), 'skipped'][1], () => void rest(), async () => String((await rest()).timeout)];
+  const right = [() => Promise.resolve(rest()), () => Promise.resolve().then(rest), () => Promise.resolve()];
   await Promise.all([
     ...right.map((step) => expect(run(step)).resolves.toBeInstanceOf(StepDone)),
     ...wrong.map((step) => expect(run(step)).rejects.toThrow('step first did not return its waitFor')),
   ]);
   const late = withStep(() => Promise.resolve().then(twice));
   expect(await tryKind(late, {})).toMatchObject(deadWith('did not return'));
+});
+
+test('the result of a kind has the type of its steps that do not wait', () => {
+  const resultOf = <Of>(kind: Of) => expectTypeOf<ResultOfKind<Of>>(kind as never);
+  resultOf(defineKind({ name: 'a', data, steps: { rest, count: () => ({ sum: 1 }) } })).toEqualTypeOf<{
+    sum: number;
+  }>();
+  resultOf(defineKind({ name: 'a', data, steps: { rest } })).toHaveProperty('timedOut');
 });

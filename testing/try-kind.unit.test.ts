@@ -56,7 +56,7 @@ test('steps run in order, with queries, and their row is checked', async () => {
     ...{ name: 'mail', data, table: 'mails', columns: ['id'] },
     steps: {
       find: async (_, { query }) => (await query('select id from people', []))[0] ?? notYet,
-      send: (_, { results }) => results.find,
+      send: (_, { results }) => results.find as unknown,
     },
   });
   expect(await tryKind(kind, { to }, { query: () => [{ id: 1 }] })).toMatchObject({ state: 'stored', row: { id: 1 } });
