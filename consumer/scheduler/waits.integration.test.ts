@@ -306,6 +306,23 @@ test('a lane starts no more parents while too many of their children are not com
   await untilStates({ stored: 12 });
 });
 
+test('a parent from the broker continues although its consumer stopped right after the commit', async () => {
+  const parent = parentOf((name, { send }) => waitFor([send(approval, { name })], { timeout }));
+  const { start, publisher, query, untilStates } = await openConsumers();
+  const first = await start([parent.kind, approval], { STOP_TIMEOUT: '3s' });
+  await query(`create function refuse() returns trigger language plpgsql as 'begin raise cannot_connect_now; end'`);
+  await query('create trigger refuse before update of lane on messages for each row execute function refuse()');
+  await publisher.send(parent.kind, { name: 'a' });
+  await eventually(async () => expect(await query('select from waits')).toHaveLength(1));
+  await first.stop();
+  expect(parent.seen).toEqual([]);
+  await query('drop trigger refuse on messages');
+  await start([parent.kind, approval], { SWEEP_INTERVAL: '1h' });
+  await untilStates({ stored: 2 });
+  expect(parent.seen).toMatchObject([{ timedOut: false }]);
+  expect(await query(`select from messages where kind = 'parent' and lane is not null`)).toHaveLength(1);
+});
+
 const neverEnds = { state: 'dead', error: expect.stringContaining('can never end') as string };
 
 test('an ordered parent holds its group, and fails if it waits for a message behind it', async () => {
