@@ -62,7 +62,7 @@ test('an operator sees what holds a wait, and ends or cancels it', async () => {
   ]);
 });
 
-test('a long wait is no backlog, retry or problem, even if it holds a group, a debounce key or a schedule', async () => {
+test('a long wait is not a backlog, retry or problem, even if it holds a group, a debounce key or a schedule', async () => {
   const ordered = sleeper('ordered', { lane: 'ordered', ordered: true, group: () => 'a' });
   const debounced = sleeper('debounced', { debounce: { key: () => 'a', wait: '1ms' } });
   const recurring = sleeper('recurring', { schedule: { cron: '0 0 29 2 *' } });

@@ -22,7 +22,7 @@ export const sleeper = (name: string, options: object) =>
     ...options,
   });
 
-/** Runs a system in which each batch waits for the same two lines, of which one dies, and for an approval. */
+/** Runs a system in which each batch waits for the same two lines and an approval. One of the lines dies. */
 export async function startWaits(...others: AnyKind[]) {
   const continued: WaitResult[] = [];
   const batch = defineKind({

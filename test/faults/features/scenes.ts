@@ -74,7 +74,7 @@ export async function outlastLeases(stage: Stage, senders: Senders, series: read
     );
     expect(rows, 'without an effect after the outage').toEqual([]);
   });
-  // The quarantine runs its messages in a process of its own.
+  // The quarantine runs its messages in a separate process.
   expect(
     runs().filter((run) => !processes.some(({ pid }) => pid === run.pid)),
     'quarantined by the outage',
