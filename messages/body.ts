@@ -21,6 +21,11 @@ export const MAX_IN_LIST = 50;
 
 export const UUID_TEXT = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
 const UUID = new RegExp(`^${UUID_TEXT}$`);
+const UUID_IN_ANY_CASE = new RegExp(UUID, 'i');
+
+/** Checks an ID that a user has given, which may have capital letters. */
+export const isUuid = (value: unknown): boolean => typeof value === 'string' && UUID_IN_ANY_CASE.test(value);
+
 /** In characters. */
 export const MAX_SYSTEM_LENGTH = 63;
 const utf8 = new TextDecoder('utf-8', { fatal: true });

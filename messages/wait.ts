@@ -1,8 +1,9 @@
 // What a step returns in order to wait, and what later steps get as its result.
+import { NAME } from '../runtime/arguments.ts';
 import { isDuration, parseDuration } from '../runtime/configuration.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
 import { faultOfOptions } from '../runtime/options.ts';
-import { fieldsOf, UUID_TEXT } from './body.ts';
+import { fieldsOf, isUuid } from './body.ts';
 import { InvalidResultError, MAX_TIME_AHEAD } from './failure.ts';
 import type { MessageOutcome } from './job-state.ts';
 import { noteWait } from './lost-waits.ts';
@@ -59,9 +60,6 @@ export function refuseWait(returned: unknown, by: string): void {
 }
 
 const MAX_AWAITED = 10_000;
-const UUID = new RegExp(`^${UUID_TEXT}$`, 'i');
-const isId = (value: unknown): value is string => typeof value === 'string' && UUID.test(value);
-const isName = (value: unknown) => typeof value === 'string' && value !== '';
 
 /** Return this from a step to continue once all these messages have ended, or after the timeout. The step's result is a `WaitResult`. */
 export function waitFor(messages: readonly AwaitedMessage[], options: WaitOptions): Wait {
@@ -90,15 +88,16 @@ function faultOfList(messages: unknown): string | undefined {
 }
 
 function faultOfEntry(name: string, entry: unknown): string | undefined {
-  if (isId(entry)) return undefined;
+  if (isUuid(entry)) return undefined;
   if (typeof fieldsOf(entry).then === 'function')
     return `${name} is a promise. Await it first. The send of a step needs no await`;
   const { kind, id, key, system } = fieldsOf(entry);
-  if (!isName(fieldsOf(kind).name ?? kind)) return `${name} must be the ID of a message, { kind, key } or { kind, id }`;
+  if (!NAME.accepts(fieldsOf(kind).name ?? kind))
+    return `${name} must be the ID of a message, { kind, key } or { kind, id }`;
   if (id !== undefined)
-    return isId(id) ? faultOfOptions(name, entry, ['kind', 'id']) : `${name}.id must be a UUID. For a key, write key`;
-  if (!isName(key)) return `${name}.key must be a text that is not empty`;
-  if (system !== undefined && !isName(system)) return `${name}.system must be the system of a publisher`;
+    return isUuid(id) ? faultOfOptions(name, entry, ['kind', 'id']) : `${name}.id must be a UUID. For a key, write key`;
+  if (!NAME.accepts(key)) return `${name}.key must be a text that is not empty`;
+  if (system !== undefined && !NAME.accepts(system)) return `${name}.system must be the system of a publisher`;
   return faultOfOptions(name, entry, ['kind', 'key', 'system']);
 }
 
@@ -115,7 +114,7 @@ export const placeholderOf = (waitId: string): object => ({ [PLACEHOLDER]: waitI
 /** Returns undefined for an ordinary result. */
 export function waitIdOf(result: unknown): string | undefined {
   const id = fieldsOf(result)[PLACEHOLDER];
-  return id === SLEEP || id === NO_MESSAGES || isId(id) ? id : undefined;
+  return id === SLEEP || id === NO_MESSAGES || isUuid(id) ? String(id) : undefined;
 }
 
 const HAS_WAITED = Symbol.for('order-ingestion: has waited');

@@ -1,6 +1,6 @@
 import { isDatabaseError } from '../../db/errors.ts';
 import { ApiError, invalidRequest } from '../http/errors.ts';
-import { BodyError, BodyTooLargeError, UUID_TEXT } from '../../messages/body.ts';
+import { BodyError, BodyTooLargeError, isUuid } from '../../messages/body.ts';
 import { writeBody } from '../../messages/content.ts';
 import { isPlain } from '../../messages/failure.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
@@ -28,14 +28,11 @@ export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-const MESSAGE_ID = new RegExp(`^${UUID_TEXT}$`, 'i');
-export const isMessageId = (text: string): boolean => MESSAGE_ID.test(text);
-
 /** Validators for each type of cursor component. */
 const SORTS = {
-  id: isMessageId,
+  id: isUuid,
   /** An ID, a number or nothing. */
-  part: (text: string) => isMessageId(text) || /^\d{0,18}$/.test(text),
+  part: (text: string) => isUuid(text) || /^\d{0,18}$/.test(text),
   number: (text: string) => /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)),
   bigint: (text: string) => /^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text),
   /** Uses PostgreSQL's timestamp format, because a JavaScript date would lose the microseconds. */

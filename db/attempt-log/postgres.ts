@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
 import { soleShare } from '../budget.ts';
 import { type AttemptRecord, instantOf } from '../../messages/attempt-record.ts';
-import { UUID_TEXT } from '../../messages/body.ts';
+import { isUuid } from '../../messages/body.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { withoutPassword } from '../../runtime/url-login.ts';
@@ -30,8 +30,6 @@ import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, wit
 import { readSince, REWRITTEN } from './follow.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
-
-const UUID = new RegExp(`^${UUID_TEXT}$`, 'i');
 
 /** The attempt log has a separate schema, because it may share a database with the destination. */
 export const LOG_STORE: Store = { schemaFile: fileURLToPath(new URL('schema.sql', import.meta.url)), findSteps };
@@ -102,7 +100,7 @@ export function createPostgresAttemptLog(
         return refused;
       }),
     async attemptsOf(messageId) {
-      if (!UUID.test(messageId)) return [];
+      if (!isUuid(messageId)) return [];
       const text = 'select document from ingestion_log.attempts where message_id = $1 order by cycle, attempt';
       const rows = await orUnavailable(() => rowsOf<{ document: AttemptRecord }>(pool, text, [messageId]));
       return rows.map(({ document }) => document);

@@ -9,7 +9,7 @@ import {
 import { waitForOutcome } from '../../db/destination/outcomes/wait.ts';
 import { idOfSent } from '../../db/destination/send-in.ts';
 import type { SqlClient } from '../../db/foreign-client.ts';
-import { fieldsOf, UUID_TEXT } from '../../messages/body.ts';
+import { fieldsOf, isUuid } from '../../messages/body.ts';
 import { JOB_STATES, type MessageOutcome } from '../../messages/job-state.ts';
 import { type AnyKind, KIND } from '../../messages/message-kind.ts';
 import type { ResultOfKind, MessageRef, Target } from '../../messages/outcome.ts';
@@ -32,8 +32,7 @@ export interface OutcomeOptions {
   wait?: string | undefined;
 }
 
-const UUID = new RegExp(`^${UUID_TEXT}$`, 'i');
-const ID = rule('the UUID of a message', (value) => typeof value === 'string' && UUID.test(value));
+const ID = rule('the UUID of a message', isUuid);
 const MESSAGE = rule(`${ID.expected}, { kind, key } or { kind, id }`, (value) =>
   OBJECT.accepts(value)
     ? (fieldsOf(value).id === undefined) !== (fieldsOf(value).key === undefined)

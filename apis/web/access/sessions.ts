@@ -3,7 +3,8 @@ import jwt from '@fastify/jwt';
 import { findUser, readSession, type SessionOfUser, type User } from '../../../db/destination/access/users.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { isMessageId, onDestination } from '../requests.ts';
+import { isUuid } from '../../../messages/body.ts';
+import { onDestination } from '../requests.ts';
 import { BadCredentials, type Authenticator, tokenIn } from './actor.ts';
 import { isError } from '../../../runtime/errors.ts';
 
@@ -61,7 +62,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
         throw new BadCredentials('TOKEN_EXPIRED', 'The token has expired. Log in again.');
     }
     const id = claims?.jti ?? '';
-    if (!isMessageId(id))
+    if (!isUuid(id))
       throw new BadCredentials('TOKEN_INVALID', 'This token was not issued by this server. Log in again.');
     const session = await onDestination(() => (claims?.unstored ? readUnstored(claims) : readSession(pool, id)));
     if (claims?.unstored && request.method !== 'GET')

@@ -5,7 +5,8 @@ import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
-import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
+import { isUuid } from '../../../messages/body.ts';
+import { onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { Job, jobOf, PublicState } from './job.ts';
@@ -89,7 +90,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       mayReadKeys ? onDestination(() => findInGroups(pool, text, limit)) : [],
     ]);
     const ofShortId = SHORT_ID.test(text) ? await onDestination(() => findByShortId(pool, text, limit)) : [];
-    return { ofId: isMessageId(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
+    return { ofId: isUuid(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
   }
 
   app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request): Promise<FoundPage> => {

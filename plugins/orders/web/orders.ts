@@ -12,7 +12,8 @@ import type { Pool } from '../../../db/pool.ts';
 import { invalidRequest } from '../../../apis/http/errors.ts';
 import type { HttpServer } from '../../../apis/http/http-server.ts';
 import type { RouteContext } from '../../../apis/web/plugin.ts';
-import { isMessageId, onDestination, pageOf, readCursor } from '../../../apis/web/requests.ts';
+import { isUuid } from '../../../messages/body.ts';
+import { onDestination, pageOf, readCursor } from '../../../apis/web/requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../../../apis/web/schemas.ts';
 
 export const Search = (what: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 256, description: what }));
@@ -109,7 +110,7 @@ async function find(pool: Pool, query: Static<typeof OrderQuery>): Promise<Found
   if (search === undefined) return all(await readNewestOrders(pool, limit, after));
   if (search.includes('\0')) return all([]);
   const id = search.trim().toLowerCase();
-  if (!isMessageId(id)) return findOrders(pool, search.trim(), limit, after);
+  if (!isUuid(id)) return findOrders(pool, search.trim(), limit, after);
   const order = await readOrder(pool, id);
   return all(order === undefined ? [] : [order]);
 }
