@@ -56,7 +56,7 @@ lint: ## checks the format, style and types of all files
 format: ## formats every file
 	@npm run --silent format
 
-BENCHMARKS := scale pages peers send-in flows ordered intake copy groups triggers jobs sizing retention
+BENCHMARKS := scale pages peers ordered intake copy groups triggers jobs sizing retention
 CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error WHAT must be empty or one of: $(BENCHMARKS)))
 
 bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see docs/orders/benchmarks.md

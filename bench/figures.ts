@@ -49,8 +49,6 @@ export interface TableResult {
 /** The titles of these results, in document order. */
 const TABLES = {
   peers: 'Compared with other tools',
-  'send-in': 'Sending in a transaction, with and without a broker',
-  flows: 'Parents that wait for their children',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',
@@ -69,8 +67,6 @@ const TABLES = {
 /** docs/performance.md has a marker for each of these tables. */
 const IN_PERFORMANCE: readonly TableResult['name'][] = [
   'peers',
-  'send-in',
-  'flows',
   'groups',
   'triggers',
   'keeping',
@@ -201,7 +197,15 @@ export function sectionOf(result: BenchResult | TableResult): string {
   );
 }
 
-const IN_README = [ROWS.send, ROWS.single, ROWS.http, ROWS['store-many']];
+const IN_README = [
+  ROWS.send,
+  ROWS['ten-senders'],
+  ROWS.single,
+  ROWS.http,
+  ROWS['store-many'],
+  ROWS.backlog,
+  ROWS['old-snapshot'],
+];
 
 /** The rows of the comparison that the README repeats. */
 function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
@@ -212,7 +216,7 @@ function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
   return tableOfResult({ head, rows });
 }
 
-const RESULTS = join(import.meta.dirname, 'results');
+export const RESULTS = join(import.meta.dirname, 'results');
 
 /** Writes a result as JSON, and resolves with its path. If `isLatest`, it replaces the latest result with the same name. */
 export async function writeResult(
@@ -254,7 +258,7 @@ export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
 
 const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  ['peers', 'send-in', 'flows', 'triggers', 'keeping', 'lookups'].includes(name)
+  ['peers', 'triggers', 'keeping', 'lookups'].includes(name)
     ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
     : [];
 

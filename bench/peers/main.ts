@@ -1,14 +1,18 @@
 /** `make bench WHAT=peers`: compares this system with other tools. `plan.ts` has the rows and the options, and docs/performance.md the rules. */
+import { join } from 'node:path';
 import { findOnPath } from '../../local/services/process.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import { aligned, keepResult, say, type TableResult, tableOf, writeResult } from '../figures.ts';
+import { aligned, keepResult, RESULTS, say, type TableResult, tableOf, writeResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
 import { withFolder } from '../system.ts';
+import { measureBacklog } from './backlog.ts';
 import { DEBEZIUM, downloadJars } from './copy/debezium.ts';
 import { measureCopy, measureWriters } from './copy/jobs.ts';
 import { measureMessages } from './messages.ts';
+import { measureOldSnapshot } from './old-snapshot.ts';
 import manifest from './package.json' with { type: 'json' };
 import { CONTENDERS, type Contender, type Plan, planOf } from './plan.ts';
+import { openProgress } from './progress.ts';
 import { startServers } from './session.ts';
 import { withStage } from './stage.ts';
 import { HEAD, linesOf, type Outcome } from './table.ts';
@@ -17,32 +21,35 @@ const plan = await prepare().catch((error: unknown) => {
   process.stderr.write(`${reasonOf(error)}\n`);
   process.exit(2);
 });
-const table = plan.publishes ?? 'peers';
-const file = `latest-${table}`;
+const FILE = 'latest-peers';
 const measured = new Set<string>(plan.rows.flatMap(({ contenders }) => contenders));
 const versions: Record<string, string> = { ...manifest.dependencies, debezium: DEBEZIUM };
-const result: TableResult & { details: Record<string, string | undefined> } = {
-  name: table,
-  of: Object.entries(CONTENDERS)
-    .flatMap(([name, title]) => (measured.has(name) && versions[name] ? `${title} ${versions[name]}` : []))
-    .join(', '),
-  surroundings: await describeSurroundings(),
-  head: HEAD,
-  rows: [],
-  details: {},
+const of = Object.entries(CONTENDERS)
+  .flatMap(([name, title]) => (measured.has(name) && versions[name] ? `${title} ${versions[name]}` : []))
+  .join(', ');
+const progressFile = join(RESULTS, 'unfinished-peers.json');
+const progress = await openProgress(await describeSurroundings(), plan.isFull ? progressFile : undefined);
+const remaining = plan.rows.filter(({ name }) => !progress.hasSucceeded(name));
+if (remaining.length < plan.rows.length) say(`Continuing an unfinished run. To start over, delete ${progressFile}.`);
+
+const LONG_ROWS: Record<string, typeof measureMessages> = {
+  backlog: measureBacklog,
+  'old-snapshot': measureOldSnapshot,
 };
 
 await withFolder(async (folder) => {
-  const messageRows = plan.rows.filter((row) => 'via' in row);
+  const messageRows = remaining.filter((row) => 'via' in row);
   if (messageRows.length > 0)
     await withStage(folder, async (stage) => {
       const servers = await startServers(stage);
-      Object.assign(result.surroundings, servers.versions);
-      for (const row of messageRows)
-        await report(row.name, await measureMessages(servers, row, plan).catch(failed(row.contenders)));
+      Object.assign(progress.surroundings, servers.versions);
+      for (const row of messageRows) {
+        const measure = LONG_ROWS[row.name] ?? measureMessages;
+        await report(row.name, await measure(servers, row, plan).catch(failed(row.contenders)));
+      }
     });
 
-  for (const { name, contenders } of plan.rows) {
+  for (const { name, contenders } of remaining) {
     if (name === 'copy') {
       const outcomes: Outcome[] = [];
       for (const contender of contenders) {
@@ -56,9 +63,10 @@ await withFolder(async (folder) => {
     }
   }
 });
-await keepResult(result, { name: file, isLatest: plan.publishes !== undefined });
-const hasFailed = result.rows.flat().includes('failed');
-process.exit(hasFailed ? 1 : 0);
+await keepResult(resultSoFar(), { name: FILE, isLatest: plan.isFull });
+if (!plan.rows.every(({ name }) => progress.hasSucceeded(name))) process.exit(1);
+await progress.remove();
+process.exit(0);
 
 /** Reads the options and checks the requirements, so that a missing program does not end a run halfway. */
 async function prepare(): Promise<Plan> {
@@ -86,12 +94,23 @@ function failed(contenders: Contender[]): (error: unknown) => Outcome[] {
   return (error) => contenders.map((contender) => ({ contender, figures: {}, error: reasonOf(error) }));
 }
 
+function resultSoFar(): TableResult & { details: Record<string, string | undefined> } {
+  const rows: string[][] = [];
+  const details: Record<string, string | undefined> = {};
+  for (const { name } of plan.rows) {
+    const outcomes = progress.rows[name];
+    if (!outcomes) continue;
+    rows.push(...linesOf(name, outcomes));
+    for (const outcome of outcomes) details[`${name}, ${outcome.contender}`] = outcome.error ?? outcome.details;
+  }
+  return { name: 'peers', of, surroundings: progress.surroundings, head: HEAD, rows, details };
+}
+
 /** Prints a finished row, and saves the rows so far in case the run is interrupted. */
 async function report(row: string, outcomes: Outcome[]): Promise<void> {
-  const lines = linesOf(row, outcomes);
-  result.rows.push(...lines);
-  for (const { contender, details, error } of outcomes) result.details[`${row}, ${contender}`] = error ?? details;
+  await progress.add(row, outcomes);
+  await writeResult(resultSoFar(), { name: FILE, isLatest: false });
   for (const { contender, error } of outcomes) if (error !== undefined) say(`FAILED ${row}, ${contender}: ${error}`);
-  say(`\n${aligned(tableOf(HEAD.with(0, `${row}, after ${process.uptime().toFixed(0)} s`), lines))}`);
-  await writeResult(result, { name: file, isLatest: false });
+  const head = HEAD.with(0, `${row}, after ${process.uptime().toFixed(0)} s`);
+  say(`\n${aligned(tableOf(head, linesOf(row, outcomes)))}`);
 }

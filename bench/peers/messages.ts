@@ -1,48 +1,47 @@
 /** Measures a row of messages. All contenders start with empty stores, warm up, and then take turns. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { reasonOf } from '../../runtime/errors.ts';
 import { inWords, listOf, say } from '../figures.ts';
-import { cpuOf } from '../machine.ts';
-import { medianBy, quantile } from '../result.ts';
-import type { MessageRow, Plan } from './plan.ts';
-import { createSession, type Round, type Servers, type Session } from './session.ts';
+import { cpuBetween, cpuOf } from '../machine.ts';
+import { medianBy, perSecond, quantile } from '../result.ts';
+import { type MessageRow, type Plan, sizeOf } from './plan.ts';
+import { createSession, type Servers, type Session, withSessions } from './session.ts';
 import { type Outcome, RATE_UNIT } from './table.ts';
 
 /** The average pause between messages at low load, in milliseconds. */
 const PAUSE = 20;
+
+/** Times `count` messages, from the first send until the last one is completed. */
+async function run(session: Session, count: number, { pause = 0, isWarmUp = false }) {
+  await session.expect(count);
+  const before = isWarmUp ? undefined : await session.readCpu();
+  const [{ endedAt }, { startedAt }] = await Promise.all([session.finish(), session.send(count, pause)]);
+  const { cpu } = cpuBetween(before, before && (await session.readCpu()), count);
+  const latencies = pause > 0 ? (await session.progress(0, count)).latencies : [];
+  const megabytes = await session.readPeakMegabytes();
+  return { count, rate: perSecond(count, endedAt - startedAt), latencies, cpu, megabytes };
+}
+type Round = Awaited<ReturnType<typeof run>>;
 
 interface Entry {
   session: Session;
   /** The latest rate, which determines the size of the next round. */
   rate: number;
   rounds: Round[];
-  outcome: Outcome;
 }
 
 export async function measureMessages(servers: Servers, row: MessageRow, plan: Plan): Promise<Outcome[]> {
-  const entries = row.contenders.map((contender): Entry => ({
-    session: createSession(servers, contender, row),
-    rate: 0,
-    rounds: [],
-    outcome: { contender, figures: {} },
-  }));
-  /** A contender that fails drops out of the row, and the others continue. */
-  const attempt = async (entry: Entry, step: (entry: Entry) => Promise<void>) => {
-    if (entry.outcome.error !== undefined) return;
-    await step(entry).catch(async (error: unknown) => {
-      entry.outcome.error = `${reasonOf(error)}\n${entry.session.lastOutput()}`;
-      await entry.session.stop();
-    });
-  };
+  const sessions = row.contenders.map((contender) => createSession(servers, contender, row));
+  const entries = sessions.map((session): Entry => ({ session, rate: 0, rounds: [] }));
+  const attempt = (entry: Entry, step: (entry: Entry) => Promise<void>) => entry.session.attempt(() => step(entry));
 
   /** Sends more and more messages, until the code is compiled and the rate is roughly known. */
   async function warmUp(entry: Entry): Promise<void> {
-    const seconds = Math.min(plan.seconds, 3);
-    let count = row.via === 'bulk' || row.via === 'queue' ? 1_000 : 100;
+    const seconds = Math.min(plan.seconds, 2);
+    let count = row.via === 'bulk' || row.via === 'queue' ? 1_000 : (row.perTransaction ?? 100);
     // The first messages open connections, so their rate says little.
-    await entry.session.run(count, { isWarmUp: true });
-    for (let spent = 0; spent < seconds * 0.75;) {
-      entry.rate = (await entry.session.run(count, { isWarmUp: true })).rate;
+    await run(entry.session, count, { isWarmUp: true });
+    for (let spent = 0; spent < seconds;) {
+      entry.rate = (await run(entry.session, count, { isWarmUp: true })).rate;
       spent += count / entry.rate;
       count = Math.ceil((entry.rate * seconds) / 2);
     }
@@ -50,51 +49,56 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
 
   async function runRound(entry: Entry): Promise<void> {
     const pause = row.isLowLoad ? PAUSE : 0;
-    const usual = row.messages ? row.messages * plan.scale : entry.rate * plan.seconds;
-    const count = pause > 0 ? (plan.seconds * 1_000) / pause : (plan.messages ?? usual);
-    const round = await entry.session.run(Math.ceil(count), { pause });
+    // A round at low load is longer, because a percentile needs enough samples.
+    const count = pause > 0 ? (plan.seconds * 1_500) / pause : sizeOf(row, plan, entry.rate);
+    const round = await run(entry.session, Math.ceil(count), { pause });
     entry.rate = round.rate;
     entry.rounds.push(round);
     const speed = `${inWords(round.count)} messages, ${inWords(round.rate)}/s, ${inWords(cpuOf(round.cpu))} µs of CPU each`;
-    say(`${row.name}, ${entry.outcome.contender}: ${speed}; peak MB: ${listOf(round.megabytes)}`);
+    say(`${row.name}, ${entry.session.outcome.contender}: ${speed}; peak MB: ${listOf(round.megabytes)}`);
   }
 
-  async function summarize({ session, rounds, outcome }: Entry): Promise<void> {
+  async function summarize({ session, rounds }: Entry): Promise<void> {
     await session.checkRows();
-    const { figures } = outcome;
+    const { outcome } = session;
+    const add = (label: string, valueOf: (round: Round) => number, value?: number) => {
+      const values = rounds.map(valueOf);
+      outcome.figures[label] = value ?? medianBy(values, Number) ?? NaN;
+      outcome.rounds = { ...outcome.rounds, [label]: values };
+    };
     const median = medianBy(rounds, ({ rate }) => rate);
     const { megabytes = {} } = rounds.at(-1) ?? {};
     const rates = rounds.map(({ count, rate }) => `${inWords(count)} at ${inWords(rate)}/s`).join(', ');
     outcome.details = `${rates}; CPU µs per message: ${listOf(median?.cpu)}; peak MB: ${listOf(megabytes)}`;
     if (row.isLowLoad) {
       const latencies = rounds.flatMap((round) => round.latencies);
-      for (const percent of [50, 99]) figures[`${row.title}, p${percent}, ms`] = quantile(latencies, percent / 100);
-    } else figures[`${row.title}, ${RATE_UNIT}`] = median?.rate ?? NaN;
+      for (const share of [0.5, 0.99])
+        add(
+          `${row.title}, p${share * 100}, ms`,
+          (round) => quantile(round.latencies, share),
+          quantile(latencies, share),
+        );
+    } else add(`${row.title}, ${RATE_UNIT}`, ({ rate }) => rate);
     if (row.name !== 'send') return;
-    figures['100 senders, CPU µs per message'] = cpuOf(median?.cpu);
-    figures['100 senders, peak memory of the consumer, MB'] = megabytes.consumer ?? NaN;
+    add('100 senders, CPU µs per message', ({ cpu }) => cpuOf(cpu));
+    outcome.figures['100 senders, peak memory of the consumer, MB'] = megabytes.consumer ?? NaN;
   }
 
-  async function watchIdle({ session, outcome }: Entry): Promise<void> {
+  async function watchIdle({ session }: Entry): Promise<void> {
     // The work that follows a start does not count.
-    const seconds = plan.seconds * 10;
-    await sleep(seconds * 1_000);
+    await sleep(plan.seconds * 5_000);
+    const seconds = plan.seconds * 15;
     const before = await session.countStatements();
     await sleep(seconds * 1_000);
-    outcome.figures[`${row.title}, SQL statements/s`] = ((await session.countStatements()) - before) / seconds;
+    session.outcome.figures[`${row.title}, SQL statements/s`] = ((await session.countStatements()) - before) / seconds;
   }
 
-  try {
-    await Promise.all(entries.map((entry) => attempt(entry, ({ session }) => session.start())));
-    if (row.name === 'idle') await Promise.all(entries.map((entry) => attempt(entry, watchIdle)));
-    else {
-      for (const entry of entries) await attempt(entry, warmUp);
-      for (let round = 0; round < plan.rounds; round += 1)
-        for (const entry of round % 2 === 0 ? entries : entries.toReversed()) await attempt(entry, runRound);
-      for (const entry of entries) await attempt(entry, summarize);
-    }
-    return entries.map(({ outcome }) => outcome);
-  } finally {
-    await Promise.all(entries.map(({ session }) => session.stop()));
-  }
+  if (row.name === 'idle')
+    return withSessions(sessions, () => Promise.all(entries.map((entry) => attempt(entry, watchIdle))));
+  return withSessions(sessions, async () => {
+    for (const entry of entries) await attempt(entry, warmUp);
+    for (let round = 0; round < plan.rounds; round += 1)
+      for (const entry of round % 2 === 0 ? entries : entries.toReversed()) await attempt(entry, runRound);
+    for (const entry of entries) await attempt(entry, summarize);
+  });
 }

@@ -19,6 +19,12 @@ export interface Workload {
   via: 'call' | 'bulk' | 'http' | 'webhook' | 'queue' | 'transaction';
   /** The number of calls in flight, by default 1. */
   senders?: number;
+  /** Each transaction sends an array of this many messages. */
+  perTransaction?: number;
+  /** A fixed number of messages per second. */
+  rate?: number;
+  /** The messages have three priorities in turn. */
+  hasPriorities?: boolean;
   /** The option with which our kind inserts a row per message. Peers use a statement per message for `store`, and otherwise one per batch. */
   writes?: 'store' | 'storeMany' | 'table';
   /** One in this many messages fails its first attempt. */
@@ -45,11 +51,12 @@ export interface MessageRow extends Workload {
 const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'amqplib'];
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
-const FLOWS = { via: 'bulk', messages: 100_000 } as const;
+const FLOWS = { via: 'bulk', messages: 20_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
 
 export const ROWS = {
   send: row('100 senders, one message per call', QUEUES, { via: 'call', senders: 100 }),
+  'ten-senders': row('10 senders, one message per call', QUEUES, { via: 'call', senders: 10 }),
   single: row('one sender that waits for each call', QUEUES, { via: 'call' }),
   bulk: row('1,000 messages per call (`sendMany`)', QUEUES, { via: 'bulk' }),
   latency: row('from call to handler at low load', QUEUES, { via: 'call', isLowLoad: true }),
@@ -57,16 +64,20 @@ export const ROWS = {
     via: 'transaction',
     senders: 20,
   }),
-  'send-in-no-broker': row('20 senders, one message per transaction, without a broker', IN_POSTGRES, {
+  'send-in-no-broker': row('20 senders, one message per transaction, without a broker', ['ours'], {
     via: 'transaction',
     senders: 20,
     broker: false,
+  }),
+  'send-in-arrays': row('1,000 messages per transaction (`sendIn` with an array)', IN_POSTGRES, {
+    via: 'transaction',
+    perTransaction: 1_000,
   }),
   'send-in-latency': row('from transaction to handler at low load', IN_POSTGRES, {
     via: 'transaction',
     isLowLoad: true,
   }),
-  'send-in-latency-no-broker': row('from transaction to handler at low load, without a broker', IN_POSTGRES, {
+  'send-in-latency-no-broker': row('from transaction to handler at low load, without a broker', ['ours'], {
     via: 'transaction',
     isLowLoad: true,
     broker: false,
@@ -86,12 +97,25 @@ export const ROWS = {
     isOrdered: true,
     failEvery: 100,
   }),
-  flows: row('1,000 parents wait for 100 children each', ['ours', 'bullmq'], { ...FLOWS, joins: 'ends' }),
-  'flows-results': row('1,000 parents add up the results of 100 children each', ['ours', 'bullmq'], {
+  flows: row('200 parents wait for 100 children each', ['ours', 'bullmq'], { ...FLOWS, joins: 'ends' }),
+  'flows-results': row('200 parents add up the results of 100 children each', ['ours', 'bullmq'], {
     ...FLOWS,
     joins: 'results',
   }),
   idle: row('idle with six kinds', IN_POSTGRES, { via: 'http', kinds: 6 }),
+  backlog: row('backlog with three priorities', IN_POSTGRES, {
+    via: 'transaction',
+    perTransaction: 1_000,
+    hasPriorities: true,
+    messages: 500_000,
+  }),
+  'old-snapshot': row('500 jobs/s under an old snapshot', IN_POSTGRES, {
+    via: 'transaction',
+    perTransaction: 50,
+    hasPriorities: true,
+    rate: 500,
+    messages: 300_000,
+  }),
   copy: { contenders: COPIERS },
   writers: { contenders: COPIERS },
 };
@@ -112,19 +136,6 @@ function optionsOf(args: string[]) {
   if (rows.length > 0) values.rows = rows.concat(values.rows ?? []).join();
   if (turns.length > 0) values.only = turns.map((turn) => (FORMER_TURNS[turn] ? 'ours' : turn)).join();
   return values;
-}
-
-/** Returns the table of the manual that a run replaces. That takes exactly its rows, and no other option. */
-function publishedTableOf({
-  rows,
-  ...others
-}: {
-  rows?: string | undefined;
-}): 'peers' | 'send-in' | 'flows' | undefined {
-  if (Object.keys(others).length > 0) return undefined;
-  if (rows === undefined) return 'peers';
-  const rowsOf = (table: string) => Object.keys(ROWS).filter((name) => name.startsWith(table));
-  return (['send-in', 'flows'] as const).find((table) => rows === rowsOf(table).join());
 }
 
 /** Reads the options, which docs/orders/benchmarks.md describes. Throws if one is invalid. */
@@ -153,12 +164,17 @@ export function planOf(args: string[]) {
     rows,
     rounds: Math.ceil(numberOf('rounds', 3)),
     /** The intended length of a round. */
-    seconds: numberOf('seconds', 3) * scale,
+    seconds: numberOf('seconds', 2) * scale,
     /** A fixed number of messages per round, which overrides `seconds`. */
     messages: values.size === undefined ? undefined : size,
     scale,
     tableRows: size,
-    publishes: publishedTableOf(values),
+    /** Only a run without options replaces the table in the manual. */
+    isFull: args.length === 0,
   };
 }
 export type Plan = ReturnType<typeof planOf>;
+
+/** Returns the number of messages in a round. Unless the row or an option fixes it, it follows from the contender's `rate`. */
+export const sizeOf = ({ messages }: Workload, plan: Plan, rate = 0): number =>
+  plan.messages ?? Math.ceil(messages ? messages * plan.scale : rate * plan.seconds);

@@ -1,20 +1,15 @@
 import { expect, it } from 'vitest';
-import manifest from '../../package.json' with { type: 'json' };
-import { planOf } from './plan.ts';
-import { linesOf } from './table.ts';
+import { planOf, ROWS, sizeOf } from './plan.ts';
 
 it('only a run without options replaces the published result', () => {
-  expect(planOf([]).publishes).toBe('peers');
+  expect(planOf([]).isFull).toBe(true);
   for (const option of ['--rows=send', '--only=ours', '--rounds=1', '--scale=10'])
-    expect(planOf([option]).publishes).toBeUndefined();
+    expect(planOf([option]).isFull).toBe(false);
 });
 
-it('make bench WHAT=send-in replaces its own table, which has each row with and without a broker', () => {
-  const args = manifest.scripts['bench-send-in'].split(' ').slice(-2);
-  const { publishes, rows } = planOf(args);
-  expect(publishes).toBe('send-in');
-  expect(rows.map((row) => 'broker' in row)).toEqual([false, true, false, true]);
-  expect(planOf([...args, '--rounds=1']).publishes).toBeUndefined();
+it('--size and --scale apply to the backlog', () => {
+  const sizes = [[], ['--scale=10'], ['--size=7000']].map((args) => sizeOf(ROWS.backlog, planOf(args)));
+  expect(sizes).toEqual([500_000, 5_000_000, 7_000]);
 });
 
 it('options select rows and contenders, and scale the load', () => {
@@ -38,16 +33,3 @@ it.each(['--rows=nothing', '--only=nobody', '--scale=0', '--rounds=x', '--rows=h
     expect(() => planOf(args.split(' '))).toThrow(RangeError);
   },
 );
-
-it('the table marks the highest rate, the lowest time and each failure', () => {
-  const lines = linesOf('send', [
-    { contender: 'ours', figures: { 'messages/s': 2_000.4, ms: 3.14 } },
-    { contender: 'bullmq', figures: { 'messages/s': 900, ms: 2 } },
-    { contender: 'pg-boss', figures: {}, error: 'stuck' },
-  ]);
-  expect(lines.map((cells) => cells.join('|'))).toEqual([
-    'messages/s|**2,000**|900||failed|||',
-    'ms|3.1|**2**||failed|||',
-  ]);
-  expect(linesOf('send', [{ contender: 'ours', figures: {}, error: 'stuck' }]).flat()).toContain('failed');
-});

@@ -4,14 +4,16 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../local/services/ports.ts';
 import { startRedis } from '../../plugins/orders/local/redis.ts';
+import { reasonOf } from '../../runtime/errors.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { allowVhost } from '../../test/harness/secret.ts';
-import { cpuBetween, readCpu, readPeakMegabytes } from '../machine.ts';
-import { expectFigures, perSecond } from '../result.ts';
+import { readCpu, readPeakMegabytes } from '../machine.ts';
+import { expectFigures } from '../result.ts';
 import { profilingOptions, readVersions } from '../system.ts';
 import type { Contender, MessageRow } from './plan.ts';
 import type { Stage } from './stage.ts';
+import type { Outcome } from './table.ts';
 
 /** Starts the servers that all rows of messages share. */
 export async function startServers(stage: Stage) {
@@ -43,16 +45,22 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
   let output = '';
   let sent = 0;
 
-  /** Resolves with the next message of a program. Rejects if any program exits first, which they also do if they are stuck. */
-  const replyOf = <Reply>(role: Role) =>
+  /** Resolves with a program's reply to a command. Rejects if any program exits first, which they also do if they are stuck. */
+  const replyOf = <Reply>(role: Role, command: string) =>
     new Promise<Reply>((resolve, reject) => {
-      children.get(role)?.once('message', (reply) => resolve(reply as Reply));
+      const onMessage = (message: { command: string; reply: Reply }) => {
+        if (message.command !== command) return;
+        children.get(role)?.off('message', onMessage);
+        resolve(message.reply);
+      };
+      children.get(role)?.on('message', onMessage);
       void Promise.race(exits).then((reason) => reject(new Error(reason)));
     });
-  const ask = <Reply>(role: Role, request: object) => {
-    children.get(role)?.send(request);
-    return replyOf<Reply>(role);
+  const ask = <Reply>(role: Role, command: string, request = {}) => {
+    children.get(role)?.send({ command, request });
+    return replyOf<Reply>(role, command);
   };
+  const programs = () => [...children].map(([name, { pid }]) => ({ name, pid }));
 
   async function startProgram(role: Role, env: NodeJS.ProcessEnv): Promise<void> {
     const options = { env, cwd: stage.folder, silent: true, execArgv: profilingOptions(`${name}_${role}`) };
@@ -61,11 +69,24 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
     for (const stream of [child.stdout, child.stderr]) stream?.on('data', log);
     children.set(role, child.on('error', log));
     exits.push(new Promise((resolve) => child.once('exit', () => resolve(`The ${role} has exited`))));
-    await replyOf(role);
+    await replyOf(role, 'start');
   }
 
-  return {
-    lastOutput: () => output,
+  const outcome: Outcome = { contender, figures: {} };
+  const session = {
+    outcome,
+    databaseUrl,
+
+    /** Runs a step, unless an earlier one has failed. A contender that fails drops out of the row, and the others continue. */
+    async attempt(step: () => Promise<unknown>): Promise<void> {
+      if (outcome.error !== undefined) return;
+      try {
+        await step();
+      } catch (error) {
+        outcome.error = `${reasonOf(error)}\n${output}`;
+        await session.stop();
+      }
+    },
 
     async start(): Promise<void> {
       await queryOnce(postgres.url, `create database ${name}`);
@@ -99,22 +120,36 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
       await Promise.all([startProgram('sender', env), hasWeb ? startProgram('web', env) : undefined]);
     },
 
-    /** Times `count` messages, from the first send until the last one is completed. The sender waits about `pause` ms before each call. */
-    async run(count: number, { pause = 0, isWarmUp = false }) {
-      const request = { first: sent, count, pause };
+    /** Prepares the consumer for a round of `count` messages. */
+    expect: (count: number) => ask('consumer', 'expect', { first: sent, count }),
+
+    /** Sends the messages of the round, and waits about `pause` ms before each call. All programs report times on the same clock. */
+    send(count: number, pause = 0) {
+      const first = sent;
       sent += count;
-      const programs = [...children].map(([name, { pid }]) => ({ name, pid }));
-      const watched = [...stage.processes, ...programs];
-      await ask('consumer', request);
-      const before = isWarmUp ? undefined : await readCpu(watched);
-      const [{ endedAt, latencies }, { startedAt }] = await Promise.all([
-        replyOf<{ endedAt: number; latencies: number[] }>('consumer'),
-        ask<{ startedAt: number }>('sender', request),
-      ]);
-      const { cpu } = cpuBetween(before, before && (await readCpu(watched)), count);
-      const megabytes = await readPeakMegabytes(programs);
-      return { count, rate: perSecond(count, endedAt - startedAt), latencies, cpu, megabytes };
+      return ask<{ startedAt: number }>('sender', 'send', { first, count, pause });
     },
+
+    /** Waits until the round is completed. `overtaken` is the most messages of a higher priority that any message started ahead of. */
+    finish: () => ask<{ firstAt: number; endedAt: number; overtaken: number }>('consumer', 'finish'),
+
+    /** Resolves with the number of messages handled in this round, and the latencies of those that are in a range of positions. */
+    progress: (from: number, to: number) =>
+      ask<{ handled: number; latencies: number[] }>('consumer', 'progress', { from, to }),
+
+    /** Stops the consumer, but keeps its process. */
+    stopConsumer: () => ask('consumer', 'stop'),
+    restartConsumer: () => ask<{ startedAt: number; readyAt: number }>('consumer', 'restart'),
+
+    /** Covers the programs, and only the servers that this contender uses. */
+    readCpu: () =>
+      readCpu([
+        { name: 'postgres', pid: postgres.pid },
+        ...(hasVhost ? [rabbitmq] : []),
+        ...(contender === 'bullmq' ? [redis] : []),
+        ...programs(),
+      ]),
+    readPeakMegabytes: () => readPeakMegabytes(programs()),
 
     /** Rejects unless each message has its row, with the right values and, if required, in the order of its account. */
     async checkRows(): Promise<void> {
@@ -147,6 +182,17 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
       await queryOnce(postgres.url, `drop database if exists ${name} with (force)`);
     },
   };
+  return session;
 }
 export type Session = ReturnType<typeof createSession>;
-export type Round = Awaited<ReturnType<Session['run']>>;
+
+/** Starts the sessions, runs `work`, and stops them again. */
+export async function withSessions(sessions: Session[], work: () => Promise<unknown>): Promise<Outcome[]> {
+  try {
+    await Promise.all(sessions.map((session) => session.attempt(() => session.start())));
+    await work();
+    return sessions.map(({ outcome }) => outcome);
+  } finally {
+    await Promise.all(sessions.map((session) => session.stop()));
+  }
+}

@@ -78,7 +78,7 @@ function createStage(folder: string) {
     /** Resolves with the first column of the first row as a number, or with NaN if there is no row. */
     const number = async (text: string, values: unknown[] = []) =>
       Number((await client.query<unknown[]>({ text, values, rowMode: 'array' })).rows[0]?.[0]);
-    return { url, urlOf: server.url, port: server.port, client, connect, number };
+    return { url, urlOf: server.url, port: server.port, pid: server.pid, client, connect, number };
   }
 
   return { folder, password, env, processes, add, until, startBroker, startDatabase };

@@ -82,7 +82,7 @@ export async function measureCopy(
   await untilQuiet(stage.processes);
   const copy = await measure('first copy', begin, 0, rows, rows);
   const updates = await measure('updates', () => updateMany(source, rows), 1, Math.max(1, rows - (rows % 5)), updated);
-  const lags = await measureLags(stage, source, destination, Math.min(rows, Math.ceil(RATE * seconds * 3)));
+  const lags = await measureLags(stage, source, destination, Math.min(rows, Math.ceil(RATE * seconds * 4.5)));
   await requireEqual(source, destination, 'lag');
   // Node writes a profile only if the process ends by itself.
   if (process.env.BENCH_PROFILE) await Promise.all(workers.map((worker) => worker.stop()));

@@ -21,7 +21,7 @@ export async function consume(handle) {
     channel.ack(message);
     acknowledged += 1;
   });
-  return ({ first, count }) => acknowledged === first + count;
+  return { isCompleted: ({ total }) => acknowledged === total };
 }
 
 export async function connect() {

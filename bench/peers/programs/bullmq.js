@@ -28,7 +28,7 @@ export async function consume(handle) {
     await work(PARENT, async (parent) => {
       if (workload.joins === 'results') checkSum(Object.values(await parent.getChildrenValues()), parent.data.cents);
     });
-  return ({ total }) => completed === total;
+  return { isCompleted: ({ total }) => completed === total };
 }
 
 function connectFlows(opts) {

@@ -21,6 +21,7 @@ import {
   NAMES,
   PARENT,
   Payment,
+  priorityOf,
   valueOf,
   workload,
 } from './workload.js';
@@ -48,6 +49,7 @@ const kindsOf = (handle) =>
         http: { path: `/${name}`, webhook: github({ secret: env.WEBHOOK_SECRET }) },
       }),
       ...(existing && { from: { queue: existing.QUEUE, key: ({ data }) => String(data.id) } }),
+      ...(workload.hasPriorities && { priority: priorityOf }),
       ...(workload.isOrdered && { group: ({ account }) => account, ordered: true }),
       ...(workload.joins === 'results' && { keep: { result: '1d' } }),
       ...(workload.failEvery && { retries: { delays: ['1ms'] } }),
@@ -81,16 +83,18 @@ const RECORDED = 'select count(*)::int from ingestion_log.attempts where process
 
 export async function consume(handle) {
   await existing?.openQueue();
-  await startConsumer(configOf(handle), { env });
-  return async ({ total, parents, since, attempts }) =>
+  const consumer = await startConsumer(configOf(handle), { env });
+  const isCompleted = async ({ total, parents, since, attempts }) =>
     (await valueOf(STORED)) === total && (await valueOf(RECORDED, [since])) >= attempts + 2 * parents;
+  return { isCompleted, stop: () => consumer.stop() };
 }
 
 export const serve = () => startWeb(configOf(), { env });
 
 export function connect() {
   const [kind] = kindsOf();
-  if (workload.via === 'transaction') return { sendIn: (client, data) => sendIn(client, kind, data) };
+  const send = (client, data) => sendIn(client, kind, data);
+  if (workload.via === 'transaction') return { sendIn: send, sendManyIn: send };
   const publisher = createPublisher(env.RABBITMQ_URL);
   const parentOf = (payments) => ({ data: { payments, cents: centsOf(payments) } });
   if (workload.joins) return { sendMany: (payments) => publisher.sendMany(parent, familiesOf(payments).map(parentOf)) };

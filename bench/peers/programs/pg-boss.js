@@ -1,22 +1,23 @@
 /** Fetches large batches without a pause for throughput. NOTIFY is on only at low load, because it serializes the commits of senders. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PgBoss } from 'pg-boss';
-import { connectionString, jobOf, NAME, NAMES, pool, workload } from './workload.js';
+import { connectionString, jobOf, merging, NAME, NAMES, pool, priorityOf, workload } from './workload.js';
 
 const batchSize = 1_000;
 const { isOrdered } = workload;
-const isBulk = workload.via === 'bulk';
-const isLowLoad = workload.isLowLoad || workload.name === 'idle';
+const isBulk = workload.via === 'bulk' || workload.perTransaction >= batchSize;
+const isLowLoad = workload.isLowLoad || workload.rate !== undefined || workload.name === 'idle';
 const start = (options) => new PgBoss({ connectionString, schedule: false, ...options }).start();
 
 export async function consume(handle) {
   const boss = await start({ useListenNotify: isLowLoad });
   const job = jobOf(handle);
   let completed = 0;
+  let isStopping = false;
 
   /** Unlike `work`, this loop does not wait half a second after a batch that is not full. */
-  async function fetchForever() {
-    for (;;) {
+  async function keepFetching() {
+    while (!isStopping) {
       const jobs = await boss.fetch(NAME, { batchSize });
       const results = await Promise.allSettled(jobs.map(({ data }) => job(data)));
       const idsOf = (status) => jobs.filter((_, index) => results[index].status === status).map(({ id }) => id);
@@ -34,29 +35,45 @@ export async function consume(handle) {
 
   for (const name of NAMES) {
     await boss.createQueue(name, isOrdered ? { policy: 'key_strict_fifo', partition: true } : { notify: isLowLoad });
-    if (isLowLoad) await boss.work(name, { batchSize }, (jobs) => Promise.all(jobs.map(({ data }) => job(data))));
+    if (isLowLoad)
+      await boss.work(name, { batchSize, burstWhenBatchFull: true }, (jobs) =>
+        Promise.all(jobs.map(({ data }) => job(data))),
+      );
   }
   // Latency is measured only up to the handler.
-  if (isLowLoad) return () => true;
-  void fetchForever();
+  if (isLowLoad) return { isCompleted: () => true, stop: () => boss.stop() };
   // A second loop fetches while the first one handles its batch. In an ordered queue, one batch has the heads of all groups.
-  if (isBulk && !isOrdered) void fetchForever();
-  return ({ first, count }) => completed === first + count;
+  const loops = Array.from({ length: isBulk && !isOrdered ? 2 : 1 }, keepFetching);
+  return {
+    isCompleted: ({ total }) => completed === total,
+    async stop() {
+      isStopping = true;
+      await Promise.all(loops);
+      await boss.stop();
+    },
+  };
 }
+
+const through = (client) => ({ db: { executeSql: (text, values) => client.query(text, values) } });
+const specOf = (data) => ({
+  data,
+  ...(isOrdered && { singletonKey: data.account }),
+  ...(workload.hasPriorities && { priority: priorityOf(data) }),
+});
 
 export async function connect() {
   const boss = await start({ supervise: false });
   let calls = 0;
+  async function sendMany(payments, options) {
+    await boss.insert(NAME, payments.map(specOf), options);
+    // Without statistics, an ordered fetch takes three times as long. Autovacuum would come too late, so the warm-up collects them.
+    calls += 1;
+    if (isBulk && (calls === 1 || calls === 3)) await pool.query('analyze pgboss.job');
+  }
   return {
-    send: (data) => boss.send(NAME, data),
-    sendIn: (client, data) =>
-      boss.send(NAME, data, { db: { executeSql: (text, values) => client.query(text, values) } }),
-    async sendMany(payments) {
-      const jobs = payments.map((data) => ({ data, ...(isOrdered && { singletonKey: data.account }) }));
-      await boss.insert(NAME, jobs);
-      // Without statistics, an ordered fetch takes three times as long. Autovacuum would come too late, so the warm-up collects them.
-      calls += 1;
-      if (calls === 1 || calls === 3) await pool.query('analyze pgboss.job');
-    },
+    send: workload.senders > 1 ? merging(sendMany) : (data) => boss.send(NAME, data),
+    sendMany,
+    sendIn: (client, data) => boss.send(NAME, data, through(client)),
+    sendManyIn: (client, payments) => sendMany(payments, through(client)),
   };
 }

@@ -22,13 +22,16 @@ export const Payment = z.object({
   cents: z.int(),
   sentAt: z.number(),
 });
-export const paymentOf = (id) => ({
+export const paymentOf = (id, sentAt) => ({
   id,
   account: `account-${id % ACCOUNTS}`,
   email: `user${id}@example.com`,
   cents: id % 9_999,
-  sentAt: now(),
+  sentAt,
 });
+export const PRIORITIES = 3;
+/** The highest number is the most urgent. */
+export const priorityOf = ({ id }) => id % PRIORITIES;
 export const signatureOf = (body) => `sha256=${createHmac('sha256', env.WEBHOOK_SECRET).update(body).digest('hex')}`;
 
 export const connectionString = env.DESTINATION_DATABASE_URL;
@@ -55,7 +58,10 @@ export const insertMany = (client, payments) =>
 
 /** Returns the job function of a peer, which validates and handles a message, and inserts its row if the workload has one. */
 export function jobOf(handle) {
-  const insert = workload.writes === 'store' ? (payment) => insertOne(pool, payment) : createBatcher();
+  const insert =
+    workload.writes === 'store'
+      ? (payment) => insertOne(pool, payment)
+      : merging((payments) => insertMany(pool, payments));
   return async (data) => {
     // The route has already validated a request.
     const payment = handle(workload.via === 'http' ? data : Payment.parse(data));
@@ -64,14 +70,14 @@ export function jobOf(handle) {
   };
 }
 
-/** Collects the rows that arrive in one turn of the event loop, or during the previous insert, and inserts them with one statement. */
-function createBatcher() {
+/** Collects the calls of one turn of the event loop, or those during the previous write, and passes them to `writeMany` together. */
+export function merging(writeMany) {
   const waiting = [];
-  let inserted = Promise.resolve();
-  return (payment) => {
-    if (waiting.push(payment) === 1)
-      inserted = inserted.then(() => new Promise(setImmediate)).then(() => insertMany(pool, waiting.splice(0)));
-    return inserted;
+  let written = Promise.resolve();
+  return (item) => {
+    if (waiting.push(item) === 1)
+      written = written.then(() => new Promise(setImmediate)).then(() => writeMany(waiting.splice(0)));
+    return written;
   };
 }
 
