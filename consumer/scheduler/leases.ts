@@ -98,7 +98,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     if (forget(lease)) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
   }
 
-  async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number | undefined }> {
+  async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number }> {
     clockOffset ??= (await readClock(pool)).getTime() - performance.now();
     const began = { tick, time: performance.now() };
     const renew = isRenewalDue || isRenewalOverdue() ? all() : [];

@@ -89,7 +89,7 @@ export function createPump(
       return;
     }
     if (wakeIn === 0) isWakeUpPending = true;
-    else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
+    else if (wakeIn < LONGEST_SLEEP)
       alarm = setTimeout(wakeUp, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
     const suspects = await withoutLongJobs(
       granted.filter(({ expiries }) => isSuspect(expiries)),

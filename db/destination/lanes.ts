@@ -4,7 +4,6 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import { comparePrimary, lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { lacksCharacter } from '../errors.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
-import { HAS_WORK } from './scheduler/poll.ts';
 import { writeAudit } from './access/users.ts';
 
 /** A hold expires unless its consumer reconfirms it within this many seconds. */
@@ -75,7 +74,7 @@ export const readLanes = (client: Pool | PoolClient): Promise<LaneState[]> =>
     client,
     `select l.name, l.paused_at as "pausedAt", l.paused_by as "pausedBy", h.service, h.since, l.kinds,
             l.checkpoint, cardinality(l.reached_by) as reached, l.has_intake as "hasIntake",
-            date_part('epoch', now() - l.backlog_at) * 1000 as "sinceBacklog", ${HAS_WORK} as "hasWork"
+            date_part('epoch', now() - l.backlog_at) * 1000 as "sinceBacklog", ingestion.has_work(l) as "hasWork"
        from ingestion.lanes l left join lateral (
               select * from (${CURRENT_HOLDS}) h where h.lane = l.name order by since limit 1) h on true
       order by l.name`,

@@ -36,13 +36,16 @@ test('unreleased migrations index existing tables with "create index concurrentl
 });
 
 // A lock that is requested later loses the deadlock with every running process that has already waited for a second.
-test('the first unreleased migration of the destination locks every existing table that the upgrade alters', () => {
+test('each transaction of the upgrade first locks every existing table that it alters', () => {
   const files = unreleased.filter((file) => file.startsWith('db/destination/migrations/')).sort();
-  const texts = files.map((file) => withoutComments(readFileSync(file, 'utf8')));
-  const tablesAfter = (words: string) => texts.join('\n').match(new RegExp(`(?<=${words} )[\\w.]+`, 'g')) ?? [];
-  const locked = /lock table ([^;]+)/.exec(texts[0] ?? '')?.[1]?.split(/,\s*/) ?? [];
-  const safe = new Set([...locked, ...tablesAfter('create (?:unlogged )?table')]);
-  expect(tablesAfter('alter table').filter((table) => !safe.has(table))).toEqual([]);
+  const all = files.map((file) => withoutComments(readFileSync(file, 'utf8'))).join('\n');
+  for (const text of all.split(/create (?:unique )?index concurrently/)) {
+    const tablesAfter = (words: string) => text.match(new RegExp(`(?<=${words} )[\\w.]+`, 'g')) ?? [];
+    const [opening = ''] = text.split('alter table');
+    const locked = /lock table ([^;]+)/.exec(opening)?.[1]?.split(/,\s*/) ?? [];
+    const safe = new Set([...locked, ...tablesAfter('create (?:unlogged )?table')]);
+    expect(tablesAfter('alter table').filter((table) => !safe.has(table))).toEqual([]);
+  }
 });
 
 test.each([

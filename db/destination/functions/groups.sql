@@ -5,27 +5,34 @@
 create or replace function ingestion.refresh_groups(l ingestion.lanes, moment timestamptz, keys text[], places bigint[], new_leases integer[])
 returns void language plpgsql as $$
 declare
-  of_lane text collate "C" := l.name;
+  c ingestion.cursors;
 begin
   if keys is null then return; end if;
+  c := ingestion.cursor_of(l.name);
+  -- A clock that was set back must not put a group behind the cursor.
+  moment := greatest(moment, c.polled_at);
   with touched as (
-    select key collate "C", min(place) as place, coalesce(sum(n), 0) as starts
-      from unnest(keys, places, new_leases) as u (key, place, n) group by 1
+    -- A span reaches from the first place of a priority to its last possible one.
+    select key, coalesce(range_agg(int8range(place, (band + 1) << 48)) filter (where place is not null), '{}') as spans, sum(n)::integer as starts
+      from (select key collate "C", place >> 48 as band, min(place) as place, coalesce(sum(n), 0) as n
+              from unnest(keys, places, new_leases) as u (key, place, n) group by 1, 2 order by 1) b group by 1
   ), facts as materialized (
     select t.key, t.starts, first.place as head, first.until as earliest_start, w.width,
-           g.spot, g.head as old_head, g.ready_at as old_ready_at, g.rate_used_until as old_used_until, g.held_until,
+           g.spot, g.stamp, g.spans as old_spans, g.ready_at as old_ready_at, g.rate_used_until as old_used_until, g.held_until,
+           case when first.place is null then '{}'
+                -- With over a thousand priorities, rewriting the spans would cost more than they save.
+                when pg_column_size(w.spans) > 32000 then int8multirange(int8range(first.place, upper(w.spans)))
+                else w.spans * int8multirange(int8range(first.place, null)) end as spans,
            case when t.starts > 0 and t.key <> '' then greatest(g.rate_used_until, moment) + t.starts * l.group_spacing
                 when g.rate_used_until > moment then g.rate_used_until end as used_until,
            -- Leases are only counted if they make a difference.
            case when w.width is not null and (first.place is not null or g.held_since is not null) then
-             (select count(*) from ingestion.line e where e.lane = of_lane and e.group_key = t.key and e.lease is not null)
+             (select count(*) from ingestion.leases_of_group(c, t.key))
            end as leases
       from touched t
-      left join lateral (select ctid as spot, * from ingestion.groups where lane = of_lane and key = t.key limit 1) g on true
-      left join lateral (select place, until from ingestion.line
-                          where lane = of_lane and group_key = t.key and lease is null and place >= least(g.head, t.place)
-                          order by place limit 1) first on true
-     cross join lateral (select ingestion.group_width(l, t.key, g.held_since is not null) as width) w
+      left join lateral ingestion.find_group(c, t.key) g on true
+     cross join lateral (select ingestion.group_width(l, t.key, g.held_since is not null) as width, coalesce(g.spans + t.spans, t.spans) as spans offset 0) w
+      left join lateral ingestion.first_waiting(c.lane, t.key, w.spans, 1) first on true
   ), derived as (
     select *,
            -- An empty group keeps its row while its rate, its hold or its probe lasts.
@@ -41,10 +48,12 @@ begin
   ), gone as (
     delete from ingestion.groups where ctid = any (array(select spot from derived where is_over))
   )
-  insert into ingestion.groups (lane, key, head, ready_at, rate_used_until)
-  select of_lane, key, head, ready_at, used_until from derived
-   where not is_over and (head, ready_at, used_until) is distinct from (old_head, old_ready_at, old_used_until)
-  on conflict (lane, key) do update set head = excluded.head, ready_at = excluded.ready_at, rate_used_until = excluded.rate_used_until;
+  insert into ingestion.groups (lane, key, stamp, head, spans, ready_at, rate_used_until)
+  select c.lane, key, coalesce(stamp, ready_at, moment), head, spans, ready_at, used_until from derived
+   where not is_over and (spans, ready_at, used_until) is distinct from (old_spans, old_ready_at, old_used_until)
+  on conflict (lane, key, stamp) do update
+     set stamp = coalesce(excluded.ready_at, moment), head = excluded.head, spans = excluded.spans, ready_at = excluded.ready_at,
+         rate_used_until = excluded.rate_used_until;
 end
 $$;
 
@@ -59,6 +68,7 @@ declare
   l ingestion.lanes;
   touched record;
 begin
+  perform ingestion.reset_cursor(name) from unnest(lane_names) name;
   update ingestion.arrivals a set lane = (select lane from ingestion.messages where message_id = a.message_id)
    where a.lane = any (lane_names)
      and (select lane <> a.lane and lane = any (lane_names) from ingestion.messages where message_id = a.message_id);

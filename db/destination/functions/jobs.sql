@@ -8,6 +8,7 @@ create or replace function ingestion.report_jobs(
 as $$
 declare
   l ingestion.lanes := ingestion.lock_lane(lane_name);
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
   probes record;
 begin
   update ingestion.line e
@@ -18,13 +19,13 @@ begin
    where e.ctid = spot and e.lease is not distinct from j.lease and e.lane = l.name
      and (e.job_lease, e.job_progress) is distinct from (j.lease, j.fraction);
   -- A probe that keeps running has reached its service, so its group need not stay held for hours.
-  select array_agg(j.id) as ids, array_agg(j.lease) as leases, array_agg(g.key) as keys into probes
+  select array_agg(j.id) as ids, array_agg(j.lease) as leases, array_agg(e.group_key) as keys into probes
     from unnest(ids, leases, steady) as j (id, lease, is_steady)
    cross join lateral (select * from ingestion.line where message_id = j.id limit 1) e
-   cross join lateral (select * from ingestion.groups where lane = e.lane and key = e.group_key limit 1) g
+   cross join lateral ingestion.find_group(c, e.group_key) g
    where j.is_steady and g.probe_lease = j.lease;
   if probes.ids is not null then
-    perform ingestion.end_holds(l, probes.ids, probes.leases);
+    perform ingestion.end_holds(c, probes.ids, probes.leases);
     perform ingestion.refresh_groups(l, clock_timestamp(), probes.keys, null, null);
   end if;
   return query select j.id from unnest(ids, cycles) as j (id, cycle)

@@ -8,34 +8,33 @@ create or replace function ingestion.turn_number() returns bigint language sql
 
 -- Leases up to `most` messages. The groups that have been ready longest get one message each before any gets a second.
 create or replace function ingestion.grant_leases(
-  l ingestion.lanes, moment timestamptz, most integer, lease_end timestamptz,
+  l ingestion.lanes, c ingestion.cursors, moment timestamptz, most integer, lease_end timestamptz,
   out ids uuid[], out lapse_counts integer[], out redeliveries boolean[]
 ) language plpgsql as $$
 declare
-  of_lane text collate "C" := l.name;
   keys text[];
   starts integer[];
 begin
   with picked as materialized (
     select ctid as group_spot, *, ingestion.group_width(l, key, held_since is not null) as width
-      from ingestion.groups where lane = of_lane and ready_at <= moment order by ready_at limit most
+      from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by ready_at limit most
+  ), shares as materialized (
+    -- A group gets no more than its share, its free slots and its rate allow.
+    select *, greatest(0, least(
+             (select ceil(most::float8 / count(*))::integer from picked),
+             p.width - (select count(*) from ingestion.leases_of_group(c, p.key) where p.width is not null),
+             case when p.key <> '' then ingestion.rate_allowance(p.rate_used_until, l.group_spacing, l.group_burst, moment) end)) as share
+      from picked p
   ), chosen as materialized (
-    select e.spot, p.group_spot, p.width = 1 as fills_group from picked p cross join lateral (
-      select ctid as spot, row_number() over (order by place) as nth from ingestion.line
-       where lane = of_lane and group_key = p.key and lease is null and place >= p.head order by place
-       -- A group gets no more than its share, its free slots and its rate allow.
-       limit greatest(0, least(
-         (select ceil(most::float8 / count(*))::integer from picked),
-         p.width - (select count(*) from ingestion.line
-                     where lane = of_lane and group_key = p.key and lease is not null and p.width is not null),
-         case when p.key <> '' then ingestion.rate_allowance(p.rate_used_until, l.group_spacing, l.group_burst, moment) end))
-    ) e order by e.nth, p.ready_at limit most
+    select e.spot, p.group_spot, p.width = 1 as fills_group from shares p
+     cross join lateral (select spot, row_number() over () as nth from ingestion.first_waiting(c.lane, p.key, p.spans, p.share)) e
+     order by e.nth, p.ready_at limit most
   ), leased as (
     update ingestion.line set lease = (select ingestion.turn_number()), until = lease_end
      where ctid = any (array(select spot from chosen)) returning *
   ), filled as (
     -- A group with a single slot, such as a held one, is not ready until its lease ends. Without a rate, that spares it the costly refresh.
-    update ingestion.groups set ready_at = null, probe_lease = case when held_since is not null then (select ingestion.turn_number()) end
+    update ingestion.groups set ready_at = null, stamp = moment, probe_lease = case when held_since is not null then (select ingestion.turn_number()) end
      where ctid = any (array(select group_spot from chosen where fills_group)) returning key
   ), others as (
     -- Groups that were picked and got nothing are refreshed too, which deletes those that are empty.
@@ -78,7 +77,7 @@ declare
   deletions uuid[];
 begin
   with looked as materialized (
-    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key,
+    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
            case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'
                 else l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks) end is true as stays,
            -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
@@ -101,15 +100,16 @@ begin
   ), gone as (
     delete from ingestion.line where ctid = any (array(select spot from looked where not (stays or is_ready)))
   ), retried as (
-    insert into ingestion.arrivals (lane, at, message_id)
-    select lane, due_at, message_id from looked where state = 'waiting' and not (stays or is_ready)
+    insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
+    select lane, due_at, message_id, ingestion.stream_of(due_at, new_key, priority, debounce), ingestion.debounce_hash(debounce)
+      from looked where state = 'waiting' and not (stays or is_ready)
   )
   select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
          array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
          array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
     into keys, places, deletions from looked;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
-  perform ingestion.free_debounce_keys(ids || changed);
+  perform ingestion.free_debounce_keys(l.name, ids || changed);
   if deletions is not null then
     -- A group key comes from the data of a row, so it must not outlive the deletion. See DELETED_ROWS in messages/placement.ts.
     update ingestion.messages set group_key = '(deleted rows)' where message_id = any (array(
@@ -138,15 +138,15 @@ end
 $$;
 
 -- Takes back expired leases. Even a finished message keeps its place, because its attempt may not have been recorded.
-create or replace function ingestion.take_back_leases(l ingestion.lanes, moment timestamptz, counts boolean) returns void language plpgsql as $$
+create or replace function ingestion.take_back_leases(l ingestion.lanes, c ingestion.cursors, moment timestamptz, counts boolean)
+returns void language plpgsql as $$
 declare
-  of_lane text collate "C" := l.name;
   keys text[];
   places bigint[];
 begin
   with lapsed as (
     update ingestion.line set lease = null, until = null, redelivered = true, lapses = lapses + counts::integer
-     where lane = of_lane and lease is not null and until < moment returning group_key, place
+     where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, moment))) returning group_key, place
   )
   select array_agg(group_key), array_agg(place) into keys, places from lapsed;
   perform ingestion.refresh_groups(l, moment, keys, places, null);

@@ -17,11 +17,11 @@ begin
   update ingestion.lanes
      set ordered = wanted.ordered, dead_blocks = wanted.dead_blocks, concurrency = wanted.concurrency, spacing = wanted.spacing,
          burst = wanted.burst, group_concurrency = wanted.group_concurrency, group_spacing = wanted.group_spacing,
-         group_burst = wanted.group_burst, limits_confirmed_at = moment,
-         -- A start under a lower rate must not delay those under a higher one.
-         rate_used_until = case when rate_used_until > moment
-                                then least(rate_used_until, moment + coalesce(wanted.burst * wanted.spacing, '0')) end
+         group_burst = wanted.group_burst, limits_confirmed_at = moment
    where name = l.name;
+  -- A start under a lower rate must not delay those under a higher one.
+  update ingestion.cursors set rate_used_until = moment + wanted.burst * wanted.spacing
+   where lane = of_lane and rate_used_until > moment + coalesce(wanted.burst * wanted.spacing, '0');
   if (l.ordered, l.dead_blocks, l.group_concurrency, l.group_spacing, l.group_burst) is not distinct from
      (wanted.ordered, wanted.dead_blocks, wanted.group_concurrency, wanted.group_spacing, wanted.group_burst) then
     return;
@@ -45,12 +45,10 @@ create or replace function ingestion.group_width(l ingestion.lanes, key text, is
   return case when key = '' then null when l.ordered or is_held or ingestion.is_schedule(key) then 1 else l.group_concurrency end;
 
 -- Returns how many more leases the lane may have, or null if there is no limit. It counts the leases, because a counter could drift.
-create or replace function ingestion.free_slots(l ingestion.lanes) returns integer language plpgsql as $$
-declare
-  of_lane text collate "C" := l.name;
+create or replace function ingestion.free_slots(l ingestion.lanes, c ingestion.cursors) returns integer language plpgsql stable as $$
 begin
   if l.paused_at is not null then return 0; end if;
   if l.concurrency is null then return null; end if;
-  return l.concurrency - (select count(*) from ingestion.line where lane = of_lane and lease is not null);
+  return l.concurrency - (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity'));
 end
 $$;

@@ -6,13 +6,13 @@
 --
 -- These tables grow from empty to millions of rows and shrink again faster than their statistics are updated. The steps of a poll therefore
 -- find rows with "lateral ... limit 1" and change them by ctid: with plain joins or MERGE, the planner may scan all groups once per group.
--- They also copy the name of the lane to a variable that has the collation of the indexes.
+-- They also copy the name of the lane to a variable that has the collation of the indexes, and start each scan at the lane's cursor.
 --
 -- After editing a file in this folder, run `npm run sql-functions`. Earlier releases call these functions too, so their calls must stay
 -- valid.
 
 -- Polls a lane: renews the leases in `kept`, releases those in `done`, gives back those in `returned`, and leases up to `room` messages.
--- `wake_in` is the number of milliseconds until another poll will find work, or null if that is unknown.
+-- `wake_in` is the number of milliseconds until another poll may find work.
 -- Call it outside a transaction, at isolation level read committed, so that a stalled client cannot keep the lock.
 create or replace function ingestion.turn(
   lane_name text, room integer, lease_time interval, takes_back boolean, counts_lapses_until timestamptz,
@@ -26,26 +26,33 @@ create or replace function ingestion.turn(
 as $$
 declare
   l ingestion.lanes := ingestion.lock_lane(lane_name);
+  c ingestion.cursors := ingestion.cursor_of(lane_name);
+  saved constant ingestion.cursors := c;
   admitted record;
   slots integer;
   allowed integer;
   wake_at timestamptz;
 begin
   moment := clock_timestamp();
+  -- The clock was set back, or this consumer has shorter leases than the last one.
+  if moment < c.polled_at or moment + lease_time < c.leases_from then
+    perform ingestion.reset_cursor(lane_name);
+    c := ingestion.cursor_of(lane_name);
+  end if;
   if cardinality(kept) > 0 then
     renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
   end if;
   renewed := renewed || ingestion.poll_placeholders(
-    l, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
-  if l.ordered and l.has_intake then
-    l.intake_lags_until := ingestion.expect_intake_lag(l, moment);
-  end if;
-  admitted := ingestion.admit_arrivals(l, moment);
+    l, c, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
+  admitted := ingestion.admit_arrivals(l, c, moment);
+  l := admitted.l;
+  c := admitted.c;
   if cardinality(hold_services) > 0 then
-    perform ingestion.hold_groups(l, moment, done, done_leases, hold_services, hold_delays);
+    perform ingestion.hold_groups(c, moment, done, done_leases, hold_services, hold_delays);
+    c.held_from := least(c.held_from, moment);
   end if;
-  if cardinality(done) > 0 then
-    perform ingestion.end_holds(l, done, done_leases);
+  if cardinality(done) > 0 and c.held_from is not null then
+    perform ingestion.end_holds(c, done, done_leases);
   end if;
   if cardinality(done) > 0 or admitted.changed is not null then
     perform ingestion.release_leases(l, moment, done, done_leases, admitted.changed);
@@ -53,43 +60,59 @@ begin
   if cardinality(returned) > 0 then
     perform ingestion.give_back_leases(l, moment, returned, returned_leases);
   end if;
-  if takes_back then
-    perform ingestion.take_back_leases(l, moment, (moment <= counts_lapses_until) is true);
+  if takes_back and c.leases_from < moment then
+    perform ingestion.take_back_leases(l, c, moment, (moment <= counts_lapses_until) is true);
   end if;
 
-  slots := least(room, ingestion.free_slots(l));
-  allowed := least(slots, ingestion.rate_allowance(l.rate_used_until, l.spacing, l.burst, moment));
-  if allowed > 0 and admitted.is_undecided is not true then
-    select * into taken, taken_lapses, taken_again from ingestion.grant_leases(l, moment, allowed, moment + lease_time);
+  -- A poll that took more than it has admitted from a backlog would reach lower priorities before the rest of a higher one.
+  slots := least(room, ingestion.free_slots(l, c), case when admitted.has_more then 1000 end);
+  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment));
+  if allowed > 0 then
+    select * into taken, taken_lapses, taken_again from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
   end if;
   if taken is not null then
     new_lease := ingestion.turn_number();
   end if;
   -- A rate is charged when the lease is granted, so that there is no burst after a pause or a restart.
   if taken is not null and l.spacing is not null then
-    l.rate_used_until := greatest(l.rate_used_until, moment) + cardinality(taken) * l.spacing;
-    update ingestion.lanes set rate_used_until = l.rate_used_until where name = lane_name;
+    c.rate_used_until := greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing;
   end if;
 
-  wake_at := case when admitted.has_more then moment else ingestion.next_turn_at(l, slots > coalesce(cardinality(taken), 0)) end;
-  if wake_at is not null then
-    wake_in := extract(epoch from greatest(wake_at, moment) - moment) * 1000;
+  if admitted.has_debounced then c.debounced_from := ingestion.oldest_debounced(c.debounced_from); end if;
+  if pg_current_xact_id_if_assigned() is not null or c is distinct from saved then
+    c := ingestion.advance_cursor(c, moment, moment + lease_time);
   end if;
+  wake_at := case when admitted.has_more then moment else ingestion.next_turn_at(l, c, slots > coalesce(cardinality(taken), 0)) end;
+  wake_in := extract(epoch from greatest(wake_at, moment) - moment) * 1000;
 end
 $$;
 
--- Returns when another poll will find work, or null if that is unknown. Without `has_room`, ready groups are ignored, because the next
--- release triggers a poll anyway.
-create or replace function ingestion.next_turn_at(l ingestion.lanes, has_room boolean) returns timestamptz language plpgsql as $$
+-- Returns when another poll may find work. Without `has_room`, ready groups are ignored, because the next release triggers a poll anyway.
+create or replace function ingestion.next_turn_at(l ingestion.lanes, c ingestion.cursors, has_room boolean) returns timestamptz language plpgsql as $$
 declare
-  of_lane text collate "C" := l.name;
+  first_at constant timestamptz := least(c.first_at, c.next_at, (
+    select min(at) from (select at from ingestion.arrivals where lane collate "POSIX" = c.lane and xid = c.written_by offset 0) own));
 begin
   return least(
     -- Overdue entries may be waiting for the intake queue, which must not cause a busy loop.
-    (select greatest(at, least(coalesce(l.intake_lags_until, at), clock_timestamp() + interval '250 ms'))
-       from ingestion.arrivals where lane = of_lane and at > '-infinity' order by at limit 1),
-    (select greatest(ready_at, l.rate_used_until - (l.burst - 1) * l.spacing) from ingestion.groups
-      where lane = of_lane and ready_at < 'infinity' and has_room order by ready_at limit 1));
+    greatest(first_at, least(coalesce(l.intake_lags_until, first_at), clock_timestamp() + interval '250 ms')),
+    (select greatest(ready_at, c.rate_used_until - (l.burst - 1) * l.spacing) from ingestion.groups
+      where lane = c.lane and ready_at between c.ready_from and c.next_at and has_room order by ready_at limit 1));
+end
+$$;
+
+-- Whether a lane has a due pending entry, a ready group or an expired lease. Many unseen entries count as well, so that they are read only once.
+create or replace function ingestion.has_work(l ingestion.lanes) returns boolean language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(l.name);
+begin
+  return (c.backlog is not null
+    or (select bool_or(at <= now()) or count(*) = 100 from (select at from ingestion.unseen_entries(c, now()) limit 100) e)
+    or l.paused_at is null and (select true from ingestion.groups
+                                 where lane = c.lane and ready_at between c.ready_from and now() order by ready_at limit 1)
+    or (select true from ingestion.leases_of_lane(c.lane, c.leases_from, now()) limit 1)) is true;
 end
 $$;
 

@@ -69,7 +69,7 @@ begin
     update ingestion.debounced d set message_id = ingestion.placeholder_id(e.message_id, coalesce(e.lease, e.place))
       from ingestion.line e where e.message_id = any (ids) and e.lane = of_lane and d.message_id = e.message_id;
     with moved as (
-      update ingestion.line set message_id = ingestion.placeholder_id(message_id, coalesce(lease, place))
+      update ingestion.line set message_id = ingestion.placeholder_id(message_id, coalesce(lease, place)), detached_at = clock_timestamp()
        where message_id = any (ids) and lane = of_lane returning message_id
     )
     insert into ingestion.arrivals (lane, message_id) select of_lane, message_id from moved;
@@ -77,25 +77,25 @@ begin
   -- No poll has seen the cancel of these messages, so they still have their debounce keys.
   with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
   select array_agg(message_id) into unqueued from moved;
-  perform ingestion.free_debounce_keys(unqueued);
+  perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
 end
 $$;
 
--- Placeholders share a prefix that no valid UUID has, so a poll finds them with one index lookup.
+-- Placeholders have a prefix that no valid UUID has.
 create or replace function ingestion.placeholder_id(id uuid, lease bigint) returns uuid language sql immutable
   return ('ffffffffffff0' || left(encode(sha256(uuid_send(id) || int8send(lease)), 'hex'), 19))::uuid;
 
 -- The step of a poll that renews and ends the leases of placeholders. Consumers know them by the original IDs. Returns the renewed IDs.
 create or replace function ingestion.poll_placeholders(
-  l ingestion.lanes, moment timestamptz, new_end timestamptz, takes_back boolean, kept uuid[], kept_leases bigint[], ended uuid[], ended_leases bigint[]
+  l ingestion.lanes, c ingestion.cursors, moment timestamptz, new_end timestamptz, takes_back boolean,
+  kept uuid[], kept_leases bigint[], ended uuid[], ended_leases bigint[]
 ) returns uuid[] language plpgsql as $$
 declare
   e ingestion.line;
   original uuid;
   renewed uuid[];
 begin
-  for e in select * from ingestion.line where message_id between 'ffffffff-ffff-0000-0000-000000000000' and 'ffffffff-ffff-0fff-ffff-ffffffffffff' loop
-    continue when e.lane <> l.name or exists (select from ingestion.messages where message_id = e.message_id);
+  for e in select * from ingestion.line where lane = c.lane and detached_at >= c.placeholders_from loop
     select id into original from unnest(kept, kept_leases) as k (id, lease) where ingestion.placeholder_id(id, lease) = e.message_id;
     if found then
       perform ingestion.renew_leases(l, new_end, array[e.message_id], array[e.lease]);

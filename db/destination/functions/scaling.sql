@@ -7,6 +7,7 @@ create or replace function ingestion.runnable_messages(lane_name text) returns i
 as $$
 declare
   of_lane text collate "C" := lane_name;
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
   l ingestion.lanes;
   expired integer;
 begin
@@ -24,7 +25,7 @@ begin
            - (select count(*) from ingestion.line where lane = of_lane and group_key = g.key and lease is not null),
          case when g.key <> '' then ingestion.spare_starts(g.rate_used_until, l.group_spacing) end))
     ) e where g.lane = of_lane and g.ready_at <= now()
-    limit greatest(0, least(100000, ingestion.free_slots(l), ingestion.spare_starts(l.rate_used_until, l.spacing)))
+    limit greatest(0, least(100000, ingestion.free_slots(l, c), ingestion.spare_starts(c.rate_used_until, l.spacing)))
   ) runnable);
 end
 $$;

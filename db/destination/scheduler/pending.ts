@@ -18,13 +18,13 @@ export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
 export const PLACED_VALUES = `lane, case when lane is not null then coalesce(group_key, '') end, greatest(at, now())`;
 
 /**
- * Returns SQL that adds a pending entry for each row with a lane, preserving order. `rows` must have `message_id`, `lane` and `at` columns.
+ * Returns SQL that adds a pending entry for each row with a lane, preserving order. `rows` must have `message_id` and the `PLACEMENT` columns.
  * Run the SQL in the same transaction that inserts the messages.
  */
 export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): string => `
-  insert into ingestion.arrivals (lane, at, message_id, sent_at)
-  select lane, case when at > least(${sentAt}, now()) then at else '-infinity' end, message_id, ${sentAt}
-    from ${rows} where lane is not null`;
+  insert into ingestion.arrivals (lane, at, message_id, sent_at, stream, debounce_hash)
+  select lane, entry_at, message_id, ${sentAt}, ingestion.stream_of(entry_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
+    from ${rows}, lateral (select case when at > least(${sentAt}, now()) then at else '-infinity' end as entry_at) e where lane is not null`;
 
 const PENDING_ENTRIES = bulkOf<Placed>({
   message_id: ['uuid', ({ messageId }) => messageId],

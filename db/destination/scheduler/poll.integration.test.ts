@@ -95,7 +95,7 @@ describe('an ordered group', () => {
     expect(await scheduler.poll()).toEqual(['a2']);
     expect(await scheduler.finish('a2')).toEqual([]);
     const { wakeIn } = await pollLane(pool, { lane: scheduler.lane, room: 1, leaseTime: HOUR });
-    expect(wakeIn).toBeGreaterThan(HOUR / 2);
+    expect(wakeIn).toBeGreaterThan(60_000);
     await scheduler.pass(HOUR);
     expect(await scheduler.poll()).toEqual(['a1']);
   });

@@ -46,8 +46,8 @@ interface Poll {
   renewed: Set<string>;
   /** The database time when the poll ran. */
   moment: Date;
-  /** Milliseconds until there is more work to poll for. Undefined if only a wake-up or a release can produce more work. */
-  wakeIn: number | undefined;
+  /** Milliseconds until there may be more work to poll for, apart from wake-ups and releases. */
+  wakeIn: number;
 }
 
 const LEASES = bulkOf<Lease>({ id: ['uuid', ({ messageId }) => messageId], lease: ['int8', ({ number }) => number] });
@@ -63,7 +63,7 @@ interface PollRow {
   taken_again: boolean[] | null;
   renewed: string[] | null;
   moment: Date;
-  wake_in: number | null;
+  wake_in: number;
 }
 
 /** The maximum PostgreSQL `integer`. */
@@ -105,17 +105,9 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
     })),
     renewed: new Set(row.renewed),
     moment: row.moment,
-    wakeIn: row.wake_in ?? undefined,
+    wakeIn: row.wake_in,
   };
 }
-
-/** SQL condition: lane `l` has a due pending entry, a ready group or an expired lease. */
-export const HAS_WORK = `(
-  (select at <= now() from ingestion.arrivals where lane = l.name collate "C" order by at limit 1)
-  or l.paused_at is null and (select ready_at <= now() from ingestion.groups
-                               where lane = l.name collate "C" and ready_at is not null order by ready_at limit 1)
-  or (select true from ingestion.line where lane = l.name collate "C" and lease is not null and until < now() order by group_key limit 1)
-) is true`;
 
 /** Makes the consumers of these lanes poll, as `sendIn` does. A failure costs only a second, because they also check for work regularly. */
 export async function notifyLanes(pool: Pool, lanes: Iterable<string>): Promise<void> {

@@ -10,6 +10,10 @@ import { type GrantedLease, pollLane, type PollRequest } from './poll.ts';
 /** No test waits for this long. Tests move the stored times instead. */
 export const HOUR = 3_600_000;
 
+type Options = Partial<Placement> & { kind?: string };
+
+const CURSOR_TIMES = ['polled_at', 'rate_used_until', 'next_at', 'leases_from', 'ready_from', 'busy_from'];
+
 const error = { kind: 'transient', message: 'why' } as const;
 const OUTCOMES = {
   retry: { state: 'waiting', delay: HOUR, error },
@@ -19,16 +23,24 @@ const OUTCOMES = {
 /** Scripts the scheduler of a lane. Messages have names such as `a1`, whose letter is their group. Those that begin with `_` have none. */
 export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, string>()) {
   const idOf = (name: string) => ids.get(name) ?? ids.set(name, randomUUID()).get(name) ?? '';
-  const nameOf = ({ messageId }: GrantedLease) => [...ids].find(([, id]) => id === messageId)?.[0] ?? messageId;
   const leases = new Map<string, GrantedLease>();
   const leaseOf = (name: string) =>
     leases.get(name) ?? { messageId: idOf(name), number: 0, redelivered: false, expiries: 0 };
   const change = (name: string, set: string) =>
     pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf(name)]);
 
+  function messageOf(name: string, { kind = lane, ...when }: Options = {}) {
+    const messageId = idOf(name);
+    const body = Buffer.from(JSON.stringify({ message_id: messageId, type: kind, data: { name } }));
+    const placement = { lane, group: name.charAt(0).replace('_', ''), ...when };
+    return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
+  }
+
   /** Resolves with the names of the messages that got a lease. */
   async function poll(request: Partial<PollRequest> = {}): Promise<string[]> {
     const { granted } = await pollLane(pool, { lane, room: 100, leaseTime: HOUR, ...request });
+    const names = new Map([...ids].map(([name, id]) => [id, name]));
+    const nameOf = ({ messageId }: GrantedLease) => names.get(messageId) ?? messageId;
     for (const lease of granted) leases.set(nameOf(lease), lease);
     return granted.map(nameOf).sort();
   }
@@ -47,15 +59,11 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
     idOf,
     leaseOf,
     poll,
-    accept: (names: string[], { kind = lane, ...when }: Partial<Placement> & { kind?: string } = {}) =>
+    messageOf,
+    accept: (names: string[], options?: Options) =>
       insertAllWaiting(
         pool,
-        names.map((name) => {
-          const messageId = idOf(name);
-          const body = Buffer.from(JSON.stringify({ message_id: messageId, type: kind, data: { name } }));
-          const placement = { lane, group: name.charAt(0).replace('_', ''), ...when };
-          return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
-        }),
+        names.map((name) => messageOf(name, options)),
       ),
     /** Ends the attempt of a message, and releases its lease in a poll. */
     async finish(name: string, how: Parameters<typeof end>[1] = 'stored', request: Partial<PollRequest> = {}) {
@@ -78,9 +86,10 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
                       from ingestion.messages m where m.message_id = d.message_id and lane = $1),
               e as (update ingestion.line set until = until - (table elapsed) where lane = $1),
               g as (update ingestion.groups set ready_at = ready_at - (table elapsed), held_until = held_until - (table elapsed),
-                           rate_used_until = rate_used_until - (table elapsed) where lane = $1)
-         update ingestion.lanes set rate_used_until = rate_used_until - (table elapsed),
-                intake_lags_until = intake_lags_until - (table elapsed) where name = $1`,
+                           rate_used_until = rate_used_until - (table elapsed), stamp = stamp - (table elapsed) where lane = $1),
+              c as (update ingestion.cursors set written_by = case when xmin = written_by::xid then pg_current_xact_id() end,
+                           ${CURSOR_TIMES.map((time) => `${time} = ${time} - (table elapsed)`).join()} where lane = $1)
+         update ingestion.lanes set intake_lags_until = intake_lags_until - (table elapsed) where name = $1`,
         [lane, milliseconds],
       );
     },

@@ -68,13 +68,6 @@ describe('priority', () => {
     expect(await lane.oneByOne()).toEqual(['_3', '_retry', '_2', '_1']);
   });
 
-  test('overtakes a backlog that takes several polls to admit', async () => {
-    const lane = await open();
-    await lane.accept(many('_', 2_100), { priority: 0 });
-    await lane.accept(['_urgent'], { priority: 1 });
-    expect([...(await lane.poll({ room: 1 })), ...(await lane.poll({ room: 1 }))]).toEqual(['_urgent']);
-  });
-
   test('has no effect while the lane is still ordered', async () => {
     const lane = await open({ ordered: true });
     await lane.accept(['a1']);

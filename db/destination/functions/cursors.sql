@@ -1,0 +1,106 @@
+-- While a transaction holds an old snapshot, vacuum removes nothing, and an index scan visits every row that was deleted since. So a poll
+-- never scans from the start of an index. It starts at the cursor of its lane, whose columns the migration of table `cursors` describes.
+--
+-- Senders commit in any order, so their entries are found by transaction ID. All other rows are written under the lock of the lane, and
+-- never below the cursor. Code that cannot promise this must call `reset_cursor`, and so must an operator who edits these tables by hand.
+
+-- Returns the cursor of a lane, or one that starts at the beginning. A restored row does not count, because it has the transaction IDs of
+-- another server.
+create or replace function ingestion.cursor_of(of_lane text) returns ingestion.cursors language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off
+as $$
+declare
+  last record;
+  c ingestion.cursors;
+begin
+  select s as saved, s.xmin = s.written_by::xid as is_valid into last from ingestion.cursors s where lane = of_lane collate "C" order by n desc limit 1;
+  if last.is_valid then return last.saved; end if;
+  c.lane := of_lane;
+  c.n := (last.saved).n;
+  c.rate_used_until := (last.saved).rate_used_until;
+  select start, start, start, start, start, start, 0 from (values (timestamptz '-infinity')) v (start)
+    into c.next_at, c.leases_from, c.placeholders_from, c.ready_from, c.busy_from, c.held_from, c.debounced_from;
+  return c;
+end
+$$;
+
+-- Makes the next poll of a lane read its indexes from the beginning.
+create or replace function ingestion.reset_cursor(of_lane text) returns void language plpgsql as $$
+begin
+  perform ingestion.lock_lane(of_lane);
+  update ingestion.cursors set written_by = null where lane = of_lane collate "C";
+end
+$$;
+
+-- The last step of a poll. Moves the cursor up to the first live rows, and saves it. No later lease may end before `lease_end`.
+create or replace function ingestion.advance_cursor(c ingestion.cursors, moment timestamptz, lease_end timestamptz)
+returns ingestion.cursors language plpgsql as $$
+begin
+  -- Otherwise, the group of a job that runs for hours would hold the cursor back for that long.
+  if c.busy_from < moment - interval '5 s' then
+    update ingestion.groups set stamp = moment where ctid = any (array(
+      select ctid from ingestion.groups
+       where lane = c.lane and ready_at is null and stamp between c.busy_from and moment - interval '4 s' order by stamp));
+  end if;
+  select least(lease_end, (select until from ingestion.leases_of_lane(c.lane, c.leases_from, lease_end) limit 1)),
+         least(moment, (select detached_at from ingestion.line where lane = c.lane and detached_at >= c.placeholders_from order by 1 limit 1)),
+         least(moment, (select ready_at from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by 1 limit 1)),
+         least(moment, (select stamp from ingestion.groups where lane = c.lane and ready_at is null and stamp >= c.busy_from order by 1 limit 1)),
+         (select held_since from ingestion.groups where lane = c.lane and held_since >= c.held_from order by 1 limit 1)
+    into c.leases_from, c.placeholders_from, c.ready_from, c.busy_from, c.held_from;
+  c.n := coalesce(c.n + 1, 0);
+  c.polled_at := moment;
+  c.written_by := pg_current_xact_id();
+  with old as (delete from ingestion.cursors where lane = c.lane and n = c.n - 1)
+  insert into ingestion.cursors select (c).*;
+  return c;
+end
+$$;
+
+-- Returns the pending entries that were committed or became due since the last poll, including those that it or this poll has added.
+create or replace function ingestion.unseen_entries(c ingestion.cursors, moment timestamptz)
+returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uuid) language sql stable as $$
+  (select ctid, stream, at, n, message_id from ingestion.arrivals where lane = c.lane and at between c.next_at and moment order by at)
+  union all
+  select * from (
+    -- Restored entries can have IDs from the future.
+    select ctid, stream, at, n, message_id from ingestion.arrivals
+     where lane collate "POSIX" = c.lane and xid >= c.unseen_from and xid < pg_snapshot_xmax(pg_current_snapshot())
+       and xid <> c.written_by and xid is distinct from pg_current_xact_id_if_assigned()
+    union all
+    select ctid, stream, at, n, message_id from ingestion.arrivals
+     where lane collate "POSIX" = c.lane and xid = any (c.unseen || c.written_by || pg_current_xact_id_if_assigned())
+    offset 0
+  ) committed where at not between c.next_at and moment
+$$;
+
+-- Returns the leases of a lane that end between two times, earliest first.
+create or replace function ingestion.leases_of_lane(of_lane text, since timestamptz, latest timestamptz)
+returns table (spot tid, until timestamptz) language sql stable as $$
+  select ctid, case when lease is not null then until end from ingestion.line
+   where lane = of_lane and case when lease is not null then until end between since and latest order by 2
+$$;
+
+-- Returns the leases of a group.
+create or replace function ingestion.leases_of_group(c ingestion.cursors, of_key text) returns setof ingestion.line language sql stable as $$
+  select * from ingestion.line where lane = c.lane and group_key = of_key and lease is not null and until >= c.leases_from
+$$;
+
+-- Returns the row of a group, if it has one.
+create or replace function ingestion.find_group(c ingestion.cursors, of_key text) returns table (
+  spot tid, stamp timestamptz, spans int8multirange, ready_at timestamptz, rate_used_until timestamptz,
+  held_since timestamptz, held_until timestamptz, held_for text, failed_probes integer, probe_lease bigint
+) language sql stable as $$
+  select ctid, stamp, spans, ready_at, rate_used_until, held_since, held_until, held_for, failed_probes, probe_lease from ingestion.groups
+   where lane = c.lane and key = of_key and stamp >= least(c.ready_from, c.busy_from) order by stamp desc limit 1
+$$;
+
+-- Returns the first waiting messages of a group, in order. Each priority has its finished messages right before its waiting ones, so the
+-- scan has to jump from span to span.
+create or replace function ingestion.first_waiting(of_lane text, of_key text, spans int8multirange, most bigint)
+returns table (spot tid, place bigint, until timestamptz) language sql stable as $$
+  select e.* from (select unnest(spans)) s (span) cross join lateral (
+    select ctid, place, until from ingestion.line
+     where lane = of_lane and group_key = of_key and lease is null and place >= lower(span) and place < upper(span) order by place limit most
+  ) e limit most
+$$;

@@ -1,0 +1,174 @@
+import { randomUUID } from 'node:crypto';
+import fc from 'fast-check';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { laneOf } from '../../../messages/lanes.ts';
+import type { Placement } from '../../../messages/message.ts';
+import { openEndput } from '../../../test/harness/databases.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { readLanes } from '../lanes.ts';
+import { insertWaiting } from '../messages/accept.ts';
+import { type GrantedLease, pollLane } from './poll.ts';
+import { type LaneRules, registerRules } from './rules.ts';
+import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
+
+const { pool } = await openEndput();
+const many = (prefix: string, length: number) => Array.from({ length }, (_, n) => `${prefix}${n}`);
+const atMost = (concurrency: number) => ({ concurrency, rate: undefined });
+
+async function open(rules: Partial<LaneRules> = {}) {
+  const name = randomUUID();
+  await registerRules(pool, [{ ...laneOf(name), ...rules }]);
+  const hasWork = async () => (await readLanes(pool)).find((lane) => lane.name === name)?.hasWork;
+  return { ...scriptScheduler(pool, name), name, hasWork };
+}
+
+async function begin(text = 'begin'): Promise<PoolClient> {
+  const client = await pool.connect();
+  onTestFinished(() => client.release(true));
+  await client.query(`${text}; set idle_in_transaction_session_timeout = 0`);
+  return client;
+}
+
+describe('under an old snapshot, a poll reads no more after many jobs than after a few', () => {
+  const READ = `select sum(pg_stat_get_xact_tuples_returned(oid))::int as entries, sum(pg_stat_get_xact_blocks_fetched(oid))::int as pages
+                  from pg_class where relnamespace = 'ingestion'::regnamespace`;
+  const keys = Array.from({ length: 5 }, () => randomUUID());
+  const total = { concurrency: 100, rate: { starts: 1_000_000, milliseconds: 1_000 } };
+
+  test.each<[string, Partial<LaneRules>, (n: number) => Partial<Placement>]>([
+    ['with priorities', {}, (n) => ({ priority: n % 3 })],
+    ['with send times', {}, () => ({ at: new Date(Date.now() - 1_000), sentAt: 0 })],
+    ['in ordered groups', { ordered: true }, (n) => ({ group: `g${n}` })],
+    ['with limits', { total, perGroup: atMost(50) }, (n) => ({ group: `g${n % 2}`, priority: n % 3 })],
+    ['with debounce keys', {}, (n) => ({ debounce: { key: keys[n % 5] ?? '', wait: 0, maxWait: undefined } })],
+  ])('%s', async (_, rules, placementOf) => {
+    const lane = await open(rules);
+    // In an ordered lane, this leaves a blocked group, which must not hold the cursor back.
+    await lane.accept(['x']);
+    await lane.poll();
+    await lane.finish('x', 'dead');
+    await begin('begin isolation level repeatable read; select pg_current_xact_id()');
+
+    const costs = [];
+    for (let round = 0; round < 60; round += 1) {
+      const messages = many(`_${round} `, 30).map((name, n) => lane.messageOf(name, placementOf(n)));
+      await inTransaction(pool, (client) => insertWaiting(client, messages));
+      const cost = { entries: 0, pages: 0 };
+      const poll = (release: GrantedLease[]) =>
+        inTransaction(pool, async (client) => {
+          const [before] = await rowsOf<typeof cost>(client, READ);
+          await client.query('select ingestion.has_work(l) from ingestion.lanes l where name = $1', [lane.name]);
+          const { granted } = await pollLane(client as unknown as Pool, {
+            lane: lane.name,
+            room: 100,
+            leaseTime: HOUR,
+            release,
+          });
+          const [after] = await rowsOf<typeof cost>(client, READ);
+          for (const unit of ['entries', 'pages'] as const)
+            cost[unit] += Number(after?.[unit]) - Number(before?.[unit]);
+          return granted;
+        });
+      const granted = await poll([]);
+      expect(granted.length).toBeGreaterThanOrEqual(5);
+      await pool.query(`update ingestion.messages set state = 'stored', due_at = null where message_id = any ($1)`, [
+        granted.map(({ messageId }) => messageId),
+      ]);
+      await poll(granted);
+      costs.push(cost);
+    }
+    const [early, late] = [costs[9], costs[59]];
+    expect(late?.entries).toBeLessThan(Number(early?.entries) + 40);
+    // The indexes gain a level.
+    expect(late?.pages).toBeLessThan(Number(early?.pages) * 1.3);
+  });
+});
+
+describe('the cursor misses no', () => {
+  test.each<[string, Partial<Placement>]>([
+    ['immediate', {}],
+    ['overdue', { at: new Date(1_000), sentAt: 0 }],
+  ])('%s entry that commits after later ones were polled', async (_, when) => {
+    const [lane, sender] = [await open(), await begin()];
+    await insertWaiting(sender, [lane.messageOf('_late', when)]);
+    for (const name of many('_', 3)) {
+      await lane.accept([name]);
+      expect(await lane.poll()).toEqual([name]);
+    }
+    expect(await lane.hasWork()).toBe(false);
+    await sender.query('commit');
+    expect(await lane.hasWork()).toBe(true);
+    expect(await lane.poll()).toEqual(['_late']);
+  });
+
+  test('entry of a restored dump, whose transaction IDs are those of another server', async () => {
+    const lane = await open();
+    await lane.poll();
+    await lane.accept(['_1']);
+    await pool.query(
+      `update ingestion.cursors set written_by = '3000000000', unseen_from = '3000000000' where lane = $1`,
+      [lane.name],
+    );
+    expect(await lane.hasWork()).toBe(true);
+    expect(await lane.poll()).toEqual(['_1']);
+  });
+
+  test('group after the clock was set back', async () => {
+    const lane = await open({ ordered: true });
+    await lane.poll();
+    await lane.pass(-HOUR / 2);
+    await lane.accept(['a1', 'a2']);
+    expect(await lane.poll({ leaseTime: 2 * HOUR })).toEqual(['a1']);
+    expect(await lane.finish('a1')).toEqual(['a2']);
+  });
+
+  test('lease of a consumer with a shorter lease time', async () => {
+    const lane = await open({ total: atMost(2) });
+    await lane.accept(['_1', '_2', '_3']);
+    await lane.poll({ room: 1 });
+    expect([await lane.poll({ leaseTime: HOUR / 4 }), await lane.poll()]).toEqual([['_2'], []]);
+    await lane.pass(HOUR / 2);
+    expect(await lane.poll()).toEqual(['_2']);
+  });
+
+  test('message in a random sequence of sends, commits, polls, failures and expiries', async () => {
+    const senders = [await begin(), await begin(), await begin()];
+    const action = fc.constantFrom('send', 'send', 'schedule', 'commit', 'poll', 'poll', 'stored', 'retry', 'pass');
+    const steps = fc.array(fc.tuple(action, fc.nat(8)), { minLength: 40, maxLength: 60 });
+    const property = fc.asyncProperty(fc.boolean(), steps, async (ordered, list) => {
+      const lane = await open({ ordered, perGroup: atMost(2) });
+      const [running, stored] = [new Set<string>(), new Set<string>()];
+      const start = (names: string[]) => names.forEach((name) => running.add(name));
+      const end = async (name: string, how: 'stored' | 'retry', room: number) => {
+        running.delete(name);
+        if (how === 'stored') stored.add(name);
+        start(await lane.finish(name, how, { room }));
+      };
+      for (const [index, [what, n]] of list.entries()) {
+        const sender = senders[n % 3] as PoolClient;
+        const [first] = running;
+        if (what === 'send' || what === 'schedule') {
+          const when = { priority: n >> 1, ...(what === 'schedule' && { at: new Date(Date.now() + HOUR) }) };
+          await insertWaiting(sender, [lane.messageOf('_ab'.charAt(n / 3) + String(index), when)]);
+        } else if (what === 'commit') await sender.query('commit and chain');
+        else if (what === 'poll') start(await lane.poll({ room: n }));
+        else if (what === 'pass') {
+          await lane.pass(HOUR);
+          running.clear();
+        } else if (first) await end(first, what, n);
+        for (const group of 'ab')
+          expect([...running].filter((name) => name.startsWith(group)).length).toBeLessThanOrEqual(ordered ? 1 : 2);
+      }
+      for (const sender of senders) await sender.query('commit and chain');
+      start(await lane.poll());
+      const overdue = `select from ingestion.arrivals where lane = $1 and at <= now()`;
+      expect(await rowsOf(pool, overdue, [lane.name])).toEqual([]);
+      await lane.pass(HOUR);
+      running.clear();
+      start(await lane.poll());
+      for (const name of running) await end(name, 'stored', 100);
+      expect([stored, await lane.rows()]).toEqual([new Set(lane.ids.keys()), 0]);
+    });
+    await fc.assert(property, { numRuns: 12 });
+  });
+});
