@@ -4,7 +4,8 @@ import { sendIn } from 'order-ingestion';
 import { expect, onTestFailed, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { watchBudget } from './features/budget.ts';
-import { FAULTS } from './features/faults.ts';
+import { FAULTS, FAULTS_OF_DESTINATION } from './features/faults.ts';
+import { holdOldSnapshot } from './features/old-snapshot.ts';
 import { startOperator } from './features/operator.ts';
 import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
 import { readContinuations, readRuns } from './features/reports.ts';
@@ -40,9 +41,12 @@ for (const { title, broker, transport } of groundsHere()) {
     if (!broker) return;
     const plan = drawPlan(seed);
     onTestFailed(() => void process.stderr.write(`TEST_SEED=${seed} has drawn this plan:\n${describePlan(plan)}\n`));
-    if (seed === FIXED_SEED) expect(plan.surroundings.beginsWithBroker).toBe(false);
+    if (seed === FIXED_SEED)
+      expect(plan.surroundings).toMatchObject({ beginsWithBroker: false, oldSnapshot: { hasId: true } });
     const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
+    const { oldSnapshot } = plan.surroundings;
+    const expectSnapshotHeld = oldSnapshot && (await holdOldSnapshot(stage.urls.endput, oldSnapshot));
     const senders = createSenders(stage, plan.kinds);
     const background = startFamilies(stage, senders);
     const verdict = createVerdict(stage, plan.kinds, senders.sent, startOperator(stage, senders.sent));
@@ -118,5 +122,8 @@ for (const { title, broker, transport } of groundsHere()) {
     );
     standstills.expectReported();
     expectWithinBudget();
+    const injected = [...plan.earlyRounds, ...plan.lateRounds].flatMap(({ faults }) => faults);
+    // `outlastLeases` kills the destination, too.
+    await expectSnapshotHeld?.(1 + injected.filter(({ fault }) => FAULTS_OF_DESTINATION.includes(fault)).length);
   });
 }

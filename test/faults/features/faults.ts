@@ -38,6 +38,8 @@ export const FAULTS = {
 } satisfies Record<string, (stage: Stage, lane: string) => Promise<unknown>>;
 export type Fault = keyof typeof FAULTS;
 
+export const FAULTS_OF_DESTINATION: readonly Fault[] = ['kill the destination', 'switch over to the standby'];
+
 export const FAULTS_OF_BROKER: readonly Fault[] = [
   'kill the source',
   'kill the broker',

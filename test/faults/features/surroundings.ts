@@ -15,6 +15,8 @@ export function drawSurroundings(seed: number) {
     connections: random.oneOf([20, 12, 8, 5, 5]),
     /** If false, the run begins with `broker: false`, and gets its broker in the middle. */
     beginsWithBroker: random.chance(0.25),
+    /** With a transaction ID, it also holds back the xmin of every other snapshot. */
+    oldSnapshot: random.oneOf<{ hasId: boolean } | null>([null, { hasId: false }, { hasId: true }]),
   };
 }
 export type Surroundings = ReturnType<typeof drawSurroundings>;
