@@ -105,6 +105,17 @@ export function addMoney(a: string, b: string): string {
 const INTERVAL = 250;
 /** To limit database load, the task pauses for this multiple of each read's duration. */
 const REST = 2;
+/** If this many reads in a row are slow, it pauses for a larger multiple, up to `longest` milliseconds. */
+const SLOW = { reads: 3, rest: 30, longest: 10_000 };
+
+/**
+ * Returns the pause after reads of these durations, latest last. Under an old snapshot, each read passes all changes since that snapshot.
+ * The fastest one shows that cost, whereas a single slow read may only have waited.
+ */
+export function pauseAfter(durations: readonly number[]): number {
+  const cost = durations.length < SLOW.reads ? 0 : Math.min(...durations);
+  return Math.max(INTERVAL, REST * (durations.at(-1) ?? 0), Math.min(SLOW.rest * cost, SLOW.longest));
+}
 /** The destination is reported as unavailable if it doesn't respond within this many milliseconds. */
 const SILENCE = 5_000;
 
@@ -130,6 +141,7 @@ export async function feedTotalsTask(options: {
   const lists = (await webPartsOf(kinds)).flatMap((part) => part.feed?.(pool) ?? []);
   let published = '';
   let wasNew = true;
+  let durations: number[] = [];
   let state: 'starting' | 'up' | 'failed' = 'starting';
   const reportOutage = () => {
     feed.connection('endput', 'away', Date.now());
@@ -163,6 +175,7 @@ export async function feedTotalsTask(options: {
     warning: 'the destination database is unavailable, totals are stale; trying again',
     async runOnce() {
       const before = state;
+      const began = performance.now();
       try {
         if (before !== 'up') {
           // Repeat the setup after an outage, because the database may have been replaced.
@@ -182,8 +195,9 @@ export async function feedTotalsTask(options: {
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      // The pause after a run normally grows with the run's duration. If this run included the setup, which can be slow, use the base interval.
-      return before === 'up' ? undefined : { nextIn: INTERVAL };
+      // A run that included the setup says nothing about the cost of a read.
+      durations = before === 'up' ? [...durations, performance.now() - began].slice(-SLOW.reads) : [];
+      return { nextIn: pauseAfter(durations) };
     },
   };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Total } from '../../../db/destination/totals.ts';
-import { addMoney, feedTotals, shownTotals } from './totals.ts';
+import { addMoney, feedTotals, pauseAfter, shownTotals } from './totals.ts';
 
 const NOW = new Date('2026-01-01T00:00:00.000Z');
 const total = (source: string, state: Total['state'], messages: number, more: Partial<Total> = {}): Total => ({
@@ -60,4 +60,13 @@ test('money is added exactly to the cent', () => {
   expect(addMoney('0.00', '0.05')).toBe('0.05');
   expect(addMoney('12.50', '-0.75')).toBe('11.75');
   expect(addMoney('99999999999999999.99', '0.01')).toBe('100000000000000000.00');
+});
+
+test('the totals are read less often while every read is slow, but not after a single stall', () => {
+  expect(pauseAfter([])).toBe(250);
+  expect(pauseAfter([5, 5, 5])).toBe(250);
+  expect(pauseAfter([5, 5, 400])).toBe(800);
+  expect(pauseAfter([400])).toBe(800);
+  expect(pauseAfter([120, 100, 110])).toBe(3_000);
+  expect(pauseAfter([900, 900, 900])).toBe(10_000);
 });
