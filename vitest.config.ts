@@ -11,7 +11,7 @@ const SLOW = [
   '{test/releases,examples/checkout,examples/contacts}/*.integration.test.ts',
   '{test/e2e,local/services}/*.broker.test.ts',
   // They mostly wait for periodic work or for a timeout.
-  'test/{budgets,erasure,large-rows,overview,prefix,problems,retention,stale-rows,without-broker}.integration.test.ts',
+  'test/{budgets,erasure,large-rows,old-snapshots,overview,prefix,problems,retention,stale-rows,without-broker}.integration.test.ts',
   'apis/web/{balance/balance,dead-letters/worker,totals/totals}.integration.test.ts',
   '{consumer/broker/connections,consumer/tables/descriptions,consumer/scheduler/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
   'tables/{read/problems,schema/keys,schema/types}.integration.test.ts',

@@ -41,6 +41,7 @@ export async function createStage() {
   const column = async <T>(text: string) => (await rowsOf<[T]>(pool, { text, rowMode: 'array' })).map(([one]) => one);
   return {
     pool,
+    destinationUrl: destination.url,
     logger,
     column,
     runs: () => column<Date>('select at from runs order by at'),

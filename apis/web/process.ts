@@ -222,6 +222,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     tasks.start(
       { ...totals, isIdle },
       monitor.task,
+      monitor.snapshotsTask,
       ...feedTasks(feed, clients),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       ...sourceApis.map((api) => spotCheckTask(api, comparing)),

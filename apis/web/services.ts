@@ -14,6 +14,7 @@ import type { Guard } from './access/guard.ts';
 import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
 import type { SchedulerCounts } from './scheduler/counts.ts';
+import type { OldSnapshot } from './status/old-snapshots.ts';
 
 /** The findings of `status/monitor.ts`. */
 export interface Monitored {
@@ -23,6 +24,7 @@ export interface Monitored {
   alarm?: string | undefined;
   /** Names the processes that lack the broker that the destination uses. */
   disagreement?: string | undefined;
+  oldSnapshots?: readonly OldSnapshot[];
   reports: readonly ProcessReport[];
   /** Undefined if the search for them keeps failing. */
   standstills: readonly Standstill[] | undefined;

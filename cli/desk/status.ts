@@ -111,8 +111,8 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const ofProblems = problems.map(({ severity }) => (severity === 'unknown' ? 'unknown' : 'wrong'));
   const verdict = (['wrong', 'unknown'] as const).find((one) => one === ofBalance || ofProblems.includes(one)) ?? 'ok';
   const isExplained = verdict === 'ok' || ofProblems.includes(verdict);
-  const { as_of, kinds, tables } = overview;
-  const answer = { verdict, as_of, problems, kinds, tables, lanes, causes: causes.rows, blocked_groups: groups };
+  const { as_of, kinds, tables, notes = [] } = overview;
+  const answer = { verdict, as_of, problems, notes, kinds, tables, lanes, causes: causes.rows, blocked_groups: groups };
   const additions = additionsIn(tables);
   const schedules = kinds.flatMap((one) => (one.schedule ? { ...one.schedule, kind: one.kind } : []));
 
@@ -139,6 +139,10 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
       ...rest(causes, 'dead-letters causes'),
       ...(largest ? [`To see one: ${command(`dead-letters show --cause ${shortId(largest.cause_key)}`)}`] : []),
     ]),
+    ...section(
+      'NOTES',
+      notes.flatMap(({ text }) => wrap(text, width)),
+    ),
     { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
     ...fields(
       problems.map(({ severity, kind: of, text }) => [severity, of === null ? text : `${of}: ${text}`]),

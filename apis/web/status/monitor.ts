@@ -15,6 +15,7 @@ import { ProcessReport, REPORT_TTL } from '../../../runtime/reports.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import type { Monitored, Services } from '../services.ts';
+import { watchSnapshots } from './old-snapshots.ts';
 import { lookForWork } from './standstills.ts';
 
 /** In milliseconds. */
@@ -36,6 +37,7 @@ export function createMonitor(options: Options, host: Host) {
   const write = (report: ProcessReport) => writeReport(pool, report);
   const { findAlarm } = startReporting({ role: 'web', rabbitmq, notReady, write }, host);
   const probeWrites = createWriteProbe(pool);
+  const snapshots = watchSnapshots(pool);
   const received = new Map<string, { report: ProcessReport; at: number }>();
   let failures = 0;
 
@@ -66,6 +68,7 @@ export function createMonitor(options: Options, host: Host) {
         if (replyCodeOf(err) === undefined) return;
         logger.warn({ err }, 'status misses alarms and some processes. Give this RabbitMQ user access to the exchange');
       }),
+    snapshotsTask: snapshots.task,
     task: {
       name: 'standstills',
       interval: INTERVAL,
@@ -85,7 +88,15 @@ export function createMonitor(options: Options, host: Host) {
       forgetExpired();
       const reports = [...(await readReports(pool)), ...[...received.values()].map(({ report }) => report)];
       const standstills = failures > MAX_FAILURES ? undefined : await readStandstills(pool);
-      return { unwritable, alarm: await alarm, reports, standstills, disagreement: await readDisagreement(pool) };
+      const disagreement = await readDisagreement(pool);
+      return {
+        unwritable,
+        alarm: await alarm,
+        reports,
+        standstills,
+        disagreement,
+        oldSnapshots: await snapshots.read(),
+      };
     },
   };
 }

@@ -4,6 +4,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
 import type { Facts } from './facts.ts';
+import { noteOf } from './old-snapshots.ts';
 import { findProblems, RULES } from './problems.ts';
 import type { Finding } from './rule.ts';
 import { Overview, type Problem } from './schema.ts';
@@ -27,7 +28,12 @@ export function registerOverview(app: HttpServer, { guard, monitor }: Services, 
     throw reason ? new Error(reason) : cause;
   }
   const read = () => onDestination(() => readFacts().catch(explain));
-  app.get('/v0/overview', { onRequest: guard.reading, schema }, async () => overviewOf(await read()));
+  app.get('/v0/overview', { onRequest: guard.reading, schema }, async (request): Promise<Overview> => {
+    const facts = await read();
+    if (!facts.oldSnapshots?.length) return overviewOf(facts);
+    const showsNames = await guard.isViewer(request);
+    return { ...overviewOf(facts), notes: facts.oldSnapshots.map((one) => noteOf(one, showsNames)) };
+  });
 }
 
 export function overviewOf(facts: Facts): Overview {

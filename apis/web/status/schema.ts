@@ -51,6 +51,13 @@ export const Problem = named('Problem', {
 });
 export type Problem = Static<typeof Problem>;
 
+const Note = Type.Object({
+  code: Type.Enum(['old_snapshot']),
+  text: Type.String({ description: 'Describes it in English. Names and remedies need a login.' }),
+  since: Time('When it began or was found'),
+});
+export type Note = Static<typeof Note>;
+
 const judged = { verdict: Verdict, problems: Type.Array(Problem, { description: 'Worst first.' }) };
 
 const LaneOverview = Type.Object({
@@ -164,6 +171,7 @@ export const Overview = named('Overview', {
   as_of: Time('When it was read'),
   verdict: Verdict,
   problems: Type.Array(Problem, { description: 'The problems of the whole system. Kinds and tables list their own.' }),
+  notes: Type.Optional(Type.Array(Note, { description: 'Findings that do not affect the verdict, if there are any.' })),
   kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),
   tables: Type.Array(TableOverview, { description: 'Once for each of their kinds. Sorted by source, name and kind.' }),
 });
