@@ -2,7 +2,8 @@ import { type Attachment, findAttachment } from '../../tables/capture/attachment
 import { releaseTable } from '../../tables/capture/claims.ts';
 import { describeTable } from '../../tables/capture/table.ts';
 import { namespaceOf, readTargets } from '../../tables/capture/targets.ts';
-import { forgetReceived, forgetTables, retireMessages } from '../../db/destination/messages/retire.ts';
+import { forgetTables, retireMessages } from '../../db/destination/messages/retire.ts';
+import { forgetReceived } from '../../db/destination/totals.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import type { AttachedTable, ConfiguredSource } from '../../messages/source-table.ts';

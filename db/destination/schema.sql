@@ -235,6 +235,7 @@ CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, die
 CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));
 CREATE INDEX messages_deferred ON ingestion.messages USING btree (kind, due_at, message_id) INCLUDE (source) WHERE ingestion.is_deferred(lane, version, attempt, due_at, changed_at);
 CREATE INDEX messages_due ON ingestion.messages USING btree (due_at) WHERE (due_at IS NOT NULL);
+CREATE INDEX messages_due_outside ON ingestion.messages USING btree (due_at) WHERE ((due_at IS NOT NULL) AND (lane IS NULL));
 CREATE INDEX messages_of_owner ON ingestion.messages USING btree (owner, first_seen_at, message_id) WHERE (owner IS NOT NULL);
 CREATE TRIGGER count_changed AFTER UPDATE ON ingestion.messages REFERENCING OLD TABLE AS old_rows NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
 CREATE TRIGGER count_gone AFTER DELETE ON ingestion.messages REFERENCING OLD TABLE AS old_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
@@ -413,8 +414,9 @@ CREATE TABLE ingestion.verifications (
 );
 
 CREATE TABLE ingestion.wait_changes (
-  n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, ended uuid[], queued uuid[],
-  CONSTRAINT wait_changes_pkey PRIMARY KEY (n)
+  xid xid8 NOT NULL DEFAULT pg_current_xact_id(), n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, ended uuid[],
+  queued uuid[],
+  CONSTRAINT wait_changes_pkey PRIMARY KEY (xid, n)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
 
 CREATE TABLE ingestion.waiting_work (

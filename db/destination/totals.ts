@@ -1,7 +1,6 @@
 import { MAX_IGNORED_TYPES } from '../../messages/ignored.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { MessageState } from '../../messages/message.ts';
-import { SEND_IN_SOURCE } from '../../messages/outgoing.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
 
@@ -69,6 +68,15 @@ export type ReceivedBook = { source: string; replaced?: number; ignoredTypes?: R
 export const topTypesOf = (query: string): string => `
   (select jsonb_object_agg(type, events)
      from (select type, sum(n::bigint) as events from (${query}) counts (type, n) group by 1 order by 2 desc, 1 limit ${MAX_IGNORED_TYPES}) top)`;
+
+/** Returns SQL that adds a query's rows, one for each source, to the counters in `slot`. */
+export const addReceived = (counts: string, slot: string): string => `
+  insert into ingestion.received_totals as t (source, received, duplicates, ignored, ignored_types, slot)
+  select *, ${slot} from (${counts}) counts order by 1
+      on conflict (source, slot) do update
+     set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored,
+         ignored_types = case when excluded.ignored_types is null then t.ignored_types else
+           ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end`;
 
 /** Reads the balance for `sources` and any other source that has received messages. Uses one statement to get a consistent snapshot. */
 export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
@@ -157,6 +165,21 @@ export const foldUnattended = (pool: Pool, ofPlugins: readonly PluginTotals[]): 
     return hasMore;
   });
 
+/** Deletes the counters for a webhook or queue. If more messages arrive later, the balance restarts from zero. */
+export const forgetReceived = (pool: Pool, source: string): Promise<void> =>
+  inTransaction(pool, async (client) => {
+    // A concurrent fold could move the counts to a row that the deletion does not see.
+    await client.query('select pg_advisory_xact_lock(hashtextextended($1, 0))', [LOCK]);
+    await client.query('delete from ingestion.received_totals where source = $1', [source]);
+  });
+
+/** Transactions of release 1.4.0 lock the slots 0 to 7, and a fold should not wait for them. */
+const MERGED_SLOT = '8';
+const SUMS_OF_CALLS = `
+  select source, sum(received), sum(duplicates), sum(ignored),
+         ${topTypesOf('select e.* from calls s, jsonb_each_text(s.ignored_types) e where s.source = c.source')}
+    from calls c group by source`;
+
 /** Resolves with the number of changes that were folded. */
 async function foldMessages(client: PoolClient): Promise<number> {
   const { rows } = await client.query<{ changes: number }>({
@@ -174,12 +197,9 @@ async function foldMessages(client: PoolClient): Promise<number> {
            set messages = t.messages + excluded.messages, amount = t.amount + excluded.amount
       ), calls as (
         delete from ingestion.received_totals where ctid = any (array(
-          select ctid from ingestion.received_totals where source = '${SEND_IN_SOURCE}' and slot < 0 limit ${TOTALS_AT_ONCE}))
+          select ctid from ingestion.received_totals where slot < 0 limit ${TOTALS_AT_ONCE}))
         returning *
-      ), merged as (
-        insert into ingestion.received_totals as t select source, 0, sum(received), sum(duplicates), 0 from calls group by source
-        on conflict (source, slot) do update set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates
-      )
+      ), merged as (${addReceived(SUMS_OF_CALLS, MERGED_SLOT)})
       select count(*)::int as changes from taken`,
   });
   await client.query('delete from ingestion.totals where messages = 0 and amount = 0');

@@ -17,6 +17,47 @@ $$;
 create or replace function ingestion.lock_waits() returns void language sql
   return pg_advisory_xact_lock(hashtextextended('ingestion.waits', 0));
 
+-- Deletes and returns the oldest changes. An old snapshot keeps deleted rows in the index, so a cursor skips them: every remaining change
+-- belongs to transaction `next_xid` or a later one, or to one of `open_xids`. The cursor is a setting of the session, so it rolls back with
+-- the deletion, and cannot outlive a crash or a failover. It also expires, in case rows of another server are restored under the session.
+create or replace function ingestion.take_wait_changes(quota integer, out taken integer, out ended_ids uuid[], out queued_ids uuid[])
+  language plpgsql
+as $$
+declare
+  saved constant text[] := string_to_array(current_setting('ingestion.wait_cursor', true), ' ');
+  expires numeric := extract(epoch from now()) + 300;
+  next_xid xid8 := '0';
+  open_xids xid8[] := '{}';
+  last_xid xid8;
+  seen pg_snapshot;
+begin
+  if saved[1]::numeric > extract(epoch from now()) then
+    expires := saved[1];
+    next_xid := saved[2];
+    open_xids := saved[3];
+  end if;
+  with changes as (
+    delete from ingestion.wait_changes where ctid = any (array(
+      select ctid from (
+        (select ctid, xid, n from ingestion.wait_changes where xid = any (open_xids) order by xid, n limit quota)
+        union all
+        (select ctid, xid, n from ingestion.wait_changes where xid >= next_xid order by xid, n limit quota)
+      ) c order by xid, n limit quota))
+    returning *
+  )
+  select count(*), array(select unnest(ended) from changes), array(select unnest(queued) from changes), max(xid), pg_current_snapshot()
+    into taken, ended_ids, queued_ids, last_xid, seen from changes;
+
+  next_xid := least(pg_snapshot_xmax(seen), case when taken = quota then greatest(next_xid, last_xid) end);
+  open_xids := array(
+    select xid from (
+      select pg_snapshot_xip(seen) union select pg_current_xact_id_if_assigned()
+       union select xid from unnest(open_xids) xid where taken = quota and xid >= last_xid
+    ) o (xid) where xid < next_xid);
+  perform set_config('ingestion.wait_cursor', concat_ws(' ', expires, next_xid, open_xids), false);
+end
+$$;
+
 -- Looks at the waits that the reported changes affect. Returns 'more' if changes are left, and otherwise 'done', 'quiet' or 'unused'.
 -- Call it outside a transaction, at isolation level read committed. See poll.sql for the planner settings.
 create or replace function ingestion.review_waits() returns text language plpgsql
@@ -36,11 +77,7 @@ declare
   again uuid[];
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.waits', 0)) then return 'done'; end if;
-  with changes as (
-    delete from ingestion.wait_changes where ctid = any (array(select ctid from ingestion.wait_changes order by n limit quota)) returning *
-  )
-  select count(*), array(select unnest(ended) from changes), array(select unnest(queued) from changes)
-    into taken, ended_ids, queued_ids from changes;
+  select * into taken, ended_ids, queued_ids from ingestion.take_wait_changes(quota);
   if taken = 0 then return case when pg_relation_size('ingestion.waits') > 0 then 'quiet' else 'unused' end; end if;
   has_more := taken = quota;
 

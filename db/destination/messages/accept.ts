@@ -5,7 +5,7 @@ import { keptTitleOf } from '../../../messages/title.ts';
 import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { addPendingEntries, pendingEntriesOf, PLACED_VALUES, PLACEMENT } from '../scheduler/pending.ts';
-import { topTypesOf } from '../totals.ts';
+import { addReceived, topTypesOf } from '../totals.ts';
 import { keepBodies } from './bodies.ts';
 import { byMessageId, changedAmong, ID } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
@@ -66,17 +66,14 @@ export async function insertWaiting(client: PoolClient, messages: readonly Waiti
 export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
   writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
 
-/** Each source's counters are sharded across this many rows to reduce lock contention. */
-const SLOTS = 8;
+/**
+ * Each transaction counts in a negative slot of its own, which is later merged with the totals. Under an old snapshot, every update of a
+ * shared row would have to read all its earlier versions.
+ */
+const OWN_SLOT = '-1 - pg_current_xact_id()::text::bigint % 2147483648';
 
-/** Returns SQL that adds the given query's rows to the per-source counters. Must be the transaction's last write, to avoid deadlocks. */
-export const countReceived = (counts: string): string => `
-  insert into ingestion.received_totals as t (source, received, duplicates, ignored, ignored_types, slot)
-  select *, pg_backend_pid() % ${SLOTS} from (${counts}) counts order by 1
-      on conflict (source, slot) do update
-     set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored,
-         ignored_types = case when excluded.ignored_types is null then t.ignored_types else
-           ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end`;
+/** Returns SQL that adds the given query's rows to the per-source counters. */
+export const countReceived = (counts: string): string => addReceived(counts, OWN_SLOT);
 
 /** `isCandidate` is false for ignored messages and known duplicates, which are counted but not inserted. */
 interface Received {

@@ -68,11 +68,6 @@ export async function forgetTables(
   );
 }
 
-/** Deletes the counters for a webhook or queue. If more messages arrive later, the balance restarts from zero. */
-export async function forgetReceived(pool: Pool, source: string): Promise<void> {
-  await pool.query('delete from ingestion.received_totals where source = $1', [source]);
-}
-
 interface Found {
   messageId: string;
   state: 'stored' | 'deleted' | 'discarded' | 'waiting' | 'dead';

@@ -40,10 +40,12 @@ call ingestion.copy_grants('ingestion.awaited');
 
 -- The messages that have changed since the waits were last reviewed, with one row for each statement.
 create table ingestion.wait_changes (
-  n bigint generated always as identity primary key,
+  xid xid8 default pg_current_xact_id(),
+  n bigint generated always as identity,
   ended uuid[],
   -- These have begun to wait for other messages or behind them, which may have closed a circle.
-  queued uuid[]
+  queued uuid[],
+  primary key (xid, n)
 ) with (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
 alter table ingestion.wait_changes alter ended set storage external, alter queued set storage external;
 call ingestion.copy_grants('ingestion.wait_changes');

@@ -984,3 +984,89 @@ begin
   ) runnable);
 end
 $$;
+
+create or replace function ingestion.take_wait_changes(quota integer, out taken integer, out ended_ids uuid[], out queued_ids uuid[])
+  language plpgsql
+as $$
+declare
+  saved constant text[] := string_to_array(current_setting('ingestion.wait_cursor', true), ' ');
+  expires numeric := extract(epoch from now()) + 300;
+  next_xid xid8 := '0';
+  open_xids xid8[] := '{}';
+  last_xid xid8;
+  seen pg_snapshot;
+begin
+  if saved[1]::numeric > extract(epoch from now()) then
+    expires := saved[1];
+    next_xid := saved[2];
+    open_xids := saved[3];
+  end if;
+  with changes as (
+    delete from ingestion.wait_changes where ctid = any (array(
+      select ctid from (
+        (select ctid, xid, n from ingestion.wait_changes where xid = any (open_xids) order by xid, n limit quota)
+        union all
+        (select ctid, xid, n from ingestion.wait_changes where xid >= next_xid order by xid, n limit quota)
+      ) c order by xid, n limit quota))
+    returning *
+  )
+  select count(*), array(select unnest(ended) from changes), array(select unnest(queued) from changes), max(xid), pg_current_snapshot()
+    into taken, ended_ids, queued_ids, last_xid, seen from changes;
+
+  next_xid := least(pg_snapshot_xmax(seen), case when taken = quota then greatest(next_xid, last_xid) end);
+  open_xids := array(
+    select xid from (
+      select pg_snapshot_xip(seen) union select pg_current_xact_id_if_assigned()
+       union select xid from unnest(open_xids) xid where taken = quota and xid >= last_xid
+    ) o (xid) where xid < next_xid);
+  perform set_config('ingestion.wait_cursor', concat_ws(' ', expires, next_xid, open_xids), false);
+end
+$$;
+
+create or replace function ingestion.review_waits() returns text language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  quota constant integer := 200;
+  taken integer;
+  ended_ids uuid[];
+  queued_ids uuid[];
+  ends_at timestamptz;
+  is_complete boolean;
+  has_more boolean;
+  w record;
+  verdict text;
+  woken uuid[];
+  again uuid[];
+begin
+  if not pg_try_advisory_xact_lock(hashtextextended('ingestion.waits', 0)) then return 'done'; end if;
+  select * into taken, ended_ids, queued_ids from ingestion.take_wait_changes(quota);
+  if taken = 0 then return case when pg_relation_size('ingestion.waits') > 0 then 'quiet' else 'unused' end; end if;
+  has_more := taken = quota;
+
+  for w in
+    select waiter, bool_or(is_queued) as is_queued from (values (ended_ids, false), (queued_ids, true)) c (ids, is_queued), lateral (
+      select waiter from ingestion.waits where waiter = any (ids)
+       union all
+      select waiter from ingestion.waits where id = any (array(select wait_id from ingestion.awaited where message_id = any (ids)))
+    ) affected group by waiter
+  loop
+    if ends_at is null then
+      -- Any number of messages can wait for one event.
+      ends_at := clock_timestamp() + interval '250 ms';
+      is_complete := pg_try_advisory_xact_lock(hashtextextended('ingestion.unreported', 0));
+    end if;
+    verdict := case when clock_timestamp() < ends_at then ingestion.review_waiter(w.waiter, w.is_queued) else 'skipped' end;
+    has_more := has_more or verdict = 'skipped';
+    if verdict = 'woken' then
+      woken := array_append(woken, w.waiter);
+    elsif verdict in ('skipped', 'locked') or verdict = 'waits' and not is_complete then
+      again := array_append(again, w.waiter);
+    end if;
+  end loop;
+  -- Short rows keep the next review within its quota.
+  insert into ingestion.wait_changes (queued) select again[n : n + 9] from generate_series(1, cardinality(again), 10) n;
+  if woken is not null then perform ingestion.wake_waiters(woken); end if;
+  return case when has_more then 'more' else 'done' end;
+end
+$$;

@@ -73,11 +73,11 @@ export async function readDueWork(pool: Pool): Promise<DueWork> {
     name: 'read_due_work',
     text: `
       with claimed (message_id) as materialized (${CLAIMED_IDS}), due as materialized (
-        select * from (select message_id, kind, cycle, attempt, due_at, lane from ingestion.messages
-                        where due_at <= now() order by due_at limit ${MAX_DUE}) m
-         where lane is null and message_id not in (table claimed))
+        select * from (select message_id, kind, cycle, attempt, due_at from ingestion.messages
+                        where due_at <= now() and lane is null order by due_at limit ${MAX_DUE}) m
+         where message_id not in (table claimed))
       select ${listOf(LANES)} as lanes, ${listOf(KINDS)} as kinds, ${listOf(OPERATIONS)} as operations, exists (table claimed) as "hasClaims",
-             (select min(n)::text from ingestion.wait_changes where exists (select from ingestion.open_waits)) as "firstWaitChange"`,
+             (select n::text from ingestion.wait_changes c where exists (select from ingestion.open_waits) order by xid, c.n limit 1) as "firstWaitChange"`,
   });
   return row as DueWork;
 }
