@@ -44,7 +44,7 @@ export async function sendThrough(
     const messages = prepareAll(kind, data, options);
     if (messages.length === 0) return [];
     if (destinations.sendIn.has(client) || (await isDestination(client, query, 'sendIn'))) {
-      const entries = JSON.stringify(messages.map((message) => ({ ...forDestination(kind, message), traceparent })));
+      const entries = JSON.stringify(messages.map((message) => forDestination(kind, message, traceparent)));
       const keys = options.key === undefined ? 0 : messages.length;
       await query(TO_DESTINATION, [kind.name, entries, String(keys)]);
     } else await query(TO_OUTBOX, [kind.name, JSON.stringify(messages.map(forOutbox))]);
@@ -60,7 +60,7 @@ function prepareAll(kind: AnyKind, data: unknown, options: SendInOptions<unknown
   const fault = faultOfOptions('options', options, ['key', 'delay', 'at', 'traceparent']);
   if (fault !== undefined) throw new BodyError(fault);
   const { key } = options;
-  const at = timeOf(options);
+  const at = timeOf(options)?.toISOString();
   if (!Array.isArray(data)) return [prepare(kind, data, key, at)];
   if (key !== undefined && typeof key !== 'function')
     throw new BodyError('each entry of an array needs its own key. Pass a function, as in key: (data) => data.id');
@@ -92,7 +92,7 @@ function isTooLarge(entries: readonly unknown[]): boolean {
   }
 }
 
-function prepare(kind: AnyKind, data: unknown, key: unknown, at: Date | undefined) {
+function prepare(kind: AnyKind, data: unknown, key: unknown, at: string | undefined) {
   const id =
     key === undefined ? randomUUID() : idOfSent(kind, typeof key === 'function' ? key.call(undefined, data) : key);
   return { id, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data })) };
@@ -108,11 +108,11 @@ export function idOfSent(kind: AnyKind, key: unknown): string {
 /** The messages are ASCII text, which every library and every database encoding leaves as it is. */
 const TO_DESTINATION = 'select ingestion.send_in($1::text, $2::text, $3::text::integer)::text';
 
-function forDestination(kind: AnyKind, { id, at, body }: Prepared) {
+function forDestination(kind: AnyKind, { id, at, body }: Prepared, traceparent: string | undefined) {
   const parsed = parseBody(body);
-  const { group, ...timing } = placementOfBody(kind, parsed);
-  const title = keptTitleOfBody(kind, parsed);
-  return { ...timing, id, at, body: body.toString('base64'), group: quoted(group), title: quoted(title) };
+  const { group, priority, debounce } = placementOfBody(kind, parsed);
+  const title = quoted(keptTitleOfBody(kind, parsed));
+  return { id, at, body: body.toString('base64'), group: quoted(group), title, priority, debounce, traceparent };
 }
 
 /** The argument for the SQL function `storable`. */

@@ -1,36 +1,52 @@
 -- How `sendIn` creates messages. A call only leaves a row in table `sends`, and a deferred trigger does the rest during the commit. An open
 -- transaction therefore locks no key, message or lane, and its messages get the time and the order of its commit.
+-- Results are assigned to `ignored` because `perform` would start a query, which costs more than these calls do.
 
 -- `messages` is a JSON array, see db/destination/send-in.ts. `keys` is the number of those that have a key.
 create or replace function ingestion.send_in(kind text, messages text, keys integer) returns void language plpgsql as $$
+declare
+  calls constant text := concat('0', current_setting('ingestion.calls', true))::integer + 1;
+  ignored text;
 begin
-  set constraints ingestion.accept_sent deferred;
+  ignored := set_config('ingestion.calls', 'inserting', true);
   insert into ingestion.sends values (kind, messages, keys > 0);
   -- A rollback to a savepoint restores this count along with the table.
-  perform set_config('ingestion.calls', (concat('0', current_setting('ingestion.calls', true))::integer + 1)::text, true);
+  ignored := set_config('ingestion.calls', calls, true);
 end
 $$;
 
 -- Fires once for each call, and accepts all calls together at the last one. It collects their rows in settings, because a scan of the table
 -- would make serializable senders conflict. Runs as the owner, so that a sender needs no permission on any other table.
 create or replace function ingestion.accept_sent() returns trigger language plpgsql security definer
-  set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off
+  set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_memoize = off set jit = off
 as $$
 declare
   -- Appending copies a setting, so each one holds only this many rows.
   page_size constant integer := 1000;
   earlier constant integer := concat('0', current_setting('ingestion.collected', true))::integer;
-  page constant text := 'ingestion.collected_' || earlier / page_size;
+  page text;
   spots tid[];
+  ignored text;
 begin
+  if current_setting('ingestion.calls', true) = 'inserting' then
+    -- The caller has made its constraints immediate. Deferring the trigger in every call instead would search the catalog each time.
+    set constraints ingestion.accept_sent deferred;
+    insert into ingestion.sends values (new.*);
+    delete from ingestion.sends where ctid = new.ctid;
+    return null;
+  end if;
   if new.kind = '' and earlier = 0 and current_setting('ingestion.settling', true) <> '' then perform ingestion.lock_for_store(); end if;
-  perform set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true),
-          set_config('ingestion.collected', (earlier + 1)::text, true);
-  if earlier + 1 < concat('0', current_setting('ingestion.calls', true))::integer then return null; end if;
-  for n in 0 .. earlier / page_size loop
-    spots := spots || string_to_array(current_setting('ingestion.collected_' || n), ' ')::tid[];
-  end loop;
-  perform set_config('ingestion.calls', '', true), set_config('ingestion.collected', '', true), ingestion.accept_calls(spots);
+  if earlier + 1 < concat('0', current_setting('ingestion.calls', true))::integer then
+    page := 'ingestion.collected_' || earlier / page_size;
+    ignored := set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true);
+    ignored := set_config('ingestion.collected', (earlier + 1)::text, true);
+    return null;
+  elsif earlier > 0 then
+    spots := array(select string_to_table(current_setting('ingestion.collected_' || n), ' ')::tid from generate_series(0, (earlier - 1) / page_size) n);
+    ignored := set_config('ingestion.collected', '', true);
+  end if;
+  ignored := set_config('ingestion.calls', '', true);
+  ignored := ingestion.accept_calls(spots || new.ctid);
   return null;
 end
 $$;
@@ -40,70 +56,107 @@ $$;
 create or replace function ingestion.accept_calls(spots tid[]) returns void language plpgsql as $$
 declare
   moment constant timestamptz := clock_timestamp();
-  s record;
-  verdict text;
-  entry ingestion.arrivals;
-  entries ingestion.arrivals[];
-  reused uuid[];
-  old_lanes text[];
-  known_lanes text[] := '{}';
-  created integer := 0;
-  repeated integer := 0;
+  known_lanes text[];
+  of_lane text;
+  ignored text;
 begin
-  for s in
-    select c.kind, c.has_keys, c.known_lane, coalesce(c.known_lane, 'primary') as lane, (i.call << 32) + j.nth as n,
-           id, decode(body, 'base64') as body, traceparent, ingestion.storable(title) as title,
-           coalesce(ingestion.storable("group"), '') as group_key, greatest(at, moment) as due_at, priority, debounce
+  -- `created` reads `judged` one row at a time. So each verdict sees the rows before it, and locks and inserts share one ascending order.
+  -- No other part may read ahead: `summary` depends on `created`, and PostgreSQL runs the two unreferenced inserts last.
+  -- A single message pays for the startup of every node and expression here, so rare cases belong in functions.
+  with judged as materialized (
+    select id, call, nth, kind, lane, body, traceparent, title, coalesce(ingestion.storable("group"), '') as group_key, priority, debounce,
+           case when at > moment then at else '-infinity' end as at,
+           case when not has_keys then 'unused'
+                when kind = '' then ingestion.cancel_at_commit(id)::text
+                else coalesce(nullif(ingestion.state_of_key(id), 'canceled'),
+                              ingestion.reuse_at_commit(id, moment, kind, body, traceparent, lane, "group", at, title, priority, debounce)) end as verdict
       from unnest(spots) with ordinality as i (spot, call)
-     cross join lateral (
-       -- Release 1.3.0 registers its kinds only in table `lanes`.
-       select *, coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds))) as known_lane
-         from ingestion.sends where ctid = i.spot limit 1) c
+     cross join lateral (select *, ingestion.registered_lane(kind) as lane from ingestion.sends where ctid = i.spot offset 0) c
      cross join lateral rows from (
        json_to_recordset(c.messages::json) as (id uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
      ) with ordinality as j (id, body, traceparent, title, "group", at, priority, debounce, nth)
-     order by id, n
-  loop
-    if s.kind = '' then
-      perform ingestion.cancel_at_commit(s.id);
-      if entry.message_id = s.id then entries[cardinality(entries)] := null; end if;
-      continue;
-    end if;
-    verdict := case when s.has_keys then ingestion.state_of_key(s.id) else 'unused' end;
-    if verdict = 'unused' then
-      insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
-      values (s.id, s.kind, 'ingestion:send-in', 'waiting', s.title, s.lane, s.group_key, s.due_at, s.priority, s.debounce, moment, moment)
-      on conflict (message_id) do nothing;
-      if not found then verdict := 'taken'; end if;
-    end if;
-    if verdict = 'taken' then
-      repeated := repeated + 1;
-      continue;
-    elsif verdict = 'unused' then
-      insert into ingestion.message_bodies (message_id, traceparent, body) values (s.id, s.traceparent, s.body);
-      created := created + 1;
-    else
-      -- A commit is never redelivered, so every cancel frees the key, whoever issued it and whatever their clock said.
-      reused := reused || s.id;
-      old_lanes := array(select distinct unnest(old_lanes || array[lane, '?' || kind]) from ingestion.messages where message_id = s.id);
-      perform ingestion.reuse_id(s.id, moment, s.kind, s.body, s.traceparent, s.lane, s.group_key, s.due_at, s.title, s.priority, s.debounce);
-    end if;
+     order by id, call, nth
+  ), created as (
+    insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
+    select id, kind, 'ingestion:send-in', 'waiting', ingestion.storable(title), coalesce(lane, 'primary'), group_key, greatest(at, moment),
+           priority, debounce, moment, moment
+      from judged where verdict = 'unused'
+        on conflict (message_id) do nothing returning message_id
+  ), summary as materialized (
+    select s.* from (select array_agg(message_id) as ids from created) c, lateral (
+      select ingestion.sum_up_calls(ids, array_agg(id) filter (where verdict = 'unused'), array_agg(id) filter (where verdict = 'reused'),
+                                    count(*) filter (where verdict = 'taken')) as superseded,
+             jsonb_object_agg(id, call) filter (where kind = '') as last_cancels, array_agg(lane) filter (where nth = 1) as lanes
+        from judged) s
+  ), bodies as (
+    insert into ingestion.message_bodies (message_id, traceparent, body)
+    select id, traceparent, decode(body, 'base64') from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
+  ), entries as (
     -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`.
-    entry.lane := coalesce(s.known_lane, '?' || s.kind);
-    entry.at := case when s.due_at > moment then s.due_at else '-infinity' end;
-    entry.n := s.n;
-    entry.message_id := s.id;
-    entries := entries || entry;
-    if s.known_lane is not null and s.known_lane <> all (known_lanes) then known_lanes := known_lanes || s.known_lane; end if;
-  end loop;
+    insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
+    select coalesce(lane, '?' || kind), at, id, ingestion.stream_of(at, group_key, priority, debounce), ingestion.debounce_hash(debounce) from judged
+     where (verdict = 'reused' or verdict = 'unused' and not (select superseded from summary) ? id::text)
+       and call > coalesce(((select last_cancels from summary) -> id::text)::bigint, 0)
+     order by call, nth
+  )
+  select lanes into known_lanes from summary where superseded is not null;
 
-  insert into ingestion.received_totals select 'ingestion:send-in', nextval('ingestion.send_slots'), created, repeated, 0 where verdict is not null;
   delete from ingestion.sends where ctid = any (spots);
-  if reused is not null then perform ingestion.detach_entries(reused, old_lanes); end if;
-  insert into ingestion.arrivals (lane, at, message_id) select lane, at, message_id from unnest(entries) where lane is not null order by n;
   -- Transactions that notify commit one at a time, so only one of several concurrent senders does. Consumers poll again for the others.
-  perform pg_notify('ingestion_sent', lane) from unnest(known_lanes) lane
-    where pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || lane, 0));
+  foreach of_lane in array coalesce(known_lanes, '{}') loop
+    if pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || of_lane, 0)) then ignored := pg_notify('ingestion_sent', of_lane); end if;
+  end loop;
+end
+$$;
+
+-- Returns null if no consumer has had the kind yet.
+create or replace function ingestion.registered_lane(kind text) returns text language plpgsql stable as $$
+declare
+  result text;
+begin
+  select lane into result from ingestion.kinds where name = kind;
+  if found then return result; end if;
+  -- Release 1.3.0 registers its kinds only in table `lanes`.
+  return (select min(name) from ingestion.lanes where kind = any (kinds));
+end
+$$;
+
+-- Overwrites a canceled message, and returns 'reused'. A commit is never redelivered, so every cancel frees the key, whoever issued it and
+-- whatever their clock said. It collects the lanes that may have old entries in a setting, for `sum_up_calls`.
+create or replace function ingestion.reuse_at_commit(
+  id uuid, moment timestamptz, new_kind text, base64_body text, new_traceparent text, new_lane text, quoted_group text, send_at timestamptz,
+  quoted_title text, new_priority integer, new_debounce json
+) returns text language plpgsql as $$
+declare
+  old_lanes constant text[] := nullif(current_setting('ingestion.old_lanes', true), '')::text[];
+begin
+  perform set_config('ingestion.old_lanes', array(select distinct unnest(old_lanes || array[lane, '?' || kind]))::text, true)
+     from ingestion.messages where message_id = id;
+  perform ingestion.reuse_id(
+    id, moment, new_kind, decode(base64_body, 'base64'), new_traceparent, coalesce(new_lane, 'primary'), coalesce(ingestion.storable(quoted_group), ''),
+    greatest(send_at, moment), ingestion.storable(quoted_title), new_priority, new_debounce);
+  return 'reused';
+end
+$$;
+
+-- Counts the messages of a commit that has taken all its IDs, and detaches the reused ones. The keys of the result are the IDs whose verdict
+-- 'unused' no longer holds, because a concurrent commit inserted them first, or because a later call has reused them.
+-- Returns null if the commit has no new message.
+create or replace function ingestion.sum_up_calls(created uuid[], unused uuid[], reused uuid[], taken bigint) returns jsonb language plpgsql as $$
+declare
+  received constant integer := coalesce(cardinality(created), 0);
+  lost constant integer := coalesce(cardinality(unused), 0) - received;
+begin
+  if unused is null and reused is null and taken = 0 then return null; end if;
+  insert into ingestion.received_totals values ('ingestion:send-in', nextval('ingestion.send_slots'), received, taken + lost, 0);
+  if reused is not null then
+    perform ingestion.detach_entries(reused, current_setting('ingestion.old_lanes')::text[]);
+  elsif created is null then
+    return null;
+  elsif lost = 0 then
+    return '{}';
+  end if;
+  return (select jsonb_object_agg(id, true) from (select unnest(unused) where lost > 0 except all select unnest(created) union all select unnest(reused)) s (id));
 end
 $$;
 
@@ -114,6 +167,7 @@ declare
   m record;
 begin
   select state, reason into m from ingestion.messages where message_id = id;
+  if not found then return 'unused'; end if;
   if m.reason = 'canceled' then
     select state, reason into m from ingestion.messages where message_id = id for update;
   elsif m.state = 'waiting' and current_setting('transaction_isolation') <> 'read committed' then
@@ -138,8 +192,12 @@ $$;
 -- Parses a JSON string. If the encoding of the database lacks one of its characters, the Unicode escapes stay.
 create or replace function ingestion.storable(quoted text) returns text language plpgsql stable strict as $$
 begin
-  return quoted::json #>> '{}';
-exception when untranslatable_character or feature_not_supported then
-  return regexp_replace(substr(quoted, 2, length(quoted) - 2), E'\\\\([\\\\"])', E'\\1', 'g');
+  -- Most strings have no escapes, and need no subtransaction.
+  if strpos(quoted, E'\\') = 0 then return btrim(quoted, '"'); end if;
+  begin
+    return quoted::json #>> '{}';
+  exception when untranslatable_character or feature_not_supported then
+    return regexp_replace(substr(quoted, 2, length(quoted) - 2), E'\\\\([\\\\"])', E'\\1', 'g');
+  end;
 end
 $$;
