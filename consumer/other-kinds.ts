@@ -1,7 +1,13 @@
 // During a rolling deploy, a consumer may receive message kinds that only other consumers support. It can't validate or group those
 // messages, so it parks them in the destination without using up an attempt, and sends a ticket to their lane.
 import type { ConsumeMessage } from 'amqplib';
-import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
+import {
+  CONFIRM_INTERVAL,
+  hasUnclaimed,
+  readKinds,
+  type RegisteredKind,
+  registerKinds,
+} from '../db/destination/kinds.ts';
 import { insertAllWaiting } from '../db/destination/messages/accept.ts';
 import { postponeMessages, withLargeBody } from '../db/destination/messages/messages.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
@@ -134,5 +140,18 @@ export async function announceKinds(
   };
   for (const schedule of schedules) await schedule.register();
   await register();
-  return { name: 'kinds', interval: CONFIRM_INTERVAL, waitsFirst: true, runOnce: register };
+  const hasMore = () =>
+    hasUnclaimed(
+      pool,
+      served.flatMap((lane) => lanes.namesIn(lane)),
+    );
+  return {
+    name: 'kinds',
+    interval: CONFIRM_INTERVAL,
+    waitsFirst: !(await hasMore()),
+    async runOnce() {
+      await register();
+      return (await hasMore()) ? { nextIn: 0 } : undefined;
+    },
+  };
 }

@@ -1,4 +1,4 @@
-import { type Pool, rowsOf } from '../pool.ts';
+import { hasRow, type Pool, rowsOf } from '../pool.ts';
 
 /** How often a consumer tells the destination that it still handles its kinds, in milliseconds. */
 export const CONFIRM_INTERVAL = 20_000;
@@ -10,6 +10,9 @@ export interface RegisteredKind {
   /** Whether a running consumer handles this kind and consumes its lane. */
   isServed: boolean;
 }
+
+/** Limits how many of the messages that were sent before their kind was registered move to its lane, so that the first ones start soon. */
+const CLAIMED_AT_ONCE = 5_000;
 
 /**
  * Adds or updates kinds. Never removes any, because this consumer may have an older config that lacks kinds that are in use.
@@ -28,7 +31,7 @@ export async function registerKinds(
          from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean) order by name
        on conflict (name) do update set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at
         where excluded.served_at is not null
-       returning ingestion.claim_sent(name, lane)
+       returning ingestion.claim_sent(name, lane, case when not ordered then ${CLAIMED_AT_ONCE} end)
      ), matching as (
        select s.id, w.name from ingestion.schedules s, json_to_recordset($2) as w (name text, names text[], cron text, "timeZone" text)
         where s.names && w.names and (s.cron, s.time_zone) = (w.cron, w."timeZone") for update of s skip locked
@@ -39,6 +42,14 @@ export async function registerKinds(
   );
   return confirmed.flatMap(({ name, isDue }) => (isDue ? [] : name));
 }
+
+/** Whether another call of `registerKinds` would move more messages of these kinds to their lanes. */
+export const hasUnclaimed = (pool: Pool, names: readonly string[]): Promise<boolean> =>
+  hasRow(
+    pool,
+    `select from unnest($1::text[]) name, lateral (select from ingestion.arrivals where lane = '?' || name order by at limit 1) a`,
+    [names],
+  );
 
 /** Also reads `lanes`, because releases up to 1.3.0 register kinds only in that table. */
 export const readKinds = (pool: Pool): Promise<RegisteredKind[]> =>

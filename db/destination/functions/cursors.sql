@@ -86,6 +86,13 @@ create or replace function ingestion.leases_of_group(c ingestion.cursors, of_key
   select * from ingestion.line where lane = c.lane and group_key = of_key and lease is not null and until >= c.leases_from
 $$;
 
+create or replace function ingestion.has_ready_group(c ingestion.cursors, moment timestamptz) returns boolean language plpgsql stable as $$
+begin
+  perform from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by ready_at limit 1;
+  return found;
+end
+$$;
+
 -- Returns the row of a group, if it has one.
 create or replace function ingestion.find_group(c ingestion.cursors, of_key text) returns table (
   spot tid, stamp timestamptz, spans int8multirange, ready_at timestamptz, rate_used_until timestamptz,

@@ -24,7 +24,7 @@ begin
         on conflict do nothing returning n
   )
   select min(n) into first_new from added;
-  keys := array(select distinct key from ingestion.debounced where message_id = any (ids));
+  keys := array(select distinct d.key from unnest(ids) as i (id) cross join lateral (select * from ingestion.debounced where message_id = i.id limit 1) d);
 
   -- A poll never waits for a row. At worst, a message that is locked runs early, or runs before the one that would have replaced it.
   with unstarted as materialized (
@@ -110,7 +110,7 @@ $$;
 
 -- Returns a new `debounced_from` for a cursor. It holds for all lanes, because a key moves with its kind. So it stays the same while another
 -- lane has uncommitted rows. Call it at the end of a poll, because other lanes have to wait for the commit.
-create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql as $$
+create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql set enable_sort = off as $$
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
   return coalesce((select n + 0 from ingestion.debounced where n + 0 >= known order by 1 limit 1), known);

@@ -77,7 +77,7 @@ declare
   deletions uuid[];
 begin
   with looked as materialized (
-    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
+    select e.ctid as spot, e.message_id, e.group_key, e.place, e.lease, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
            case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'
                 else l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks) end is true as stays,
            -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
@@ -107,7 +107,9 @@ begin
   select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
          array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
          array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
-    into keys, places, deletions from looked;
+    into keys, places, deletions from looked
+   -- Without a group, the end of a lease changes nothing for the messages that wait.
+   where group_key <> '' or new_key <> '' or lease is null;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
   perform ingestion.free_debounce_keys(l.name, ids || changed);
   if deletions is not null then

@@ -14,8 +14,10 @@ $$;
 
 -- Gives pending messages their places in the queue. Places are assigned only now, so that a transaction that commits late cannot get ahead
 -- of a running message. `changed` returns the messages that already had a place, which the caller passes to `release_leases`.
+-- If all fit into `room`, and nothing else is ready, those without a group are `taken` at once, which halves the work of a lane that keeps up.
 create or replace function ingestion.admit_arrivals(
-  inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, out changed uuid[], out has_more boolean, out has_debounced boolean
+  inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, room integer, lease_end timestamptz,
+  out taken uuid[], out changed uuid[], out has_more boolean, out has_debounced boolean
 ) language plpgsql as $$
 declare
   quota constant integer := 2000;
@@ -29,6 +31,7 @@ declare
   prioritized uuid[];
   debounced uuid[];
   ignored uuid[];
+  new_lease bigint;
 begin
   c := chosen.c;
   if spots is null then return; end if;
@@ -36,14 +39,18 @@ begin
     l.intake_lags_until := chosen.lags_until;
     update ingestion.lanes set intake_lags_until = greatest(intake_lags_until, l.intake_lags_until) where name = l.name;
   end if;
-  select array_agg(a.message_id order by s.nth), array_agg(a.at order by s.nth) into ids, times
-    from unnest(spots) with ordinality as s (spot, nth) cross join lateral (select * from ingestion.arrivals where ctid = s.spot limit 1) a;
-  delete from ingestion.arrivals where ctid = any (spots);
+  -- A full join cannot be a nested loop.
+  with gone as (delete from ingestion.arrivals where ctid = any (spots) returning ctid as spot, message_id, at)
+  select array_agg(message_id order by nth), array_agg(at order by nth) into ids, times
+    from gone full join unnest(spots) with ordinality as s (spot, nth) using (spot);
   if c.backlog is not null then c := ingestion.trim_backlog(c, moment); end if;
   -- What an ordered lane leaves over within its quota waits for the intake queue.
   has_more := c.backlog is not null and (not l.ordered or cardinality(spots) >= quota);
   if ids is null then return; end if;
 
+  if cardinality(ids) <= room and c.backlog is null and not ingestion.has_ready_group(c, moment) then
+    new_lease := ingestion.turn_number();
+  end if;
   places := ingestion.new_places(cardinality(ids));
   with seen as materialized (
     select a.id, a.nth, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
@@ -63,12 +70,15 @@ begin
     select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
      where verdict in ('elsewhere', 'early') order by nth
   ), added as (
-    insert into ingestion.line (message_id, lane, group_key, place)
-    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]) from seen where verdict = 'new' order by nth
-    on conflict do nothing returning group_key, place
+    insert into ingestion.line (message_id, lane, group_key, place, lease, until)
+    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]),
+           case when group_key = '' then new_lease end, case when group_key = '' and new_lease is not null then lease_end end
+      from seen where verdict = 'new' order by nth
+    on conflict do nothing returning message_id, group_key, place, lease
   )
-  select * into keys, places, changed, ignored, prioritized, debounced
-    from (select array_agg(group_key), array_agg(place) from added) a,
+  select * into taken, keys, places, changed, ignored, prioritized, debounced
+    from (select array_agg(message_id order by place) filter (where lease is not null),
+                 array_agg(group_key) filter (where lease is null), array_agg(place) filter (where lease is null) from added) a,
          (select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
                  array_agg(id) filter (where verdict = 'changed' and priority is not null),
                  array_agg(id order by nth) filter (where verdict = 'debounced') from seen) s;
@@ -104,6 +114,25 @@ begin
    where message_id = any (ids) and not (l.ordered and group_key <> '');
   select array_agg(group_key), array_agg(place) into keys, places from ingestion.line where message_id = any (ids);
   perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$$;
+
+-- Moves the messages that `sendIn` has sent before a kind was registered to its lane. Their pending entries keep their order. With `most`, it
+-- moves only the most urgent ones, and newer messages may pass the rest. That never applies to debounced ones, which would then replace those.
+create or replace function ingestion.claim_sent(of_kind text, new_lane text, most integer default null) returns void language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  parked constant text collate "C" := '?' || of_kind;
+begin
+  if not exists (select from ingestion.arrivals where lane = parked) then return; end if;
+  if exists (select from ingestion.arrivals where debounce_hash is not null and lane || '' = parked) then most := null; end if;
+  with moved as (
+    update ingestion.arrivals set lane = new_lane where ctid = any (array(
+      select ctid from ingestion.arrivals where lane collate "POSIX" = parked and stream >= 0 order by stream, at, n limit most
+    )) returning message_id
+  )
+  update ingestion.messages set lane = new_lane where message_id = any (array(table moved)) and state = 'waiting' and lane <> new_lane;
 end
 $$;
 

@@ -44,9 +44,16 @@ begin
   end if;
   renewed := renewed || ingestion.poll_placeholders(
     l, c, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
-  admitted := ingestion.admit_arrivals(l, c, moment);
+  -- Shared limits and messages that are coming back leave the choice to `grant_leases`.
+  admitted := ingestion.admit_arrivals(l, c, moment, case
+    when (l.paused_at, l.concurrency, l.spacing) is null and cardinality(returned) = 0 and c.leases_from > moment then room end, moment + lease_time);
   l := admitted.l;
   c := admitted.c;
+  if admitted.taken is not null then
+    taken := admitted.taken;
+    taken_lapses := array_fill(0, array[cardinality(taken)]);
+    taken_again := array_fill(false, array[cardinality(taken)]);
+  end if;
   if cardinality(hold_services) > 0 then
     perform ingestion.hold_groups(c, moment, done, done_leases, hold_services, hold_delays);
     c.held_from := least(c.held_from, moment);
@@ -66,9 +73,10 @@ begin
 
   -- A poll that took more than it has admitted from a backlog would reach lower priorities before the rest of a higher one.
   slots := least(room, ingestion.free_slots(l, c), case when admitted.has_more then 1000 end);
-  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment));
-  if allowed > 0 then
-    select * into taken, taken_lapses, taken_again from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
+  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment)) - coalesce(cardinality(taken), 0);
+  if allowed > 0 and ingestion.has_ready_group(c, moment) then
+    select taken || ids, taken_lapses || lapse_counts, taken_again || redeliveries into taken, taken_lapses, taken_again
+      from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
   end if;
   if taken is not null then
     new_lease := ingestion.turn_number();
@@ -110,8 +118,7 @@ declare
 begin
   return (c.backlog is not null
     or (select bool_or(at <= now()) or count(*) = 100 from (select at from ingestion.unseen_entries(c, now()) limit 100) e)
-    or l.paused_at is null and (select true from ingestion.groups
-                                 where lane = c.lane and ready_at between c.ready_from and now() order by ready_at limit 1)
+    or l.paused_at is null and ingestion.has_ready_group(c, now())
     or (select true from ingestion.leases_of_lane(c.lane, c.leases_from, now()) limit 1)) is true;
 end
 $$;

@@ -59,13 +59,13 @@ declare
 begin
   for of_lane in
     select lane from ingestion.line where message_id = any (ids)
-     union select lane from ingestion.arrivals where lane = any (old_lanes) and at = '-infinity' and (message_id in (select unnest(ids))) is true
+     union select lane from unnest(old_lanes) lane where ingestion.immediate_entries(lane, ids) <> '{}'
      order by 1
   loop
     -- No poll reads the entries that wait for `claim_sent`.
     if not starts_with(of_lane, '?') then perform ingestion.lock_any_lane(of_lane collate "default"); end if;
     -- The pending entry of a canceled message would admit the new one before its time.
-    delete from ingestion.arrivals where lane = of_lane and at = '-infinity' and (message_id in (select unnest(ids))) is true;
+    delete from ingestion.arrivals where ctid = any (array(select unnest(ingestion.immediate_entries(of_lane collate "default", ids))));
     update ingestion.debounced d set message_id = ingestion.placeholder_id(e.message_id, coalesce(e.lease, e.place))
       from ingestion.line e where e.message_id = any (ids) and e.lane = of_lane and d.message_id = e.message_id;
     with moved as (
@@ -78,6 +78,20 @@ begin
   with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
   select array_agg(message_id) into unqueued from moved;
   perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
+end
+$$;
+
+-- Finds the immediate pending entries of some messages.
+create or replace function ingestion.immediate_entries(of_lane text, ids uuid[]) returns tid[] language plpgsql stable strict
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(of_lane);
+begin
+  return array(select spot from (
+    select spot, message_id from ingestion.unseen_entries(c, '-infinity') where at = '-infinity'
+    union all select ctid, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n
+  ) e where (message_id in (select unnest(ids))) is true);
 end
 $$;
 

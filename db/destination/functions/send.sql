@@ -178,17 +178,6 @@ begin
 end
 $$;
 
--- Moves the messages that were sent before a kind was registered to its lane. Their pending entries keep their order.
-create or replace function ingestion.claim_sent(of_kind text, new_lane text) returns void language plpgsql as $$
-declare
-  parked constant text collate "C" := '?' || of_kind;
-begin
-  if not exists (select from ingestion.arrivals where lane = parked) then return; end if;
-  with moved as (update ingestion.arrivals set lane = new_lane where lane = parked returning message_id)
-  update ingestion.messages set lane = new_lane where message_id = any (array(table moved)) and state = 'waiting';
-end
-$$;
-
 -- Parses a JSON string. If the encoding of the database lacks one of its characters, the Unicode escapes stay.
 create or replace function ingestion.storable(quoted text) returns text language plpgsql stable strict as $$
 begin

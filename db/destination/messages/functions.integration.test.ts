@@ -110,7 +110,7 @@ const CASES: Record<string, Case> = {
          select $2, kind, source, 'waiting', now(), 'old', '', debounce from messages where message_id = $1`,
         [messageId, newer],
       );
-      await pool.query(`select debounce(lock_lane('old'), now(), array[$1::uuid])`, [newer]);
+      await pool.query(`select debounce(lock_lane('old'), cursor_of('old'), now(), array[$1::uuid])`, [newer], null);
     },
     given: { attempt: 0, operation: null },
     setUp: WITH_OWN_KEY,
@@ -118,7 +118,7 @@ const CASES: Record<string, Case> = {
     unless: ['attempt = 1', `operation = '${OLD}'`],
   },
   'debounce 2': {
-    run: sql(`select debounce(lock_lane('old'), now(), array[$1::uuid])`),
+    run: sql(`select debounce(lock_lane('old'), cursor_of('old'), now(), array[$1::uuid], null)`),
     given: { attempt: 0, operation: null },
     setUp: WITH_OWN_KEY,
     changes: { waiting: { ...NOTIFIED, due_at: 'future' } },

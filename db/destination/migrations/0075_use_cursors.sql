@@ -15,4 +15,4 @@ update ingestion.line e set detached_at = now()
 
 drop function ingestion.admit_arrivals, ingestion.merge_pending, ingestion.expect_intake_lag, ingestion.next_turn_at, ingestion.grant_leases,
   ingestion.take_back_leases, ingestion.free_slots, ingestion.hold_groups, ingestion.end_holds, ingestion.debounce, ingestion.free_debounce_keys,
-  ingestion.poll_placeholders;
+  ingestion.poll_placeholders, ingestion.claim_sent;

@@ -275,6 +275,13 @@ create or replace function ingestion.leases_of_group(c ingestion.cursors, of_key
   select * from ingestion.line where lane = c.lane and group_key = of_key and lease is not null and until >= c.leases_from
 $$;
 
+create or replace function ingestion.has_ready_group(c ingestion.cursors, moment timestamptz) returns boolean language plpgsql stable as $$
+begin
+  perform from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by ready_at limit 1;
+  return found;
+end
+$$;
+
 create or replace function ingestion.find_group(c ingestion.cursors, of_key text) returns table (
   spot tid, stamp timestamptz, spans int8multirange, ready_at timestamptz, rate_used_until timestamptz,
   held_since timestamptz, held_until timestamptz, held_for text, failed_probes integer, probe_lease bigint
@@ -312,7 +319,7 @@ begin
         on conflict do nothing returning n
   )
   select min(n) into first_new from added;
-  keys := array(select distinct key from ingestion.debounced where message_id = any (ids));
+  keys := array(select distinct d.key from unnest(ids) as i (id) cross join lateral (select * from ingestion.debounced where message_id = i.id limit 1) d);
 
   -- A poll never waits for a row. At worst, a message that is locked runs early, or runs before the one that would have replaced it.
   with unstarted as materialized (
@@ -395,7 +402,7 @@ begin
 end
 $$;
 
-create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql as $$
+create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql set enable_sort = off as $$
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
   return coalesce((select n + 0 from ingestion.debounced where n + 0 >= known order by 1 limit 1), known);
@@ -619,7 +626,7 @@ declare
   deletions uuid[];
 begin
   with looked as materialized (
-    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
+    select e.ctid as spot, e.message_id, e.group_key, e.place, e.lease, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
            case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'
                 else l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks) end is true as stays,
            -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
@@ -649,7 +656,9 @@ begin
   select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
          array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
          array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
-    into keys, places, deletions from looked;
+    into keys, places, deletions from looked
+   -- Without a group, the end of a lease changes nothing for the messages that wait.
+   where group_key <> '' or new_key <> '' or lease is null;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
   perform ingestion.free_debounce_keys(l.name, ids || changed);
   if deletions is not null then
@@ -717,7 +726,8 @@ end
 $$;
 
 create or replace function ingestion.admit_arrivals(
-  inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, out changed uuid[], out has_more boolean, out has_debounced boolean
+  inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, room integer, lease_end timestamptz,
+  out taken uuid[], out changed uuid[], out has_more boolean, out has_debounced boolean
 ) language plpgsql as $$
 declare
   quota constant integer := 2000;
@@ -731,6 +741,7 @@ declare
   prioritized uuid[];
   debounced uuid[];
   ignored uuid[];
+  new_lease bigint;
 begin
   c := chosen.c;
   if spots is null then return; end if;
@@ -738,14 +749,18 @@ begin
     l.intake_lags_until := chosen.lags_until;
     update ingestion.lanes set intake_lags_until = greatest(intake_lags_until, l.intake_lags_until) where name = l.name;
   end if;
-  select array_agg(a.message_id order by s.nth), array_agg(a.at order by s.nth) into ids, times
-    from unnest(spots) with ordinality as s (spot, nth) cross join lateral (select * from ingestion.arrivals where ctid = s.spot limit 1) a;
-  delete from ingestion.arrivals where ctid = any (spots);
+  -- A full join cannot be a nested loop.
+  with gone as (delete from ingestion.arrivals where ctid = any (spots) returning ctid as spot, message_id, at)
+  select array_agg(message_id order by nth), array_agg(at order by nth) into ids, times
+    from gone full join unnest(spots) with ordinality as s (spot, nth) using (spot);
   if c.backlog is not null then c := ingestion.trim_backlog(c, moment); end if;
   -- What an ordered lane leaves over within its quota waits for the intake queue.
   has_more := c.backlog is not null and (not l.ordered or cardinality(spots) >= quota);
   if ids is null then return; end if;
 
+  if cardinality(ids) <= room and c.backlog is null and not ingestion.has_ready_group(c, moment) then
+    new_lease := ingestion.turn_number();
+  end if;
   places := ingestion.new_places(cardinality(ids));
   with seen as materialized (
     select a.id, a.nth, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
@@ -765,12 +780,15 @@ begin
     select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
      where verdict in ('elsewhere', 'early') order by nth
   ), added as (
-    insert into ingestion.line (message_id, lane, group_key, place)
-    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]) from seen where verdict = 'new' order by nth
-    on conflict do nothing returning group_key, place
+    insert into ingestion.line (message_id, lane, group_key, place, lease, until)
+    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]),
+           case when group_key = '' then new_lease end, case when group_key = '' and new_lease is not null then lease_end end
+      from seen where verdict = 'new' order by nth
+    on conflict do nothing returning message_id, group_key, place, lease
   )
-  select * into keys, places, changed, ignored, prioritized, debounced
-    from (select array_agg(group_key), array_agg(place) from added) a,
+  select * into taken, keys, places, changed, ignored, prioritized, debounced
+    from (select array_agg(message_id order by place) filter (where lease is not null),
+                 array_agg(group_key) filter (where lease is null), array_agg(place) filter (where lease is null) from added) a,
          (select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
                  array_agg(id) filter (where verdict = 'changed' and priority is not null),
                  array_agg(id order by nth) filter (where verdict = 'debounced') from seen) s;
@@ -805,6 +823,23 @@ begin
 end
 $$;
 
+create or replace function ingestion.claim_sent(of_kind text, new_lane text, most integer default null) returns void language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  parked constant text collate "C" := '?' || of_kind;
+begin
+  if not exists (select from ingestion.arrivals where lane = parked) then return; end if;
+  if exists (select from ingestion.arrivals where debounce_hash is not null and lane || '' = parked) then most := null; end if;
+  with moved as (
+    update ingestion.arrivals set lane = new_lane where ctid = any (array(
+      select ctid from ingestion.arrivals where lane collate "POSIX" = parked and stream >= 0 order by stream, at, n limit most
+    )) returning message_id
+  )
+  update ingestion.messages set lane = new_lane where message_id = any (array(table moved)) and state = 'waiting' and lane <> new_lane;
+end
+$$;
+
 create or replace function ingestion.turn(
   lane_name text, room integer, lease_time interval, takes_back boolean, counts_lapses_until timestamptz,
   kept uuid[], kept_leases bigint[],
@@ -835,9 +870,16 @@ begin
   end if;
   renewed := renewed || ingestion.poll_placeholders(
     l, c, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
-  admitted := ingestion.admit_arrivals(l, c, moment);
+  -- Shared limits and messages that are coming back leave the choice to `grant_leases`.
+  admitted := ingestion.admit_arrivals(l, c, moment, case
+    when (l.paused_at, l.concurrency, l.spacing) is null and cardinality(returned) = 0 and c.leases_from > moment then room end, moment + lease_time);
   l := admitted.l;
   c := admitted.c;
+  if admitted.taken is not null then
+    taken := admitted.taken;
+    taken_lapses := array_fill(0, array[cardinality(taken)]);
+    taken_again := array_fill(false, array[cardinality(taken)]);
+  end if;
   if cardinality(hold_services) > 0 then
     perform ingestion.hold_groups(c, moment, done, done_leases, hold_services, hold_delays);
     c.held_from := least(c.held_from, moment);
@@ -857,9 +899,10 @@ begin
 
   -- A poll that took more than it has admitted from a backlog would reach lower priorities before the rest of a higher one.
   slots := least(room, ingestion.free_slots(l, c), case when admitted.has_more then 1000 end);
-  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment));
-  if allowed > 0 then
-    select * into taken, taken_lapses, taken_again from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
+  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment)) - coalesce(cardinality(taken), 0);
+  if allowed > 0 and ingestion.has_ready_group(c, moment) then
+    select taken || ids, taken_lapses || lapse_counts, taken_again || redeliveries into taken, taken_lapses, taken_again
+      from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
   end if;
   if taken is not null then
     new_lease := ingestion.turn_number();
@@ -899,8 +942,7 @@ declare
 begin
   return (c.backlog is not null
     or (select bool_or(at <= now()) or count(*) = 100 from (select at from ingestion.unseen_entries(c, now()) limit 100) e)
-    or l.paused_at is null and (select true from ingestion.groups
-                                 where lane = c.lane and ready_at between c.ready_from and now() order by ready_at limit 1)
+    or l.paused_at is null and ingestion.has_ready_group(c, now())
     or (select true from ingestion.leases_of_lane(c.lane, c.leases_from, now()) limit 1)) is true;
 end
 $$;
@@ -912,13 +954,13 @@ declare
 begin
   for of_lane in
     select lane from ingestion.line where message_id = any (ids)
-     union select lane from ingestion.arrivals where lane = any (old_lanes) and at = '-infinity' and (message_id in (select unnest(ids))) is true
+     union select lane from unnest(old_lanes) lane where ingestion.immediate_entries(lane, ids) <> '{}'
      order by 1
   loop
     -- No poll reads the entries that wait for `claim_sent`.
     if not starts_with(of_lane, '?') then perform ingestion.lock_any_lane(of_lane collate "default"); end if;
     -- The pending entry of a canceled message would admit the new one before its time.
-    delete from ingestion.arrivals where lane = of_lane and at = '-infinity' and (message_id in (select unnest(ids))) is true;
+    delete from ingestion.arrivals where ctid = any (array(select unnest(ingestion.immediate_entries(of_lane collate "default", ids))));
     update ingestion.debounced d set message_id = ingestion.placeholder_id(e.message_id, coalesce(e.lease, e.place))
       from ingestion.line e where e.message_id = any (ids) and e.lane = of_lane and d.message_id = e.message_id;
     with moved as (
@@ -931,6 +973,19 @@ begin
   with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
   select array_agg(message_id) into unqueued from moved;
   perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
+end
+$$;
+
+create or replace function ingestion.immediate_entries(of_lane text, ids uuid[]) returns tid[] language plpgsql stable strict
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(of_lane);
+begin
+  return array(select spot from (
+    select spot, message_id from ingestion.unseen_entries(c, '-infinity') where at = '-infinity'
+    union all select ctid, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n
+  ) e where (message_id in (select unnest(ids))) is true);
 end
 $$;
 

@@ -4,6 +4,7 @@ import { laneOf } from '../../../messages/lanes.ts';
 import type { Placement } from '../../../messages/message.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
+import { hasUnclaimed, registerKinds } from '../kinds.ts';
 import { insertAllWaiting } from '../messages/accept.ts';
 import { registerRules } from './rules.ts';
 import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
@@ -104,3 +105,24 @@ test('an urgent entry of release 1.4.0 overtakes more entries than a poll can su
   for (let n = 0; n < 27; n += 1) await lane.poll({ room: 0 });
   expect(await lane.pending()).toBe(0);
 });
+
+test.each([
+  ['by priority, in several steps', {}, false, [true, '_5000']],
+  ['at once if they are ordered', { group: 'a' }, true, [false, '_0']],
+  ['at once if they are debounced', debounced(HOUR), false, [false]],
+])(
+  'messages that were sent before their kind was registered reach its lane %s',
+  async (_, placement, ordered, expected) => {
+    const name = randomUUID();
+    await registerRules(pool, [{ ...laneOf(name), ordered }]);
+    const lane = scriptScheduler(pool, name);
+    await lane.poll();
+    const messageOf = (n: number) =>
+      lane.messageOf(`_${n}`, { ...placement, lane: `?${name}`, priority: Number(n === 5_000) });
+    await insertAllWaiting(pool, [...Array(5_001).keys()].map(messageOf));
+    const register = () =>
+      registerKinds(pool, [{ name, lane: name, ordered, isServed: true }]).then(() => hasUnclaimed(pool, [name]));
+    expect([await register(), ...(await lane.poll({ room: 1 }))]).toEqual(expected);
+    expect(await register()).toBe(false);
+  },
+);

@@ -36,7 +36,7 @@ describe('under an old snapshot, a poll reads no more after many jobs than after
   const total = { concurrency: 100, rate: { starts: 1_000_000, milliseconds: 1_000 } };
 
   test.each<[string, Partial<LaneRules>, (n: number) => Partial<Placement>]>([
-    ['with priorities', {}, (n) => ({ priority: n % 3 })],
+    ['with priorities', { total: atMost(100) }, (n) => ({ priority: n % 3 })],
     ['with send times', {}, () => ({ at: new Date(Date.now() - 1_000), sentAt: 0 })],
     ['in ordered groups', { ordered: true }, (n) => ({ group: `g${n}` })],
     ['with limits', { total, perGroup: atMost(50) }, (n) => ({ group: `g${n % 2}`, priority: n % 3 })],
@@ -51,6 +51,11 @@ describe('under an old snapshot, a poll reads no more after many jobs than after
 
     const costs = [];
     for (let round = 0; round < 60; round += 1) {
+      // The statistics of a lane that keeps up say that its tables are empty.
+      if (round === 30)
+        await pool.query(
+          'analyze ingestion.arrivals, ingestion.line, ingestion.groups, ingestion.debounced, ingestion.cursors',
+        );
       const messages = many(`_${round} `, 30).map((name, n) => lane.messageOf(name, placementOf(n)));
       await inTransaction(pool, (client) => insertWaiting(client, messages));
       const cost = { entries: 0, pages: 0 };
@@ -77,10 +82,12 @@ describe('under an old snapshot, a poll reads no more after many jobs than after
       await poll(granted);
       costs.push(cost);
     }
-    const [early, late] = [costs[9], costs[59]];
-    expect(late?.entries).toBeLessThan(Number(early?.entries) + 40);
-    // The indexes gain a level.
-    expect(late?.pages).toBeLessThan(Number(early?.pages) * 1.3);
+    const early = costs[9];
+    for (const late of [costs[29], costs[59]]) {
+      expect(late?.entries).toBeLessThan(Number(early?.entries) + 40);
+      // The indexes gain a level.
+      expect(late?.pages).toBeLessThan(Number(early?.pages) * 1.3);
+    }
   });
 });
 
