@@ -1,7 +1,8 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { cpus, loadavg, platform, release, totalmem } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listProcesses, outputOf, treeOf } from '../local/services/process.ts';
+import { outputOf, parseStat, treeOf } from '../local/services/process.ts';
 
 export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
@@ -31,12 +32,25 @@ interface CpuReading {
   machine: { busy: number; capacity: number };
 }
 
+/** Lists the CPU time of all processes, including their exited children. `listProcesses` reads so much more that it disturbs a measurement. */
+function listCpuTimes(): { pid: number; parent: number; cpu: number }[] {
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  return pids.flatMap((pid) => {
+    try {
+      return [{ pid, ...parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8')) }];
+    } catch {
+      // The process has exited.
+      return [];
+    }
+  });
+}
+
 /** Returns undefined without /proc. */
 export async function readCpu(watched: Watched): Promise<CpuReading | undefined> {
   if (process.platform !== 'linux') return undefined;
   // A list misses the time of a child that has exited but is not yet counted for its parent. That is unlikely to happen twice.
-  const lists = [await listProcesses(), await listProcesses()];
-  const cpuOf = (pid?: number) => Math.max(...lists.map((all) => sum(treeOf(pid, all).map(({ cpu = 0 }) => cpu))));
+  const lists = [listCpuTimes(), listCpuTimes()];
+  const cpuOf = (pid?: number) => Math.max(...lists.map((all) => sum(treeOf(pid, all).map(({ cpu }) => cpu))));
   const used = watched.map(({ name, pid }) => [name, cpuOf(pid)] as const);
   const own = process.cpuUsage();
   const [line = ''] = (await readFile('/proc/stat', 'utf8')).split('\n', 1);

@@ -203,7 +203,7 @@ export async function stillRuns(known: { pid: number; started: string }): Promis
   return (await findProcess(known.pid))?.started === known.started;
 }
 
-export function treeOf(pid: number | undefined, all: readonly RunningProcess[]): RunningProcess[] {
+export function treeOf<T extends { pid: number; parent: number }>(pid: number | undefined, all: readonly T[]): T[] {
   const tree = all.filter((candidate) => candidate.pid === pid);
   for (const member of tree) tree.push(...all.filter((candidate) => candidate.parent === member.pid));
   return tree;
@@ -261,22 +261,28 @@ export async function stopLeftovers(dataFolder: string, say?: (text: string) => 
   return leftovers.length > 0;
 }
 
+/** Parses `/proc/<pid>/stat`. */
+export function parseStat(stat: string) {
+  // The second field is the program's name in parentheses. The name may itself contain parentheses and spaces.
+  const [state, parent, ...rest] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  // Sum utime, stime, cutime and cstime, which are in 10 ms ticks.
+  const cpu = rest.slice(9, 13).reduce((sum, ticks) => sum + Number(ticks) * 10_000, 0);
+  return { state, parent: Number(parent), startTicks: rest[17] ?? '', cpu };
+}
+
 async function readProc(pid: number): Promise<RunningProcess | undefined> {
   try {
-    const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
-    // The second field is the program's name in parentheses. The name may itself contain parentheses and spaces.
-    const [state, parent, ...rest] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    const { state, parent, startTicks, cpu } = parseStat(await readFile(`/proc/${pid}/stat`, 'utf8'));
     // Treat zombies as exited. They are only waiting to be reaped.
     if (state === 'Z' || state === 'X') return undefined;
     return {
       pid,
-      parent: Number(parent),
-      started: `${rest[17] ?? ''}@${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()}`,
+      parent,
+      started: `${startTicks}@${(await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()}`,
       args: splitAtNul(await readFile(`/proc/${pid}/cmdline`, 'utf8')),
       environment: splitAtNul(await readFile(`/proc/${pid}/environ`, 'utf8').catch(() => '')),
       folder: await readlink(`/proc/${pid}/cwd`).catch(() => undefined),
-      // Sum utime, stime, cutime and cstime, which are in 10 ms ticks.
-      cpu: rest.slice(9, 13).reduce((sum, ticks) => sum + Number(ticks) * 10_000, 0),
+      cpu,
     };
   } catch {
     return undefined;
