@@ -121,19 +121,22 @@ async function measureRate(services: Services): Promise<Row[]> {
 /** The scheduled messages are in the same lane and groups as the ordered ones. */
 async function measureScheduled(system: System): Promise<Row[]> {
   const ours = await startOurs(system, 'plain', 'ordered');
-  const measure = async (what: string): Promise<Row[]> => [
-    [`messages/s without groups, ${what}`, Math.round((await ours.measure('plain', size / 5)).rate)],
-    [
-      `messages/s in ${inWords(GROUPS)} ordered groups, ${what}`,
-      Math.round((await ours.measure('ordered', size / 5)).rate),
-    ],
-  ];
-  await measure('to warm up');
-  const without = await measure('nothing scheduled');
+  const measure = async () => ({
+    plain: (await ours.measure('plain', size / 5)).rate,
+    ordered: (await ours.measure('ordered', size / 5)).rate,
+  });
+  // The first round is the warm-up.
+  await measure();
+  const without = await measure();
   // The source publishes one part while the next one is written.
   for (let part = 0; part < 10; part += 1) await ours.send('ordered', size, { isScheduled: true });
   await ours.untilAccepted();
-  return [...without, ...(await measure(`${inWords(size * 10)} scheduled`))];
+  const { plain, ordered } = await measure();
+  const what = `with ${inWords(size * 10)} scheduled messages, % of that with none`;
+  return [
+    [`rate without groups ${what}`, Math.round((100 * plain) / without.plain)],
+    [`rate in ${inWords(GROUPS)} ordered groups ${what}`, Math.round((100 * ordered) / without.ordered)],
+  ];
 }
 
 /** Each backlog is accepted while the lane is paused. The same number of messages is measured for both. */
@@ -143,8 +146,7 @@ async function measureBacklogs(system: System): Promise<Row[]> {
   const [measured, count] = [size / 10, 'select count(*) from orders'];
   await ours.measure('ordered', measured);
   const pause = (time: string) => queryOnce(endput, `update ingestion.lanes set paused_at = ${time}`);
-  const rows: Row[] = [];
-  for (const backlog of [measured, size]) {
+  const cpuWith = async (backlog: number) => {
     await pause('now()');
     await ours.send('ordered', backlog);
     await ours.untilAccepted();
@@ -153,11 +155,9 @@ async function measureBacklogs(system: System): Promise<Row[]> {
     await pause('null');
     await ours.until(endput, count, storedBefore + measured);
     const [cpuAfter, stored] = await Promise.all([system.readCpu(), numberOf(endput, count)]);
-    const cpu = cpuOf(cpuBetween(cpuBefore, cpuAfter, stored - storedBefore).cpu);
-    rows.push([
-      `CPU µs per message in ${inWords(GROUPS)} ordered groups, backlog of ${inWords(backlog)}`,
-      Math.round(cpu),
-    ]);
-  }
-  return rows;
+    return cpuOf(cpuBetween(cpuBefore, cpuAfter, stored - storedBefore).cpu);
+  };
+  const [small, large] = [await cpuWith(measured), await cpuWith(size)];
+  const what = `with a backlog of ${inWords(size)}, % of that with ${inWords(measured)}`;
+  return [[`CPU time per message in ${inWords(GROUPS)} ordered groups ${what}`, Math.round((100 * large) / small)]];
 }

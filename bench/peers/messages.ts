@@ -87,7 +87,8 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
   async function watchIdle({ session }: Entry): Promise<void> {
     // The work that follows a start does not count.
     await sleep(plan.seconds * 5_000);
-    const seconds = plan.seconds * 15;
+    // By default this is a minute, which is the interval of much periodic work.
+    const seconds = plan.seconds * 30;
     const before = await session.countStatements();
     await sleep(seconds * 1_000);
     session.outcome.figures[`${row.title}, SQL statements/s`] = ((await session.countStatements()) - before) / seconds;

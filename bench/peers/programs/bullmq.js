@@ -8,6 +8,7 @@ import {
   env,
   familiesOf,
   jobOf,
+  merging,
   NAME,
   PARENT,
   PATH,
@@ -48,8 +49,13 @@ export function connect({ removeOnComplete = true } = {}) {
   const defaultJobOptions = { attempts: 5, removeOnComplete };
   if (workload.joins) return connectFlows(defaultJobOptions);
   const queue = new Queue(NAME, { connection, defaultJobOptions });
+  // Merging pays with 100 calls in flight, but not with 10.
+  const add =
+    workload.senders >= 100
+      ? merging((jobs) => queue.addBulk(jobs))
+      : ({ name, data, opts }) => queue.add(name, data, opts);
   return {
-    send: (data, jobId) => queue.add(NAME, data, { jobId }),
+    send: (data, jobId) => add({ name: NAME, data, opts: { jobId } }),
     sendMany: (payments) => queue.addBulk(payments.map((data) => ({ name: NAME, data }))),
   };
 }
@@ -68,7 +74,8 @@ export async function serve() {
     });
   } else {
     app.post(PATH, async ({ body, headers }, reply) => {
-      const { id } = await send(Payment.parse(body), headers['idempotency-key']);
+      const id = headers['idempotency-key'];
+      await send(Payment.parse(body), id);
       return reply.code(202).send({ id });
     });
   }
