@@ -110,7 +110,7 @@ const CASES: Record<string, Case> = {
          select $2, kind, source, 'waiting', now(), 'old', '', debounce from messages where message_id = $1`,
         [messageId, newer],
       );
-      await pool.query(`select debounce(lock_lane('old'), cursor_of('old'), now(), array[$1::uuid])`, [newer], null);
+      await pool.query(`select debounce(lock_lane('old'), cursor_of('old'), now(), array[$1::uuid], null)`, [newer]);
     },
     given: { attempt: 0, operation: null },
     setUp: WITH_OWN_KEY,
