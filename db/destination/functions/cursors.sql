@@ -2,7 +2,7 @@
 -- never scans from the start of an index. It starts at the cursor of its lane, whose columns the migration of table `cursors` describes.
 --
 -- Senders commit in any order, so their entries are found by transaction ID. All other rows are written under the lock of the lane, and
--- never below the cursor. Code that cannot promise this must call `reset_cursor`, and so must an operator who edits these tables by hand.
+-- never below the cursor. Code that cannot promise this must call `reset_cursor`.
 
 -- Returns the cursor of a lane, or one that starts at the beginning. A restored row does not count, because it has the transaction IDs of
 -- another server.
@@ -74,10 +74,21 @@ returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uu
   ) committed where at not between c.next_at and moment
 $$;
 
+-- Returns all pending entries that are due, beginning with those that polls have left over.
+create or replace function ingestion.due_entries(c ingestion.cursors, moment timestamptz)
+returns table (spot tid, n bigint, message_id uuid) language sql stable as $$
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n order by at, n)
+  union all
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment order by at, n)
+  union all
+  select spot, n, message_id from ingestion.unseen_entries(c, moment)
+   where at <= moment and (at = '-infinity' and n >= c.first_n or (at, n) >= (c.first_at, c.first_timed_n)) is not true
+$$;
+
 -- Returns the leases of a lane that end between two times, earliest first.
 create or replace function ingestion.leases_of_lane(of_lane text, since timestamptz, latest timestamptz)
-returns table (spot tid, until timestamptz) language sql stable as $$
-  select ctid, case when lease is not null then until end from ingestion.line
+returns table (spot tid, until timestamptz, lapses integer, has_job boolean) language sql stable as $$
+  select ctid, case when lease is not null then until end, lapses, lease is not distinct from job_lease from ingestion.line
    where lane = of_lane and case when lease is not null then until end between since and latest order by 2
 $$;
 

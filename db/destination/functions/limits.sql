@@ -19,6 +19,8 @@ begin
          burst = wanted.burst, group_concurrency = wanted.group_concurrency, group_spacing = wanted.group_spacing,
          group_burst = wanted.group_burst, limits_confirmed_at = moment
    where name = l.name;
+  -- Every consumer calls this when it starts, so a restart also finds rows that were edited by hand.
+  perform ingestion.reset_cursor(l.name);
   -- A start under a lower rate must not delay those under a higher one.
   update ingestion.cursors set rate_used_until = moment + wanted.burst * wanted.spacing
    where lane = of_lane and rate_used_until > moment + coalesce(wanted.burst * wanted.spacing, '0');

@@ -88,10 +88,7 @@ as $$
 declare
   c constant ingestion.cursors := ingestion.cursor_of(of_lane);
 begin
-  return array(select spot from (
-    select spot, message_id from ingestion.unseen_entries(c, '-infinity') where at = '-infinity'
-    union all select ctid, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n
-  ) e where (message_id in (select unnest(ids))) is true);
+  return array(select spot from ingestion.due_entries(c, '-infinity') where (message_id in (select unnest(ids))) is true);
 end
 $$;
 

@@ -1,4 +1,4 @@
--- The autoscaler of the Helm chart reads the backlog of the scheduler here, because RabbitMQ does not see it.
+-- Reads the backlog of the scheduler, which RabbitMQ does not see, for the autoscaler of the Helm chart, the metrics and `status`.
 
 -- Counts the messages of a lane that more consumers could start, up to 100,000. It leaves out those that wait for their time, their group, a
 -- shared limit or the end of a pause. Due pending entries and expired leases always count, because they need a consumer to poll.
@@ -6,25 +6,23 @@ create or replace function ingestion.runnable_messages(lane_name text) returns i
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
 declare
-  of_lane text collate "C" := lane_name;
   c constant ingestion.cursors := ingestion.cursor_of(lane_name);
   l ingestion.lanes;
   expired integer;
 begin
   select * into l from ingestion.lanes where name = lane_name;
   if l.paused_at is not null then return 0; end if;
-  expired := (select count(*) from ingestion.line where lane = of_lane and lease is not null and until < now());
+  expired := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, now()));
   return expired + (select count(*) from (
-    select from ingestion.arrivals where lane = of_lane and at <= now()
+    select from ingestion.due_entries(c, now())
     union all
-    select from ingestion.groups g cross join lateral (
-      select from ingestion.line where lane = of_lane and group_key = g.key and lease is null and place >= g.head order by place
-       limit greatest(0, least(
-         100000,
-         ingestion.group_width(l, g.key, g.held_since is not null)
-           - (select count(*) from ingestion.line where lane = of_lane and group_key = g.key and lease is not null),
-         case when g.key <> '' then ingestion.spare_starts(g.rate_used_until, l.group_spacing) end))
-    ) e where g.lane = of_lane and g.ready_at <= now()
+    select from (
+      select key, spans, greatest(0, least(
+               100000,
+               ingestion.group_width(l, key, held_since is not null) - (select count(*) from ingestion.leases_of_group(c, key)),
+               case when key <> '' then ingestion.spare_starts(rate_used_until, l.group_spacing) end)) as most
+        from ingestion.groups where lane = c.lane and ready_at between c.ready_from and now() order by ready_at
+    ) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, g.most)
     limit greatest(0, least(100000, ingestion.free_slots(l, c), ingestion.spare_starts(c.rate_used_until, l.spacing)))
   ) runnable);
 end
@@ -33,3 +31,45 @@ $$;
 -- Returns 0 while a rate is being used up, and otherwise the starts that it allows in ten seconds. Null means that there is no rate.
 create or replace function ingestion.spare_starts(used_until timestamptz, spacing interval) returns bigint language sql stable
   return case when used_until > now() and spacing is not null then 0 else ceil(10 / date_part('epoch', spacing)) end;
+
+-- Shows whether a lane is moving. `progress` changes with every admission. `suspects` counts the valid leases of
+-- messages that have lost `suspicious` earlier ones, unless they are running jobs.
+create or replace function ingestion.lane_activity(lane_name text, suspicious integer, out leases integer, out suspects integer, out progress text)
+language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+begin
+  select count(*), count(*) filter (where lapses >= suspicious and not has_job) into leases, suspects
+    from ingestion.leases_of_lane(c.lane, greatest(c.leases_from, now()), 'infinity');
+  progress := coalesce(hashtext(c.backlog::text), (select n from ingestion.due_entries(c, now()) limit 1));
+end
+$$;
+
+-- Counts the messages of a lane. `ready_since` is when the oldest runnable one became due, judging by the 1,000 groups that have been ready longest.
+create or replace function ingestion.lane_backlog(lane_name text, out running integer, out queued integer, out ready_since timestamptz)
+language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+  live_groups constant ingestion.groups[] := array(
+    (select g from ingestion.groups g where lane = c.lane and ready_at >= c.ready_from order by ready_at)
+    union all (select g from ingestion.groups g where lane = c.lane and ready_at is null and stamp >= c.busy_from order by stamp) limit 1000);
+begin
+  running := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity'));
+  -- With many groups, one scan of the index is faster, even if it passes finished messages.
+  queued := (select count(*) from ingestion.due_entries(c, now())) + case
+    when cardinality(live_groups) = 1000 then (select count(*) from ingestion.line where lane = c.lane and lease is null)
+    else (select count(*) from unnest(live_groups) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, null)) end;
+  select min((select due_at from ingestion.messages where message_id = first.id and due_at <= now())) into ready_since from (
+    select (select message_id from ingestion.line where lane = c.lane and group_key = g.key and place = g.head and lease is null limit 1)
+      from unnest(live_groups) g where ready_at <= now()
+    union all (select message_id from ingestion.due_entries(c, now()) limit 1)
+    union all (select message_id from ingestion.due_entries(c, '-infinity') limit 1)
+    union all (select message_id from ingestion.arrivals
+                where lane = c.lane and at between greatest(coalesce(c.first_at, c.next_at), 'epoch') and now() order by at, n limit 1)
+  ) first (id);
+end
+$$;

@@ -265,9 +265,19 @@ returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uu
   ) committed where at not between c.next_at and moment
 $$;
 
+create or replace function ingestion.due_entries(c ingestion.cursors, moment timestamptz)
+returns table (spot tid, n bigint, message_id uuid) language sql stable as $$
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n order by at, n)
+  union all
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment order by at, n)
+  union all
+  select spot, n, message_id from ingestion.unseen_entries(c, moment)
+   where at <= moment and (at = '-infinity' and n >= c.first_n or (at, n) >= (c.first_at, c.first_timed_n)) is not true
+$$;
+
 create or replace function ingestion.leases_of_lane(of_lane text, since timestamptz, latest timestamptz)
-returns table (spot tid, until timestamptz) language sql stable as $$
-  select ctid, case when lease is not null then until end from ingestion.line
+returns table (spot tid, until timestamptz, lapses integer, has_job boolean) language sql stable as $$
+  select ctid, case when lease is not null then until end, lapses, lease is not distinct from job_lease from ingestion.line
    where lane = of_lane and case when lease is not null then until end between since and latest order by 2
 $$;
 
@@ -701,6 +711,8 @@ begin
          burst = wanted.burst, group_concurrency = wanted.group_concurrency, group_spacing = wanted.group_spacing,
          group_burst = wanted.group_burst, limits_confirmed_at = moment
    where name = l.name;
+  -- Every consumer calls this when it starts, so a restart also finds rows that were edited by hand.
+  perform ingestion.reset_cursor(l.name);
   -- A start under a lower rate must not delay those under a higher one.
   update ingestion.cursors set rate_used_until = moment + wanted.burst * wanted.spacing
    where lane = of_lane and rate_used_until > moment + coalesce(wanted.burst * wanted.spacing, '0');
@@ -982,10 +994,7 @@ as $$
 declare
   c constant ingestion.cursors := ingestion.cursor_of(of_lane);
 begin
-  return array(select spot from (
-    select spot, message_id from ingestion.unseen_entries(c, '-infinity') where at = '-infinity'
-    union all select ctid, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n
-  ) e where (message_id in (select unnest(ids))) is true);
+  return array(select spot from ingestion.due_entries(c, '-infinity') where (message_id in (select unnest(ids))) is true);
 end
 $$;
 
@@ -1016,27 +1025,64 @@ create or replace function ingestion.runnable_messages(lane_name text) returns i
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
 declare
-  of_lane text collate "C" := lane_name;
   c constant ingestion.cursors := ingestion.cursor_of(lane_name);
   l ingestion.lanes;
   expired integer;
 begin
   select * into l from ingestion.lanes where name = lane_name;
   if l.paused_at is not null then return 0; end if;
-  expired := (select count(*) from ingestion.line where lane = of_lane and lease is not null and until < now());
+  expired := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, now()));
   return expired + (select count(*) from (
-    select from ingestion.arrivals where lane = of_lane and at <= now()
+    select from ingestion.due_entries(c, now())
     union all
-    select from ingestion.groups g cross join lateral (
-      select from ingestion.line where lane = of_lane and group_key = g.key and lease is null and place >= g.head order by place
-       limit greatest(0, least(
-         100000,
-         ingestion.group_width(l, g.key, g.held_since is not null)
-           - (select count(*) from ingestion.line where lane = of_lane and group_key = g.key and lease is not null),
-         case when g.key <> '' then ingestion.spare_starts(g.rate_used_until, l.group_spacing) end))
-    ) e where g.lane = of_lane and g.ready_at <= now()
+    select from (
+      select key, spans, greatest(0, least(
+               100000,
+               ingestion.group_width(l, key, held_since is not null) - (select count(*) from ingestion.leases_of_group(c, key)),
+               case when key <> '' then ingestion.spare_starts(rate_used_until, l.group_spacing) end)) as most
+        from ingestion.groups where lane = c.lane and ready_at between c.ready_from and now() order by ready_at
+    ) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, g.most)
     limit greatest(0, least(100000, ingestion.free_slots(l, c), ingestion.spare_starts(c.rate_used_until, l.spacing)))
   ) runnable);
+end
+$$;
+
+create or replace function ingestion.lane_activity(lane_name text, suspicious integer, out leases integer, out suspects integer, out progress text)
+language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+begin
+  select count(*), count(*) filter (where lapses >= suspicious and not has_job) into leases, suspects
+    from ingestion.leases_of_lane(c.lane, greatest(c.leases_from, now()), 'infinity');
+  progress := coalesce(hashtext(c.backlog::text), (select n from ingestion.due_entries(c, now()) limit 1));
+end
+$$;
+
+create or replace function ingestion.lane_backlog(lane_name text, out running integer, out queued integer, out ready_since timestamptz)
+language plpgsql stable
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+  live_groups constant ingestion.groups[] := array(
+    (select g from ingestion.groups g where lane = c.lane and ready_at >= c.ready_from order by ready_at)
+    union all (select g from ingestion.groups g where lane = c.lane and ready_at is null and stamp >= c.busy_from order by stamp) limit 1000);
+begin
+  running := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity'));
+  -- With many groups, one scan of the index is faster, even if it passes finished messages.
+  queued := (select count(*) from ingestion.due_entries(c, now())) + case
+    when cardinality(live_groups) = 1000 then (select count(*) from ingestion.line where lane = c.lane and lease is null)
+    else (select count(*) from unnest(live_groups) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, null)) end;
+  select min((select due_at from ingestion.messages where message_id = first.id and due_at <= now())) into ready_since from (
+    select (select message_id from ingestion.line where lane = c.lane and group_key = g.key and place = g.head and lease is null limit 1)
+      from unnest(live_groups) g where ready_at <= now()
+    union all (select message_id from ingestion.due_entries(c, now()) limit 1)
+    union all (select message_id from ingestion.due_entries(c, '-infinity') limit 1)
+    union all (select message_id from ingestion.arrivals
+                where lane = c.lane and at between greatest(coalesce(c.first_at, c.next_at), 'epoch') and now() order by at, n limit 1)
+  ) first (id);
 end
 $$;
 

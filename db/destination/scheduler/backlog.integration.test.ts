@@ -6,6 +6,7 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
 import { hasUnclaimed, registerKinds } from '../kinds.ts';
 import { insertAllWaiting } from '../messages/accept.ts';
+import { readBacklogs } from './backlogs.ts';
 import { registerRules } from './rules.ts';
 import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
 
@@ -36,6 +37,7 @@ test.each([
   while (expected.length > 0) {
     const urgent = `_urgent ${expected.length}`;
     await lane.accept([urgent], { priority: 10_000 });
+    expect((await readBacklogs(pool)).find((one) => one.lane === lane.name)?.queued).toBe(expected.length + 1);
     expect(await lane.poll({ room: 901 })).toEqual([urgent, ...expected.splice(0, 900)].sort());
   }
   expect(await lane.pending()).toBe(0);

@@ -32,6 +32,8 @@ async function begin(text = 'begin'): Promise<PoolClient> {
 describe('under an old snapshot, a poll reads no more after many jobs than after a few', () => {
   const READ = `select sum(pg_stat_get_xact_tuples_returned(oid))::int as entries, sum(pg_stat_get_xact_blocks_fetched(oid))::int as pages
                   from pg_class where relnamespace = 'ingestion'::regnamespace`;
+  const WATCH = `select ingestion.has_work(l), ingestion.runnable_messages(name), ingestion.lane_activity(name, 2), ingestion.lane_backlog(name)
+                   from ingestion.lanes l where name = $1`;
   const keys = Array.from({ length: 5 }, () => randomUUID());
   const total = { concurrency: 100, rate: { starts: 1_000_000, milliseconds: 1_000 } };
 
@@ -62,7 +64,7 @@ describe('under an old snapshot, a poll reads no more after many jobs than after
       const poll = (release: GrantedLease[]) =>
         inTransaction(pool, async (client) => {
           const [before] = await rowsOf<typeof cost>(client, READ);
-          await client.query('select ingestion.has_work(l) from ingestion.lanes l where name = $1', [lane.name]);
+          await client.query(WATCH, [lane.name]);
           const { granted } = await pollLane(client as unknown as Pool, {
             lane: lane.name,
             room: 100,

@@ -50,15 +50,12 @@ export interface DueWork {
 const MAX_DUE = 10_000;
 
 const listOf = (select: string) => `(select coalesce(json_agg(one), '[]') from (${select}) one)`;
-const LEASED = 'select from ingestion.line where lane = l.name collate "C" and lease is not null and until > now()';
 /** A suspect is leased while it waits for the quarantine, so its lease does not show that anything runs. */
-const IS_SUSPECT = `(lapses >= ${SUSPICIOUS_LOSSES} and lease is distinct from job_lease)`;
 const LANES = `
-  select name, kinds, (paused_at is not null or backlog_at > now() - interval '5 s') is true as "mustWait", "hasLeases",
-         case when "hasLeases" then false else has_suspects or ingestion.runnable_messages(name) > 0 end as "isRunnable",
-         (select n::text from ingestion.arrivals a where lane = l.name collate "C" and at <= now() order by at, a.n limit 1) as "firstPending"
-    from ingestion.lanes l, lateral (
-           select exists (${LEASED} and not ${IS_SUSPECT}) as "hasLeases", exists (${LEASED} and ${IS_SUSPECT}) as has_suspects) e`;
+  select name, kinds, (paused_at is not null or backlog_at > now() - interval '5 s') is true as "mustWait", leases > suspects as "hasLeases",
+         case when leases > suspects then false else suspects > 0 or ingestion.runnable_messages(name) > 0 end as "isRunnable",
+         progress as "firstPending"
+    from ingestion.lanes, ingestion.lane_activity(name, ${SUSPICIOUS_LOSSES})`;
 const KINDS = `
   select kind, waiting, (select extract(epoch from served_at)::text from ingestion.kinds where name = w.kind) as "servedAt",
          (select concat_ws(' ', message_id, cycle, attempt) from due where kind = w.kind order by due_at, message_id limit 1) as "firstDue",
