@@ -46,7 +46,7 @@ export async function sendThrough(
     if (destinations.sendIn.has(client) || (await isDestination(client, query, 'sendIn'))) {
       const entries = JSON.stringify(messages.map((message) => forDestination(kind, message, traceparent)));
       const keys = options.key === undefined ? 0 : messages.length;
-      await query(TO_DESTINATION, [kind.name, entries, String(keys)]);
+      await query(toDestination(keys), [kind.name, entries]);
     } else await query(TO_OUTBOX, [kind.name, JSON.stringify(messages.map(forOutbox))]);
     return messages.map(({ id }) => id);
   } catch (error) {
@@ -105,8 +105,11 @@ export function idOfSent(kind: AnyKind, key: unknown): string {
   return idOfKey({ system: DEFAULT_SYSTEM, kind: firstNameOf(kind), key });
 }
 
-/** The messages are ASCII text, which every library and every database encoding leaves as it is. */
-const TO_DESTINATION = 'select ingestion.send_in($1::text, $2::text, $3::text::integer)::text';
+/**
+ * The messages are ASCII text, which every library and every database encoding leaves as it is. The number of keys is a literal, which is
+ * cheaper to plan than a cast. No release distinguishes more than none, one and several.
+ */
+const toDestination = (keys: number) => `select ingestion.send_in($1::text, $2::text, ${Math.min(keys, 2)})::text`;
 
 function forDestination(kind: AnyKind, { id, at, body }: Prepared, traceparent: string | undefined) {
   const parsed = parseBody(body);

@@ -1143,22 +1143,21 @@ begin
   -- No other part may read ahead: `summary` depends on `created`, and PostgreSQL runs the two unreferenced inserts last.
   -- A single message pays for the startup of every node and expression here, so rare cases belong in functions.
   with judged as materialized (
-    select id, call, nth, kind, lane, body, traceparent, title, coalesce(ingestion.storable("group"), '') as group_key, priority, debounce,
-           case when at > moment then at else '-infinity' end as at,
-           case when not has_keys then 'unused'
-                when kind = '' then ingestion.cancel_at_commit(id)::text
-                else coalesce(nullif(ingestion.state_of_key(id), 'canceled'),
-                              ingestion.reuse_at_commit(id, moment, kind, body, traceparent, lane, "group", at, title, priority, debounce)) end as verdict
-      from unnest(spots) with ordinality as i (spot, call)
-     cross join lateral (select *, ingestion.registered_lane(kind) as lane from ingestion.sends where ctid = i.spot offset 0) c
-     cross join lateral rows from (
-       json_to_recordset(c.messages::json) as (id uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
-     ) with ordinality as j (id, body, traceparent, title, "group", at, priority, debounce, nth)
-     order by id, call, nth
+    select *, case when not has_keys then 'unused'
+                   when kind = '' then ingestion.cancel_at_commit(id)::text
+                   else coalesce(nullif(ingestion.state_of_key(id), 'canceled'), ingestion.reuse_at_commit(sorted, moment)) end as verdict
+      from (
+        select id, call, nth, has_keys, case when at > moment then at else '-infinity' end as at, kind, lane, decode(body, 'base64') as body,
+               traceparent, ingestion.storable(title) as title, coalesce(ingestion.storable("group"), '') as group_key, priority, debounce
+          from unnest(spots) with ordinality as i (spot, call)
+         cross join lateral (select *, ingestion.registered_lane(kind) as lane from ingestion.sends where ctid = i.spot offset 0) c
+         cross join lateral rows from (
+           json_to_recordset(c.messages::json) as (id uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
+         ) with ordinality as j (id, body, traceparent, title, "group", at, priority, debounce, nth)
+         order by id, call, nth) sorted
   ), created as (
     insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
-    select id, kind, 'ingestion:send-in', 'waiting', ingestion.storable(title), coalesce(lane, 'primary'), group_key, greatest(at, moment),
-           priority, debounce, moment, moment
+    select id, kind, 'ingestion:send-in', 'waiting', title, coalesce(lane, 'primary'), group_key, greatest(at, moment), priority, debounce, moment, moment
       from judged where verdict = 'unused'
         on conflict (message_id) do nothing returning message_id
   ), summary as materialized (
@@ -1169,7 +1168,7 @@ begin
         from judged) s
   ), bodies as (
     insert into ingestion.message_bodies (message_id, traceparent, body)
-    select id, traceparent, decode(body, 'base64') from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
+    select id, traceparent, body from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
   ), entries as (
     -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`.
     insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
@@ -1199,18 +1198,14 @@ begin
 end
 $$;
 
-create or replace function ingestion.reuse_at_commit(
-  id uuid, moment timestamptz, new_kind text, base64_body text, new_traceparent text, new_lane text, quoted_group text, send_at timestamptz,
-  quoted_title text, new_priority integer, new_debounce json
-) returns text language plpgsql as $$
+create or replace function ingestion.reuse_at_commit(s record, moment timestamptz) returns text language plpgsql as $$
 declare
   old_lanes constant text[] := nullif(current_setting('ingestion.old_lanes', true), '')::text[];
 begin
   perform set_config('ingestion.old_lanes', array(select distinct unnest(old_lanes || array[lane, '?' || kind]))::text, true)
-     from ingestion.messages where message_id = id;
+     from ingestion.messages where message_id = s.id;
   perform ingestion.reuse_id(
-    id, moment, new_kind, decode(base64_body, 'base64'), new_traceparent, coalesce(new_lane, 'primary'), coalesce(ingestion.storable(quoted_group), ''),
-    greatest(send_at, moment), ingestion.storable(quoted_title), new_priority, new_debounce);
+    s.id, moment, s.kind, s.body, s.traceparent, coalesce(s.lane, 'primary'), s.group_key, greatest(s.at, moment), s.title, s.priority, s.debounce);
   return 'reused';
 end
 $$;
