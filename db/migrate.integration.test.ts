@@ -128,3 +128,25 @@ test('a step may take longer than other statements', async () => {
   expect(await runSteps(await newDatabase(), store, { logger, timeout: 40_000 })).toEqual(['slow']);
   expect([timeouts[0], timeouts.at(-1)]).toEqual([40_000, 0]);
 });
+
+test('a migration of the scheduler gives way to a backup, and runs once that has ended', async () => {
+  const url = await newDatabase(createDatabase);
+  await withMigrationClient(url, { logger }, async (backup) => {
+    const store = destinationStore(noKinds);
+    const isCursors = (name: string) => name.endsWith('0065_cursors');
+    const steps = (await store.findSteps(backup)).flat();
+    await backup.query('begin');
+    for (const step of steps.slice(
+      0,
+      steps.findIndex(({ name }) => isCursors(name)),
+    ))
+      await step.run();
+    await backup.query('commit; begin; lock table ingestion.arrivals in access share mode');
+    let tries = 0;
+    const onStep = (name: string) => {
+      if (isCursors(name) && ++tries === 2) void backup.query('commit');
+    };
+    await runSteps(url, store, { logger, onStep });
+    expect(tries).toBeGreaterThan(1);
+  });
+});

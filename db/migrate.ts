@@ -159,12 +159,17 @@ async function waitForLock(client: pg.Client, lock: string): Promise<void> {
   }
 }
 
+/** How long a step keeps trying to get its locks, in milliseconds. */
+const LOCK_WAIT = 30_000;
+
 async function runAsOne(
   client: pg.Client,
   steps: readonly Step[],
   onStep: (name: string) => void,
   attempts = 5,
+  deadline = performance.now() + LOCK_WAIT,
 ): Promise<void> {
+  const began = performance.now();
   let current: Step | undefined;
   const run = async () => {
     for (current of steps) {
@@ -178,7 +183,12 @@ async function runAsOne(
     if (!isDatabaseError(error)) throw error;
     // Running processes may lock the tables in a different order, so we retry after a deadlock.
     if (isDatabaseError(error, 'deadlock_detected') && attempts > 1)
-      return runAsOne(client, steps, onStep, attempts - 1);
+      return runAsOne(client, steps, onStep, attempts - 1, deadline);
+    // A migration may set a short lock timeout. The pause lets the transactions that have queued up behind it catch up.
+    if (isDatabaseError(error, 'lock_not_available') && performance.now() < deadline) {
+      await sleep(Math.min(3 * (performance.now() - began), deadline - performance.now()));
+      return runAsOne(client, steps, onStep, attempts, deadline);
+    }
     const { name = '', grant } = current ?? {};
     throw new CodedError('MIGRATION_FAILED', `${name} failed: ${reasonOf(error)}${remedyOf(error, grant)}`, {
       cause: error,
@@ -188,6 +198,8 @@ async function runAsOne(
 
 function remedyOf(error: unknown, grant: string | undefined): string {
   if (isDatabaseError(error, 'insufficient_privilege') && grant) return `. An administrator can allow it: ${grant}`;
+  if (isDatabaseError(error, 'lock_not_available'))
+    return '. A long transaction, such as a backup, is using its tables. Try again when that has ended';
   if (isDatabaseError(error, 'active_sql_transaction'))
     return '. A file runs in a transaction, unless its only statement is "create index concurrently if not exists <name> on ..."';
   const dependents = dependentsOf(error);

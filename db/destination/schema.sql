@@ -89,11 +89,11 @@ CREATE TABLE ingestion.cursors (
 
 CREATE TABLE ingestion.debounced (
   message_id uuid NOT NULL, key uuid NOT NULL, n bigint NOT NULL GENERATED ALWAYS AS IDENTITY,
-  since timestamp with time zone NOT NULL, place bigint,
+  since timestamp with time zone NOT NULL, place bigint, moved_to bigint,
   CONSTRAINT debounced_pkey PRIMARY KEY (message_id)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
-CREATE INDEX debounced_by_age ON ingestion.debounced USING btree (((n + 0)));
-CREATE INDEX debounced_by_key ON ingestion.debounced USING btree (key, n);
+CREATE INDEX debounced_by_age ON ingestion.debounced USING btree (((COALESCE(moved_to, n) + 0)));
+CREATE INDEX debounced_keys ON ingestion.debounced USING btree (key, COALESCE(moved_to, n));
 
 CREATE TABLE ingestion.descriptions (
   id text NOT NULL, source text NOT NULL, table_name text NOT NULL, kind text NOT NULL, description json NOT NULL,

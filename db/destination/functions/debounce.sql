@@ -30,14 +30,14 @@ begin
   with unstarted as materialized (
     select d.message_id, d.key, d.n, d.n = max(d.n) over of_key as is_last,
            min(d.since) over of_key as since, min(coalesce(e.place, d.place)) over of_key as place
-      from ingestion.debounced d
+      from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
       left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
      cross join lateral (
        select from ingestion.messages
         where message_id = d.message_id and e.lease is null and e.redelivered is not true
           -- A redriven dead letter has old data, and an operator wants it to run. So it neither replaces nor is replaced.
           and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
-     where d.key = any (keys) and d.n >= c.debounced_from window of_key as (partition by d.key)
+    window of_key as (partition by d.key)
   ), inherited as (
     -- Every row conflicts. Unlike a join, this always finds them by their primary key.
     insert into ingestion.debounced (message_id, key, since, place)
@@ -61,7 +61,7 @@ begin
     select m.message_id, m.lane, m.group_key, m.due_at, m.priority, m.debounce, d.n, d.place,
            m.due_at <= moment and m.lane = l.name and (ingestion.debounce_hash(m.debounce) = cut_hash) is not true as is_ready
       from unnest(keys) as k (key)
-     cross join lateral (select * from ingestion.debounced where key = k.key and n >= c.debounced_from order by n limit 1) d
+     cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
      cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
       left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
      where m.state = 'waiting' and m.lane is not null and e.place is null
@@ -102,17 +102,29 @@ begin
   select array_agg(key) into keys from freed;
   insert into ingestion.arrivals (lane, at, message_id)
   select m.lane, m.due_at, m.message_id from unnest(keys) as k (key)
-   cross join lateral (select * from ingestion.debounced where key = k.key and n >= c.debounced_from order by n limit 1) d
+   cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
    cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
    where m.state = 'waiting' and m.lane is not null;
 end
 $$;
 
+-- Returns the messages of a key, in order.
+create or replace function ingestion.debounced_of(c ingestion.cursors, of_key uuid) returns setof ingestion.debounced language sql stable as $$
+  select * from ingestion.debounced where key = of_key and coalesce(moved_to, n) >= c.debounced_from order by n
+$$;
+
 -- Returns a new `debounced_from` for a cursor. It holds for all lanes, because a key moves with its kind. So it stays the same while another
 -- lane has uncommitted rows. Call it at the end of a poll, because other lanes have to wait for the commit.
-create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql set enable_sort = off as $$
+create or replace function ingestion.advance_debounced(known bigint, most integer) returns bigint language plpgsql set enable_sort = off as $$
+declare
+  newest bigint;
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
-  return coalesce((select n + 0 from ingestion.debounced where n + 0 >= known order by 1 limit 1), known);
+  newest := (select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 desc limit 1);
+  -- A message that waits for hours must not hold the cursor back.
+  update ingestion.debounced set moved_to = newest where ctid = any (array(
+    select ctid from ingestion.debounced where coalesce(moved_to, n) + 0 between known and newest - 300
+     order by coalesce(moved_to, n) + 0 limit most for update skip locked));
+  return coalesce((select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 limit 1), known);
 end
 $$;

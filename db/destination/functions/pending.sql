@@ -17,7 +17,7 @@ $$;
 -- If all fit into `room`, and nothing else is ready, those without a group are `taken` at once, which halves the work of a lane that keeps up.
 create or replace function ingestion.admit_arrivals(
   inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, room integer, lease_end timestamptz,
-  out taken uuid[], out changed uuid[], out has_more boolean, out has_debounced boolean
+  out taken uuid[], out changed uuid[], out has_more boolean, out debounces integer
 ) language plpgsql as $$
 declare
   quota constant integer := 2000;
@@ -86,7 +86,7 @@ begin
   if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
   if ignored is not null then perform ingestion.free_debounce_keys(l.name, ignored); end if;
   if debounced is not null then perform ingestion.debounce(l, c, moment, debounced, chosen.cut_hash); end if;
-  has_debounced := debounced is not null;
+  debounces := cardinality(debounced);
 end
 $$;
 

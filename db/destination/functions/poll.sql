@@ -34,10 +34,14 @@ declare
   wake_at timestamptz;
 begin
   moment := clock_timestamp();
-  -- The clock was set back, or this consumer has shorter leases than the last one.
-  if moment < c.polled_at or moment + lease_time < c.leases_from then
+  if moment < c.polled_at then
+    -- The clock was set back.
     perform ingestion.reset_cursor(lane_name);
     c := ingestion.cursor_of(lane_name);
+  elsif moment + lease_time < c.leases_from then
+    -- This consumer has shorter leases than the last one. `refresh_groups` counts them from the saved cursor.
+    c.leases_from := moment + lease_time;
+    c.n := (ingestion.advance_cursor(c, moment, c.leases_from)).n;
   end if;
   if cardinality(kept) > 0 then
     renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
@@ -86,7 +90,7 @@ begin
     c.rate_used_until := greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing;
   end if;
 
-  if admitted.has_debounced then c.debounced_from := ingestion.oldest_debounced(c.debounced_from); end if;
+  if admitted.debounces > 0 then c.debounced_from := ingestion.advance_debounced(c.debounced_from, admitted.debounces); end if;
   if pg_current_xact_id_if_assigned() is not null or c is distinct from saved then
     c := ingestion.advance_cursor(c, moment, moment + lease_time);
   end if;

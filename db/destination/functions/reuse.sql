@@ -77,6 +77,7 @@ begin
   -- No poll has seen the cancel of these messages, so they still have their debounce keys.
   with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
   select array_agg(message_id) into unqueued from moved;
+  -- The cursor of any lane will do.
   perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
 end
 $$;

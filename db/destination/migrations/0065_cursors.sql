@@ -1,6 +1,9 @@
 -- Prepares the scheduler for cursors (see functions/cursors.sql). The next migrations build the indexes, and only then do polls use them.
+-- Senders queue up behind a waiting lock. So give way to a backup, and before a deadlock can abort their commits. The migration is retried.
+set local lock_timeout = '500ms';
 select pg_advisory_xact_lock(hashtextextended('ingestion.turn ' || name, 0)) from (select name from ingestion.lanes order by name) l;
-lock table ingestion.arrivals, ingestion.groups, ingestion.line;
+lock table ingestion.arrivals, ingestion.groups, ingestion.line, ingestion.debounced;
+set local lock_timeout = '30s';
 
 -- `xid` is the transaction that wrote the entry. See functions/backlog.sql for the others. The default is the stream of a plain timed entry.
 alter table ingestion.arrivals add column xid xid8, add column stream integer not null default 98304, add column debounce_hash integer;
@@ -13,6 +16,9 @@ alter table ingestion.groups
 
 -- When the entry became a placeholder.
 alter table ingestion.line add column detached_at timestamptz;
+
+-- Takes the place of `n` in the indexes once the row has waited for long.
+alter table ingestion.debounced add column moved_to bigint;
 
 -- The due pending entries from position (stream, at, n) to the end of `last_stream`.
 create type ingestion.stretch as (stream integer, at timestamptz, n bigint, last_stream integer);

@@ -1,3 +1,3 @@
--- For `oldest_debounced`. The expression keeps lookups by key from using this index.
+-- For `advance_debounced`. The addition keeps lookups by key from using this index.
 create index concurrently if not exists debounced_by_age
-  on ingestion.debounced ((n + 0));
+  on ingestion.debounced ((coalesce(moved_to, n) + 0));

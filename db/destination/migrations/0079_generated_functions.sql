@@ -335,14 +335,14 @@ begin
   with unstarted as materialized (
     select d.message_id, d.key, d.n, d.n = max(d.n) over of_key as is_last,
            min(d.since) over of_key as since, min(coalesce(e.place, d.place)) over of_key as place
-      from ingestion.debounced d
+      from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
       left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
      cross join lateral (
        select from ingestion.messages
         where message_id = d.message_id and e.lease is null and e.redelivered is not true
           -- A redriven dead letter has old data, and an operator wants it to run. So it neither replaces nor is replaced.
           and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
-     where d.key = any (keys) and d.n >= c.debounced_from window of_key as (partition by d.key)
+    window of_key as (partition by d.key)
   ), inherited as (
     -- Every row conflicts. Unlike a join, this always finds them by their primary key.
     insert into ingestion.debounced (message_id, key, since, place)
@@ -366,7 +366,7 @@ begin
     select m.message_id, m.lane, m.group_key, m.due_at, m.priority, m.debounce, d.n, d.place,
            m.due_at <= moment and m.lane = l.name and (ingestion.debounce_hash(m.debounce) = cut_hash) is not true as is_ready
       from unnest(keys) as k (key)
-     cross join lateral (select * from ingestion.debounced where key = k.key and n >= c.debounced_from order by n limit 1) d
+     cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
      cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
       left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
      where m.state = 'waiting' and m.lane is not null and e.place is null
@@ -406,16 +406,27 @@ begin
   select array_agg(key) into keys from freed;
   insert into ingestion.arrivals (lane, at, message_id)
   select m.lane, m.due_at, m.message_id from unnest(keys) as k (key)
-   cross join lateral (select * from ingestion.debounced where key = k.key and n >= c.debounced_from order by n limit 1) d
+   cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
    cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
    where m.state = 'waiting' and m.lane is not null;
 end
 $$;
 
-create or replace function ingestion.oldest_debounced(known bigint) returns bigint language plpgsql set enable_sort = off as $$
+create or replace function ingestion.debounced_of(c ingestion.cursors, of_key uuid) returns setof ingestion.debounced language sql stable as $$
+  select * from ingestion.debounced where key = of_key and coalesce(moved_to, n) >= c.debounced_from order by n
+$$;
+
+create or replace function ingestion.advance_debounced(known bigint, most integer) returns bigint language plpgsql set enable_sort = off as $$
+declare
+  newest bigint;
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
-  return coalesce((select n + 0 from ingestion.debounced where n + 0 >= known order by 1 limit 1), known);
+  newest := (select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 desc limit 1);
+  -- A message that waits for hours must not hold the cursor back.
+  update ingestion.debounced set moved_to = newest where ctid = any (array(
+    select ctid from ingestion.debounced where coalesce(moved_to, n) + 0 between known and newest - 300
+     order by coalesce(moved_to, n) + 0 limit most for update skip locked));
+  return coalesce((select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 limit 1), known);
 end
 $$;
 
@@ -739,7 +750,7 @@ $$;
 
 create or replace function ingestion.admit_arrivals(
   inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, room integer, lease_end timestamptz,
-  out taken uuid[], out changed uuid[], out has_more boolean, out has_debounced boolean
+  out taken uuid[], out changed uuid[], out has_more boolean, out debounces integer
 ) language plpgsql as $$
 declare
   quota constant integer := 2000;
@@ -808,7 +819,7 @@ begin
   if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
   if ignored is not null then perform ingestion.free_debounce_keys(l.name, ignored); end if;
   if debounced is not null then perform ingestion.debounce(l, c, moment, debounced, chosen.cut_hash); end if;
-  has_debounced := debounced is not null;
+  debounces := cardinality(debounced);
 end
 $$;
 
@@ -872,10 +883,14 @@ declare
   wake_at timestamptz;
 begin
   moment := clock_timestamp();
-  -- The clock was set back, or this consumer has shorter leases than the last one.
-  if moment < c.polled_at or moment + lease_time < c.leases_from then
+  if moment < c.polled_at then
+    -- The clock was set back.
     perform ingestion.reset_cursor(lane_name);
     c := ingestion.cursor_of(lane_name);
+  elsif moment + lease_time < c.leases_from then
+    -- This consumer has shorter leases than the last one. `refresh_groups` counts them from the saved cursor.
+    c.leases_from := moment + lease_time;
+    c.n := (ingestion.advance_cursor(c, moment, c.leases_from)).n;
   end if;
   if cardinality(kept) > 0 then
     renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
@@ -924,7 +939,7 @@ begin
     c.rate_used_until := greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing;
   end if;
 
-  if admitted.has_debounced then c.debounced_from := ingestion.oldest_debounced(c.debounced_from); end if;
+  if admitted.debounces > 0 then c.debounced_from := ingestion.advance_debounced(c.debounced_from, admitted.debounces); end if;
   if pg_current_xact_id_if_assigned() is not null or c is distinct from saved then
     c := ingestion.advance_cursor(c, moment, moment + lease_time);
   end if;
@@ -984,6 +999,7 @@ begin
   -- No poll has seen the cancel of these messages, so they still have their debounce keys.
   with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
   select array_agg(message_id) into unqueued from moved;
+  -- The cursor of any lane will do.
   perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
 end
 $$;

@@ -45,7 +45,8 @@ describe('under an old snapshot, a poll reads no more after many jobs than after
     ['with debounce keys', {}, (n) => ({ debounce: { key: keys[n % 5] ?? '', wait: 0, maxWait: undefined } })],
   ])('%s', async (_, rules, placementOf) => {
     const lane = await open(rules);
-    // In an ordered lane, this leaves a blocked group, which must not hold the cursor back.
+    // This leaves a long wait, and in an ordered lane a blocked group. Neither may hold the cursor back.
+    await lane.accept(['_slow'], { debounce: { key: randomUUID(), wait: HOUR, maxWait: undefined } });
     await lane.accept(['x']);
     await lane.poll();
     await lane.finish('x', 'dead');
