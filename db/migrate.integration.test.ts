@@ -133,7 +133,7 @@ test('a migration of the scheduler gives way to a backup, and runs once that has
   const url = await newDatabase(createDatabase);
   await withMigrationClient(url, { logger }, async (backup) => {
     const store = destinationStore(noKinds);
-    const isCursors = (name: string) => name.endsWith('0065_cursors');
+    const isCursors = (name: string) => name.endsWith('0062_cursors');
     const steps = (await store.findSteps(backup)).flat();
     await backup.query('begin');
     for (const step of steps.slice(

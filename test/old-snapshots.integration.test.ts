@@ -36,11 +36,11 @@ async function open(url: string, statements: string) {
 /** Resolves with the notes that a role without privileges has after watching for `time` milliseconds. */
 async function notesAfter(time: number, meanwhile?: () => Promise<unknown>) {
   let now = 0;
-  const { task, read } = watchSnapshots(pool, () => now);
-  await runTask(task);
+  const watch = watchSnapshots(pool, () => now);
+  await runTask(watch.task);
   await meanwhile?.();
   now += time;
-  return (await read()).map((one) => noteOf(one, true).text);
+  return (await watch.read()).map((one) => noteOf(one, true).text);
 }
 const expectOnly = async (text: string) => expect(await notesAfter(LONG)).toEqual([expect.stringContaining(text)]);
 const until = (url: string, text: string) =>

@@ -5,7 +5,6 @@ import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { idOfSent } from '../db/destination/send-in.ts';
 import { readReceivedBalance } from '../db/destination/totals.ts';
 import { inTransaction, rowsOf } from '../db/pool.ts';
-import type { AnyKind } from '../messages/message-kind.ts';
 import { openEndput } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 
@@ -24,7 +23,7 @@ const KINDS = { note: kindOf('note'), unregistered: kindOf('unregistered') };
 const LANES = { note: 'notes', unregistered: '?unregistered' };
 const LEVELS = ['read committed', 'repeatable read', 'serializable'];
 const keyOf = ({ key }: { key: string }) => key;
-const idOf = (key: string, kind: keyof typeof KINDS = 'note') => idOfSent(KINDS[kind] as AnyKind, key);
+const idOf = (key: string, kind: keyof typeof KINDS = 'note') => idOfSent(KINDS[kind], key);
 
 async function clear() {
   await pool.query('delete from messages; delete from arrivals; delete from commands; delete from received_totals');
