@@ -17,7 +17,11 @@ recovery
   .action(async () => {
     const { pair } = await import('../db/destination/recovery/pairing.ts');
     const { withMarkers } = await import('../rabbitmq/markers.ts');
-    const { pool, broker, logger } = await openDestination('recovery take-over');
+    const { pool, broker, logger, kinds } = await openDestination();
+    if (!(await import('../messages/message-kind.ts')).hasBroker(kinds)) {
+      print('The config has broker: false, so there is nothing to take over. You can start the processes.');
+      return pool.end();
+    }
     const hasReplaced = await withMarkers(broker, (markers) =>
       pair(pool, markers, { logger, takesOver: true }),
     ).finally(() => pool.end());
@@ -51,10 +55,8 @@ recovery
     if (losses.length === 0) print('No loss is reported.');
   });
 
-/** `needsBroker` names the command if it cannot work without a broker. */
-async function openDestination(needsBroker?: string) {
+async function openDestination() {
   const { env, config } = await openProject();
-  if (needsBroker) (await import('../config/broker.ts')).requireBroker(config.kinds, needsBroker);
   const { prepareDestination } = await import('../db/destination/prepare.ts');
   const { createPool } = await import('../db/pool.ts');
   const { brokerOf } = await import('../rabbitmq/declare.ts');
@@ -68,5 +70,6 @@ async function openDestination(needsBroker?: string) {
     pool: createPool(settings.DESTINATION_DATABASE_URL, { name: 'recovery', logger, max: 1 }),
     broker: brokerOf(settings),
     logger,
+    kinds: config.kinds,
   };
 }
