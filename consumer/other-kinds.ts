@@ -1,8 +1,10 @@
 // During a rolling deploy, a consumer may receive message kinds that only other consumers support. It can't validate or group those
 // messages, so it parks them in the destination without using up an attempt, and sends a ticket to their lane.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
 import {
   CONFIRM_INTERVAL,
+  hasEarlySenders,
   hasUnclaimed,
   readKinds,
   type RegisteredKind,
@@ -17,6 +19,7 @@ import type { Message, Placement } from '../messages/message.ts';
 import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import type { Task } from '../runtime/tasks.ts';
 import type { Needs } from './context.ts';
 import type { PublishContext } from './pipeline/after-settling.ts';
@@ -124,6 +127,9 @@ export function placeUnread({ body }: Message): Placement {
   }
 }
 
+/** How long a consumer waits at its start for commits that have not seen its kinds, in milliseconds. */
+const EARLY_SENDERS_TIMEOUT = 10_000;
+
 /** Registers this consumer's kinds and schedules. Resolves with a task that periodically renews the registration. */
 export async function announceKinds(
   served: readonly string[],
@@ -140,15 +146,17 @@ export async function announceKinds(
   };
   for (const schedule of schedules) await schedule.register();
   await register();
-  const hasMore = () =>
-    hasUnclaimed(
-      pool,
-      served.flatMap((lane) => lanes.namesIn(lane)),
-    );
+  const names = served.flatMap((lane) => lanes.namesIn(lane));
+  // Otherwise, the next messages of such a sender would run before those that it is committing now.
+  const deadline = performance.now() + responseTimeout(EARLY_SENDERS_TIMEOUT);
+  while ((await hasEarlySenders(pool, names)) && performance.now() < deadline) await sleep(50);
+  const hasMore = () => hasUnclaimed(pool, names);
+  const isBehind = await hasMore();
+  if (isBehind) await register();
   return {
     name: 'kinds',
     interval: CONFIRM_INTERVAL,
-    waitsFirst: !(await hasMore()),
+    waitsFirst: !isBehind,
     async runOnce() {
       await register();
       return (await hasMore()) ? { nextIn: 0 } : undefined;

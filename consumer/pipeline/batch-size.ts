@@ -29,3 +29,13 @@ export function createBatchSize(largest: number, onLimit: (limit: number) => voi
   };
 }
 export type BatchSize = ReturnType<typeof createBatchSize>;
+
+/** A batch of `store` calls should commit within this many milliseconds, but has at least the size that keeps a lane's connections busy. */
+const PACE = { duration: 1_000, smallest: 50 };
+
+/**
+ * Returns the size of the next batches, after one with `store` calls of leased messages took `duration` ms. A lane leases several batches
+ * ahead, and neither an urgent message nor another group can overtake those.
+ */
+export const pacedSize = (size: number, duration: number): number =>
+  Math.max(PACE.smallest, Math.floor((size * PACE.duration) / duration));

@@ -13,6 +13,8 @@ import { createDispatch, type NextSteps } from './verdicts.ts';
 /** What a feed can use. */
 export interface Pipeline extends Pick<NextSteps, 'done'> {
   limiter: Limiter<Message>;
+  /** The current maximum size of a batch. */
+  batchLimit: () => number;
   activities: Activities;
   inFlight: InFlight;
   /** Resolves once the messages are judged, and those that can run are queued in the limiter. */

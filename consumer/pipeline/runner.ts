@@ -6,7 +6,7 @@ import { DestinationOutageError } from '../outage/hold.ts';
 import { addNeighbor } from '../quarantine/isolation.ts';
 import type { Activities } from './activities.ts';
 import type { Attempts, AttemptsContext, InTurn } from './attempt.ts';
-import type { BatchSize } from './batch-size.ts';
+import { type BatchSize, pacedSize } from './batch-size.ts';
 import { createCommits } from './commits.ts';
 import { idOf } from './feed.ts';
 import type { End } from './handlers.ts';
@@ -40,9 +40,11 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
   context.cutOff.addEventListener('abort', () => limiter.close());
   /** Process one batch at a time during ramp-up, and while nothing can be announced. */
   const isCareful = () => blockage() !== undefined || batchSize.isRising();
+  let paced = Infinity;
+  const batchLimit = () => Math.min(batchSize.limit(), paced);
   const commits = createCommits({
     conclude,
-    limit: batchSize.limit,
+    limit: batchLimit,
     isCareful,
     isDisconnected: () => blockage() === 'disconnected',
     // If a kind upserts by key, batches must commit in order, or an older batch could overwrite a newer row with the same key.
@@ -101,7 +103,12 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
     const endBatch = batchSize.begin();
     const bytes = batch.reduce((sum, { message }) => sum + bytesOf(message), 0);
     const sent = batch.reduce((sum, attempt) => sum + sentBytesOf(attempt), 0);
-    const concluding = attempts().conclude(batch, inTurn, inFlight.forget);
+    const isPaced = batch.some(({ message }) => message.placement && kinds.get(message.kind)?.store);
+    const [size, began] = [batch.length, performance.now()];
+    const concluding = attempts().conclude(batch, inTurn, (settled) => {
+      inFlight.forget(settled);
+      paced = isPaced ? pacedSize(size, performance.now() - began) : paced * 2;
+    });
     return concluding.then(async ({ settled, others }) => {
       if (bytes + sent > 0) limiter.free(bytes, sent);
       done(settled);
@@ -114,6 +121,7 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
 
   return {
     limiter,
+    batchLimit,
     isIdle: commits.isIdle,
     ready: () => activities.until(() => !isCareful() || commits.isIdle()),
     dropReturned: (): void => {

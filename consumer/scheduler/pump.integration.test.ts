@@ -6,13 +6,15 @@ import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import { settle } from '../../db/destination/messages/settle.ts';
-import { rowsOf } from '../../db/pool.ts';
+import { prepareDestination } from '../../db/destination/prepare.ts';
+import { inTransaction, rowsOf } from '../../db/pool.ts';
 import {
   createPublisher,
   defineConfig,
   defineKind,
   InvalidMessageError,
   RetryLater,
+  sendIn,
   startConsumer,
   Type,
   Unavailable,
@@ -310,4 +312,41 @@ test('a held group spends no attempts and takes no slots, while other groups go 
   isDown = false;
   await system.reaches(down, ['stored 1', 'stored 1', 'stored 1']);
   expect(await holds()).toEqual([busy]);
+});
+
+test('a slow store keeps a lane from leasing far ahead, where an urgent message could not overtake', async () => {
+  let [started, stored, furthest] = [0, 0, 0];
+  const kind = defineKind({
+    name: 'slow',
+    data,
+    handle: () => void (furthest = Math.max(furthest, ++started - stored)),
+    store: async (_, { client }) => void (await client.query('select pg_sleep(0.02)').then(() => (stored += 1))),
+  });
+  const system = await openSystem(kind);
+  await system.start();
+  await sendIn(
+    system.pool,
+    kind,
+    Array.from({ length: 2_000 }, (_, n) => ({ group: '', n })),
+  );
+  await eventually(() => expect(stored).toBeGreaterThan(700));
+  expect(furthest).toBeLessThanOrEqual(750);
+});
+
+test('the first consumer of a kind waits for a commit that is under way, so that later messages do not pass it', async () => {
+  const order: number[] = [];
+  const kind = defineKind({ name: 'event', data, group, ordered: true, handle: ({ n }) => void order.push(n) });
+  const { pool, env, ...system } = await openSystem(kind);
+  await prepareDestination(env.DESTINATION_DATABASE_URL, new Map(), recordingLogger().logger);
+  const { starting } = await inTransaction(pool, async (client) => {
+    await sendIn(client, kind, { group: 'a', n: 1 });
+    await client.query('set constraints all immediate');
+    const starting = system.start();
+    await eventually(async () => expect(await rowsOf(pool, 'table ingestion.kinds')).toHaveLength(1));
+    await sendIn(pool, kind, { group: 'a', n: 2 });
+    return { starting };
+  });
+  await starting;
+  await eventually(() => expect(order).toHaveLength(2));
+  expect(order).toEqual([1, 2]);
 });

@@ -27,7 +27,7 @@ const LAST_POLL_TIMEOUT = 1_500;
  * poll's `wakeIn` elapses, and when capacity frees up. Lanes that do not use the scheduler never poll.
  */
 export function createPump(
-  { limiter, activities, take, done }: Pipeline,
+  { limiter, batchLimit, activities, take, done }: Pipeline,
   context: PumpContext & { otherKinds: OtherKinds },
 ) {
   const { lane, pool, hold, wakeUps, keeper, batchSize, otherKinds } = context;
@@ -49,7 +49,7 @@ export function createPump(
 
   function room(): number {
     if (context.blockage()) return 0;
-    const most = batchSize.limit();
+    const most = batchLimit();
     const ahead = (batchSize.isRising() ? 1 : BATCHES_AHEAD) * most - Math.max(0, open - limiter.running());
     return Math.max(0, Math.min(most, ahead, limiter.room(most + unjudged) - unjudged));
   }

@@ -51,6 +51,14 @@ export const hasUnclaimed = (pool: Pool, names: readonly string[]): Promise<bool
     [names],
   );
 
+/** Whether a commit with `sendIn` is under way that has not found one of these kinds registered. */
+export const hasEarlySenders = (pool: Pool, names: readonly string[]): Promise<boolean> =>
+  hasRow(
+    pool,
+    `select from unnest($1::text[]) name where not pg_try_advisory_xact_lock(hashtextextended('ingestion.unregistered ' || name, 0))`,
+    [names],
+  );
+
 /** Also reads `lanes`, because releases up to 1.3.0 register kinds only in that table. */
 export const readKinds = (pool: Pool): Promise<RegisteredKind[]> =>
   rowsOf(

@@ -108,15 +108,16 @@ begin
 end
 $$;
 
--- Returns null if no consumer has had the kind yet.
-create or replace function ingestion.registered_lane(kind text) returns text language plpgsql stable as $$
+-- Returns null if no consumer has had the kind yet. The commit then holds a lock, which tells the first consumer to wait for it.
+create or replace function ingestion.registered_lane(kind text) returns text language plpgsql as $$
 declare
   result text;
 begin
   select lane into result from ingestion.kinds where name = kind;
-  if found then return result; end if;
-  -- Release 1.3.0 registers its kinds only in table `lanes`.
-  return (select min(name) from ingestion.lanes where kind = any (kinds));
+  if found or kind = '' then return result; end if;
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.unregistered ' || kind, 0));
+  -- A consumer may have come in the meantime. Release 1.3.0 registers its kinds only in table `lanes`.
+  return coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds)));
 end
 $$;
 
