@@ -2,6 +2,8 @@
 -- migrate their databases when they start.
 -- The functions are in the folder functions/ of the repository, and the views are in their migrations.
 
+CREATE TYPE ingestion.stretch AS (stream integer, at timestamp with time zone, n bigint, last_stream integer);
+
 CREATE TABLE ingestion.activity (
   kind text NOT NULL, consumer text NOT NULL, rate double precision NOT NULL, succeeded integer NOT NULL,
   retrying integer NOT NULL, dead integer NOT NULL, active_at timestamp with time zone, in_flight integer NOT NULL,
@@ -186,15 +188,7 @@ CREATE TABLE ingestion.line (
   job_attempt integer, job_started_at timestamp with time zone, job_progress real, detached_at timestamp with time zone,
   CONSTRAINT line_pkey PRIMARY KEY (message_id)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
-CREATE INDEX line_expiries ON ingestion.line USING btree (lane, (
-CASE
-    WHEN (lease IS NOT NULL) THEN until
-    ELSE NULL::timestamp with time zone
-END)) WHERE (
-CASE
-    WHEN (lease IS NOT NULL) THEN until
-    ELSE NULL::timestamp with time zone
-END IS NOT NULL);
+CREATE INDEX line_expiries ON ingestion.line USING btree (lane, ( CASE WHEN (lease IS NOT NULL) THEN until ELSE NULL::timestamp with time zone END)) WHERE ( CASE WHEN (lease IS NOT NULL) THEN until ELSE NULL::timestamp with time zone END IS NOT NULL);
 CREATE INDEX line_leases ON ingestion.line USING btree (lane, group_key, until) WHERE (lease IS NOT NULL);
 CREATE INDEX line_placeholders ON ingestion.line USING btree (lane, detached_at) WHERE (detached_at IS NOT NULL);
 CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place) WHERE (lease IS NULL);

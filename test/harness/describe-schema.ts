@@ -15,7 +15,7 @@ export const describeSchema = async (url: string, schema: string, withFunctions:
   ].join('\n');
 
 /**
- * SQL that creates the contents of a schema, as the server's catalog describes them: functions, then tables with their constraints,
+ * SQL that creates the contents of a schema, as the server's catalog describes them: functions, types, then tables with their constraints,
  * indexes and triggers, sorted by name. Functions that take or return rows of tables come last. Leaves out the list of migrations.
  */
 export async function sqlOf(url: string, schema: string, withFunctions = true): Promise<string> {
@@ -31,6 +31,8 @@ export async function sqlOf(url: string, schema: string, withFunctions = true): 
         (text) => `${text.trimEnd().replaceAll(/\n (?=[A-Z])/g, ' ')};`,
       );
     const parts = await functions(false);
+    for (const type of await lines(TYPES, [schema]))
+      parts.push(`CREATE TYPE ${type} AS (${(await lines(COLUMNS, [type])).join(', ')});`);
     for (const table of await lines(TABLES, [schema])) {
       const body = [...inRows(await lines(COLUMNS, [table])), ...(await lines(CONSTRAINTS, [table]))];
       const options = (await lines(OPTIONS, [table])).map((text) => ` WITH (${text})`).join('');
@@ -66,6 +68,9 @@ const FUNCTIONS = `
      and $2 = exists (select from pg_type t where typrelid <> 0 and (t.oid = prorettype or t.oid = any (proargtypes)))
    order by proname`;
 
+const TYPES = `
+  select format('%I.%I', $1::text, relname) as line from pg_class where relnamespace = $1::regnamespace and relkind = 'c' order by relname`;
+
 const TABLES = `
   select case $1 when 'public' then relname else format('%I.%I', $1::text, relname) end as line from pg_class
    where relnamespace = $1::regnamespace and relkind = 'r' and relname <> 'migrations'
@@ -100,7 +105,7 @@ const LOGGING = `
 
 // Indexes of constraints are already printed with them.
 const INDEXES = `
-  select pg_get_indexdef(i.indexrelid) as line
+  select regexp_replace(pg_get_indexdef(i.indexrelid), '\\n *', ' ', 'g') as line
     from pg_index i join pg_class c on c.oid = i.indexrelid
    where i.indrelid = $1::regclass
      and not exists (select from pg_constraint k where k.conindid = i.indexrelid) order by c.relname`;
