@@ -103,7 +103,7 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
     const endBatch = batchSize.begin();
     const bytes = batch.reduce((sum, { message }) => sum + bytesOf(message), 0);
     const sent = batch.reduce((sum, attempt) => sum + sentBytesOf(attempt), 0);
-    const isPaced = batch.some(({ message }) => message.placement && kinds.get(message.kind)?.store);
+    const isPaced = batch.some(({ message }) => message.placement && kinds.get(message.kind)?.store !== undefined);
     const [size, began] = [batch.length, performance.now()];
     const concluding = attempts().conclude(batch, inTurn, (settled) => {
       inFlight.forget(settled);

@@ -320,7 +320,10 @@ test('a slow store keeps a lane from leasing far ahead, where an urgent message 
     name: 'slow',
     data,
     handle: () => void (furthest = Math.max(furthest, ++started - stored)),
-    store: async (_, { client }) => void (await client.query('select pg_sleep(0.02)').then(() => (stored += 1))),
+    async store(_, { client }) {
+      await client.query('select pg_sleep(0.02)');
+      stored += 1;
+    },
   });
   const system = await openSystem(kind);
   await system.start();
