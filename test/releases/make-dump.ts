@@ -14,6 +14,7 @@ import { dumpBilling } from './billing.ts';
 import { dumpDatabase } from './databases.ts';
 import { currentDeclarations } from './declarations.ts';
 import { dumpAccounts } from './dump-accounts.ts';
+import { dumpUploads } from './dump-uploads.ts';
 import { CUSTOMER, fillStores } from './fill.ts';
 import { dumpCollection, readDefinitions, readRedis, takeMessages } from './other-stores.ts';
 import { hashSqlFiles, releasesWith } from './released-files.ts';
@@ -28,6 +29,7 @@ test('makes a dump of what this version stores', async () => {
     );
   // This comes first, so that its leases and holds have expired by `made_at`, and no test has to wait for them.
   const accounts = await dumpAccounts();
+  const uploads = await dumpUploads();
   const broker = installedBroker();
   const [vhost, redis, provider, log, endput, attemptLog, source1, source2] = await Promise.all([
     createVhost(broker),
@@ -75,6 +77,7 @@ test('makes a dump of what this version stores', async () => {
   await write('accounts-source.sql', accounts.source);
   await write('accounts-destination.sql', accounts.destination);
   await write('accounts-rabbitmq.ndjson', lines(accounts.broker));
+  await write('uploads.sql', uploads);
 
   // Some of the records in the other store, written by this version too.
   const { logger } = recordingLogger();
