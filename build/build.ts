@@ -4,6 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };
 import { replaceFile } from '../runtime/replace-file.ts';
+import { unlessCurrent } from './last-build.ts';
 
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const DIST = join(ROOT, 'dist');
@@ -19,9 +20,6 @@ export const ENTRY_POINTS = {
 /** Folders that contain runtime assets, such as SQL files and pages. */
 const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
-/** The folder with the source files of the SQL functions. It is not shipped, because the migrations contain copies. */
-export const FUNCTION_SOURCES = join('db', 'destination', 'functions');
-
 /** The files that `order-ingestion init` copies into a new project. */
 const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'post.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(
   (file) => `examples/own-kind/${file}`,
@@ -32,15 +30,22 @@ const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'post.ts', 'kinds/reading.ts'
  * with the output file names. Files from earlier builds are kept, because running processes may still load them.
  */
 export async function buildPrograms(): Promise<string[]> {
-  const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
   const assets = [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
+  const outputs = await unlessCurrent(LAST_BUILD, [ROOT, ...assets].join(), () => bundle(assets));
+  return outputs.map((path) => relative(DIST, path));
+}
+
+export const LAST_BUILD = join(ROOT, 'node_modules', '.cache', 'last-build.json');
+
+async function bundle(assets: readonly string[]) {
+  const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
   const sql = await Promise.all(
     assets
       .filter((path) => path.endsWith('.sql'))
       .sort()
       .map(async (path) => [path, await readFile(join(ROOT, path), 'utf8')]),
   );
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     ...{ absWorkingDir: ROOT, entryPoints: { ...ENTRY_POINTS, cli: 'cli/main.ts' }, outdir: DIST, write: false },
     // Code splitting lets each command load only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
     ...{ bundle: true, splitting: true, chunkNames: 'chunks/[name]-[hash]' },
@@ -54,6 +59,7 @@ export async function buildPrograms(): Promise<string[]> {
       urlOfChunk: 'import.meta.url',
       EMBEDDED_SQL: JSON.stringify(JSON.stringify(sql)),
     },
+    metafile: true,
     plugins: [PLACES],
   });
   const copyOf = async (from: string, to = from) => ({
@@ -70,7 +76,10 @@ export async function buildPrograms(): Promise<string[]> {
     await mkdir(dirname(path), { recursive: true });
     await replaceFile(path, contents, path === join(DIST, 'cli.js') ? 0o777 : 0o666);
   }
-  return files.map(({ path }) => relative(DIST, path));
+  // The name of an input can end with the attributes of its import.
+  const sources = Object.keys(metafile.inputs).map((name) => name.replace(/ with \{.*/, ''));
+  const inputs = [...sources, ...assets, 'build/build.ts', 'package.json', 'tsconfig.json'];
+  return { inputs: inputs.map((path) => join(ROOT, path)), outputs: files.map(({ path }) => path) };
 }
 
 const BUNDLED = 'typebox';
@@ -78,9 +87,8 @@ const LICENSE = `LICENSE-${BUNDLED}`;
 
 async function assetsIn(folder: string): Promise<string[]> {
   const entries = await readdir(join(ROOT, folder), { recursive: true, withFileTypes: true });
-  const files = entries.filter((entry) => entry.isFile() && !entry.name.endsWith('.ts'));
-  const paths = files.map(({ parentPath, name }) => relative(ROOT, join(parentPath, name)));
-  return paths.filter((path) => dirname(path) !== FUNCTION_SOURCES);
+  const files = entries.filter((entry) => entry.isFile() && !/\.ts$|^tsconfig\.json$/.test(entry.name));
+  return files.map(({ parentPath, name }) => relative(ROOT, join(parentPath, name)));
 }
 
 /** In an ESM bundle, esbuild replaces `require` with a stub that throws. This banner fails with a clear error before any dependency hits the stub. */

@@ -3,7 +3,7 @@ import { fieldsOf } from '../messages/body.ts';
 import { isError, reasonOf } from '../runtime/errors.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 
-/* eslint-disable no-restricted-syntax -- This is the list of SQLSTATEs. */
+/* oxlint-disable own/named-sqlstate -- This is the list of SQLSTATEs. */
 /** Maps PostgreSQL condition names to SQLSTATEs (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
 const CODES = {
   active_sql_transaction: '25001',
@@ -17,6 +17,7 @@ const CODES = {
   deadlock_detected: '40P01',
   in_failed_sql_transaction: '25P02',
   insufficient_privilege: '42501',
+  invalid_function_definition: '42P13',
   invalid_schema_name: '3F000',
   lock_not_available: '55P03',
   no_active_sql_transaction: '25P01',
@@ -31,7 +32,7 @@ const CODES = {
   untranslatable_character: '22P05',
   wrong_object_type: '42809',
 };
-/* eslint-enable no-restricted-syntax */
+/* oxlint-enable own/named-sqlstate */
 
 /** Whether the error comes from PostgreSQL and, if `conditions` are given, matches one of them. */
 export const isDatabaseError = (error: unknown, ...conditions: (keyof typeof CODES)[]): error is pg.DatabaseError =>

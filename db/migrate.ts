@@ -31,6 +31,8 @@ export interface Step {
   grant?: string;
   /** True if the step builds an index concurrently. Such a step runs outside a transaction, after all earlier steps have committed. */
   isConcurrent?: boolean;
+  /** Set if the step is due because our objects were changed by hand. Says what is wrong and what to do. */
+  damage?: string;
 }
 
 /** A database's pending migration steps, in order. Each inner list runs in one transaction, unless it is split around a concurrent index build. */
@@ -202,6 +204,7 @@ function remedyOf(error: unknown, grant: string | undefined): string {
     return '. A long transaction, such as a backup, is using its tables. Try again when that has ended';
   if (isDatabaseError(error, 'active_sql_transaction'))
     return '. A file runs in a transaction, unless its only statement is "create index concurrently if not exists <name> on ..."';
+  if (isDatabaseError(error, 'invalid_function_definition') && error.hint) return `. ${error.hint}`;
   const dependents = dependentsOf(error);
   return dependents === undefined
     ? ''

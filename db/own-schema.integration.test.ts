@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { kindsOf } from '../messages/message-kind.ts';
+import { FORMAT } from '../runtime/format.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { readDump } from '../test/releases/restore.ts';
 import { openAttemptLog } from './attempt-log/open.ts';
@@ -145,7 +146,7 @@ test('the attempt log can be in the same database as the destination, also after
     await Promise.all([opened.prepare(), prepareDestination(url, new Map(), logger)]);
     expect(await opened.attemptsOf('00000000-0000-4000-8000-000000000001')).toEqual([]);
     expect(await queryOnce(url, 'select release from ingestion_log.store_format')).toEqual([{ release: '1.0.0' }]);
-    expect(await queryOnce(url, 'select release from ingestion.store_format')).toEqual([{ release: '1.5.0' }]);
+    expect(await queryOnce(url, 'select release from ingestion.store_format')).toEqual([{ release: FORMAT.release }]);
   }
 });
 

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { CodedError } from '../runtime/errors.ts';
 import { listSqlFolder, readSqlFile } from '../runtime/package-files.ts';
+import { findFunctionStep, type Functions } from './functions.ts';
 import { findFiles, listRun, type Migrations, noteRun, requireFormat, type Step } from './migrate.ts';
 import { hasRow, relationExists, rowsOf } from './pool.ts';
 import { KEEP_PUBLIC_FIRST } from './search-path.ts';
@@ -11,6 +12,7 @@ export interface OwnTables {
   schema: string;
   folder: string;
   shownAs?: Migrations['shownAs'];
+  functions?: Functions;
   released: Released;
 }
 
@@ -32,11 +34,11 @@ interface Released {
 /** Lists the pending migration steps for our tables. The caller must run all steps before the first concurrent index build in one transaction. */
 export async function findOwnSteps(
   client: pg.Client,
-  { schema, folder, shownAs, released }: OwnTables,
+  { schema, folder, shownAs, functions, released }: OwnTables,
 ): Promise<Step[]> {
   const run = await listRun(client, schema);
   if (!run.has(released.first) && !released.run.has(released.first))
-    await refuseTakenNames(client, schema, folder, released.first);
+    await refuseTakenNames(client, schema, functions ? [folder, functions.folder] : [folder], released.first);
   const isReleased = run.size === 0 && released.run.has(released.first);
   const previous = isReleased ? await findSchema(client, released.tables[0]) : schema;
   await requireFormat(client, `${previous}.store_format`);
@@ -65,6 +67,8 @@ export async function findOwnSteps(
       });
     }
   }
+  const installation = functions && (await findFunctionStep(client, schema, functions));
+  if (installation) steps.push({ ...installation, grant });
   if (!(await hasRow(client, 'select from pg_namespace where nspname = $1', [schema]))) {
     steps.unshift({
       name: `schema ${schema}`,
@@ -78,7 +82,12 @@ export async function findOwnSteps(
 }
 
 /** Rejects if a schema in which we have created nothing yet has a table or function that our migrations would use or replace. */
-async function refuseTakenNames(client: pg.Client, schema: string, folder: string, first: string): Promise<void> {
+async function refuseTakenNames(
+  client: pg.Client,
+  schema: string,
+  folders: readonly string[],
+  first: string,
+): Promise<void> {
   const existing = await rowsOf<{ name: string; isHidden: boolean }>(
     client,
     `select relname as name, not (has_schema_privilege(relnamespace, 'usage') and has_table_privilege(oid, 'select')) as "isHidden"
@@ -89,8 +98,9 @@ async function refuseTakenNames(client: pg.Client, schema: string, folder: strin
   // If we may not read the history, the objects may well be ours. The first migration then fails and says which permission is missing.
   if (existing.length === 0 || existing.some(({ name, isHidden }) => name === 'migrations' && isHidden)) return;
   const needed = new Set<string | undefined>(['migrations']);
-  for (const file of await listSqlFolder(folder))
-    for (const [, name] of (await readSqlFile(join(folder, file))).matchAll(CREATED_NAME)) needed.add(name);
+  for (const folder of folders)
+    for (const file of await listSqlFolder(folder))
+      for (const [, name] of (await readSqlFile(join(folder, file))).matchAll(CREATED_NAME)) needed.add(name);
   const taken = existing.flatMap(({ name }) => (needed.has(name) ? `${schema}.${name}` : []));
   // Another process may have just run the migrations.
   if (taken.length === 0 || (await listRun(client, schema)).has(first)) return;

@@ -182,7 +182,9 @@ async function checkSteps(
   const all = namesOf(steps);
   const names = all.length > 4 ? `${all.slice(0, 3).join(', ')} and ${all.length - 3} more` : all.join(', ');
   const grants = await findMissingGrants(client, steps);
-  if (grants.length > 0)
+  const damage = steps.flat().find((step) => step.damage)?.damage;
+  if (damage) report.problem('migrations', damage);
+  else if (grants.length > 0)
     report.problem(
       'migrations',
       `pending: ${names}. The user may not run them; as an administrator, run: ${grants.join('; ')}`,

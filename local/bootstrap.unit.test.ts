@@ -43,7 +43,6 @@ const FOR_DEVELOPERS = [
   'release-dump',
   'env-example',
   'schema-dump',
-  'sql-functions',
   'reliability-table',
 ];
 

@@ -3,8 +3,6 @@ import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { FUNCTION_SOURCES } from '../build/build.ts';
-import { codeOf, readDefinitions } from '../build/sql-functions.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { prepareDestination } from '../db/destination/prepare.ts';
 import { migrateSource } from '../plugins/orders/source/store.ts';
@@ -45,19 +43,6 @@ test.each(STORES)(
     ).toMatchFileSnapshot(dump);
   },
 );
-
-test('the functions of a migrated destination match their sources (update them with npm run sql-functions)', async () => {
-  const database = await createDatabase();
-  onTestFinished(() => database.drop());
-  await prepareDestination(database.url, new Map(), logger);
-  const text = `select pg_get_functiondef(oid) as sql from pg_proc where pronamespace = 'ingestion'::regnamespace order by oid`;
-  const readFunctions = async () => (await queryOnce(database.url, text)).map(({ sql }) => codeOf(String(sql)));
-  const migrated = await readFunctions();
-  const sources = await readDefinitions(fileAt(FUNCTION_SOURCES));
-  await queryOnce(database.url, `set search_path to ingestion; ${[...sources.values()].join('\n')}`);
-  expect(migrated).toEqual(await readFunctions());
-  expect(migrated.length, 'a function without a source has to be dropped in a migration').toBe(sources.size);
-});
 
 test('a first start does not wait for a long report in the same database', async () => {
   const database = await createDatabase();

@@ -5,19 +5,29 @@ import type { Share } from '../budget.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { CodedError } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { Functions } from '../functions.ts';
 import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
 import { findOwnSteps, type OwnTables } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
 import { findUnsuitable } from '../server-settings.ts';
+import { FUNCTION_VERSIONS } from './function-versions.ts';
 import { findTableSteps, tableExists } from './sinks/table.ts';
 
 const SCHEMA = 'ingestion';
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
+const SCHEMA_FILE = fileURLToPath(new URL('schema.sql', import.meta.url));
+
+export const FUNCTIONS: Functions = {
+  folder: fileURLToPath(new URL('functions', import.meta.url)),
+  version: FUNCTION_VERSIONS.length,
+  schemaFile: SCHEMA_FILE,
+};
 
 const ownTables = (run: ReadonlySet<string>): OwnTables => ({
   schema: SCHEMA,
   folder: MIGRATIONS,
   shownAs: { '0001_endput': '0001_destination' },
+  functions: FUNCTIONS,
   released: {
     run,
     first: '0001_endput',
@@ -56,7 +66,7 @@ async function requireVersion(client: pg.Client): Promise<void> {
 }
 
 export const destinationStore = (kinds: Kinds): Store => ({
-  schemaFile: fileURLToPath(new URL('schema.sql', import.meta.url)),
+  schemaFile: SCHEMA_FILE,
   findSteps: (client) => findSteps(client, kinds),
 });
 

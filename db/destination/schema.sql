@@ -152,6 +152,12 @@ CREATE TABLE ingestion.horizons (
   CONSTRAINT horizons_pkey PRIMARY KEY (lane, source)
 );
 
+CREATE TABLE ingestion.installed_functions (
+  signature text NOT NULL, definition bytea NOT NULL, postgres integer NOT NULL, version integer NOT NULL,
+  sources text NOT NULL,
+  CONSTRAINT installed_functions_pkey PRIMARY KEY (signature)
+);
+
 CREATE TABLE ingestion.kept_data (
   message_id uuid NOT NULL, kind text NOT NULL, stored_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT kept_data_pkey PRIMARY KEY (message_id)

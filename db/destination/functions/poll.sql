@@ -8,8 +8,7 @@
 -- find rows with "lateral ... limit 1" and change them by ctid: with plain joins or MERGE, the planner may scan all groups once per group.
 -- They also copy the name of the lane to a variable that has the collation of the indexes, and start each scan at the lane's cursor.
 --
--- After editing a file in this folder, run `npm run sql-functions`. Earlier releases call these functions too, so their calls must stay
--- valid.
+-- Earlier releases call these functions too, so their calls must stay valid.
 
 -- Polls a lane: renews the leases in `kept`, releases those in `done`, gives back those in `returned`, and leases up to `room` messages.
 -- `wake_in` is the number of milliseconds until another poll may find work.

@@ -50,6 +50,7 @@ begin
   return null;
 end
 $$;
+revoke execute on function ingestion.accept_sent from public;
 
 -- Turns rows of table `sends` into messages. It takes their IDs in ascending order, as all writers do. So a commit waits only for those
 -- that have one of its keys, and they cannot deadlock. The pending entries keep the order of the calls.

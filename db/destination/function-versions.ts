@@ -1,0 +1,5 @@
+/**
+ * The hash of each version of the SQL functions in `functions/`, oldest first. The length of this list is the current version, so only ever
+ * append to it. After an edit, a unit test prints the new hash.
+ */
+export const FUNCTION_VERSIONS: readonly string[] = ['f963cf4757d6b5db'];
