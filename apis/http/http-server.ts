@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import helmet from '@fastify/helmet';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
+import compileSerializer from 'fast-json-stringify';
 import fastify, {
   LogController,
   type FastifyBaseLogger,
@@ -77,6 +78,11 @@ export async function createHttpServer(options: {
   }).withTypeProvider<TypeBoxTypeProvider>();
 
   app.setValidatorCompiler(compileValidator);
+  // Most of the several hundred responses never occur, and compiling them all would double the time of a start.
+  app.setSerializerCompiler<object>(({ schema }) => {
+    let serialize: ((data: unknown) => string) | undefined;
+    return (data) => (serialize ??= compileSerializer(schema))(data) as string;
+  });
   app.setErrorHandler(handleError);
   answerUnknownRequests(app);
   limitBodyMemory(app);

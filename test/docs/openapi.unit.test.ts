@@ -1,5 +1,6 @@
 import { validate } from '@hyperjump/json-schema/openapi-3-1';
 import { Validator } from '@seriousme/openapi-schema-validator';
+import compileSerializer from 'fast-json-stringify';
 import { describe, expect, test } from 'vitest';
 import { readApiDocuments } from '../harness/api-documents.ts';
 
@@ -27,6 +28,14 @@ describe.each(documents)('the OpenAPI document of the %s', (_, document) => {
   test('requires no parameter that has a default', () => {
     const parameters = operations.flatMap(({ parameters: own = [] }) => own);
     expect(parameters.filter(({ required, schema }) => required === true && 'default' in schema)).toEqual([]);
+  });
+
+  test('has only responses that can be serialized, because a server compiles each at its first use', () => {
+    type Answer = { content?: Record<string, { schema: object }> };
+    const answers = operations.flatMap(({ responses }) => Object.values(responses) as Answer[]);
+    const schemas = answers.flatMap(({ content }) => content?.['application/json']?.schema ?? []);
+    expect(schemas).not.toHaveLength(0);
+    for (const schema of schemas) expect(compileSerializer(schema)).toBeTypeOf('function');
   });
 
   test('has the errors of a request with a body', () => {
