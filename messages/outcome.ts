@@ -39,7 +39,7 @@ export type ResultOfKind<Of> = AsJson<
       : unknown
 >;
 
-// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- a handler may return nothing
+// oxlint-disable-next-line typescript/no-invalid-void-type -- a handler may return nothing
 type Omitted = void | symbol | ((...given: never[]) => unknown);
 
 /** `Absent` is what becomes of a value that JSON omits. */

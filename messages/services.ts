@@ -4,7 +4,7 @@ import { OBJECT, optional, rule } from '../runtime/arguments.ts';
  * The application's services, which handlers get as `context.services`. Declare yours once:
  * `declare module 'order-ingestion/client' { interface Services { mailer: Mailer } }`.
  */
-// eslint-disable-next-line @typescript-eslint/no-empty-object-type -- Applications add the members.
+// oxlint-disable-next-line typescript/no-empty-object-type -- Applications add the members.
 export interface Services {}
 
 /** `services` is optional until the application declares any, so that a context that a test builds by hand does not need it. */

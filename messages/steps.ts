@@ -55,7 +55,7 @@ export interface JobContext extends HandlerContext {
 
 /** The context of the steps in `defineKind`. For exact types, write `results.split as WaitResult<ResultOfKind<typeof line>>`. */
 export interface StepContext<Name extends string> extends JobContext {
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- TypeScript cannot type one function of an object by the result of another
+  // oxlint-disable-next-line typescript/no-explicit-any -- TypeScript cannot type one function of an object by the result of another
   results: JobContext['results'] & Readonly<Partial<Record<Name, any>>>;
 }
 

@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/await-thenable, @typescript-eslint/no-unsafe-member-access -- these steps are written as users write them */
+/* oxlint-disable typescript/await-thenable, typescript/no-unsafe-member-access -- these steps are written as users write them */
 import { expect, expectTypeOf, test } from 'vitest';
 import {
   type Around,

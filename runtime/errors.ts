@@ -2,7 +2,7 @@ import { types } from 'node:util';
 
 /** Unlike `instanceof`, this also works under Jest, where the errors of Node's own modules come from another realm. */
 export const isError = (value: unknown): value is Error =>
-  // eslint-disable-next-line no-restricted-syntax -- Some libraries build their errors from the prototype alone.
+  // oxlint-disable-next-line own/is-error -- Some libraries build their errors from the prototype alone.
   value instanceof Error || value instanceof DOMException || types.isNativeError(value);
 
 /** A general-purpose error with a stable code and an actionable message. */

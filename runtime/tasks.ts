@@ -21,7 +21,7 @@ export interface Task {
   /** The warning to log when a run fails. Omit it to log at debug level, for example if the usual cause is an outage reported elsewhere. */
   warning?: string;
   /** Return `nextIn` to override the next pause. Long runs should exit early when `stop` is aborted. */
-  // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most tasks return nothing
+  // oxlint-disable-next-line typescript/no-invalid-void-type -- most tasks return nothing
   runOnce: (stop: AbortSignal) => Promise<{ nextIn: number } | void> | void;
   /** Cleans up after the last run. */
   close?(): Promise<unknown>;

@@ -18,7 +18,7 @@ import { checkArguments, objectWith, optional, rule, STRING } from '../../runtim
  * Makes methods optional to implement, yet callable without an undefined check. This relies on a TypeScript quirk: a mapped type member
  * that inherits its `?` and mentions `void` does not get `undefined` added. The programs in `test/releases` fail if that changes.
  */
-// eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- see above
+// oxlint-disable-next-line typescript/no-invalid-void-type -- see above
 type Omissible<Methods> = { [Name in keyof Partial<Methods>]: Methods[Name] | (Methods[Name] & void) };
 
 /** The result of `createPublisher`, or a test double. A double only needs `sendMany`, `cancel` and `runNow` if the code under test calls them. */
@@ -36,12 +36,13 @@ export interface Publisher
  * The counterpart of `Omissible`. Unlike a required property, the variable of a namespace accepts an optional one. So a `Publisher` still
  * fits where the result of `createPublisher` is expected, as in 1.3.0.
  */
-// eslint-disable-next-line @typescript-eslint/no-namespace, @typescript-eslint/no-unused-vars -- see above
+/* oxlint-disable typescript/no-namespace, no-unused-vars -- see above */
 declare namespace laterMethods {
   let sendMany: Implementation['sendMany'];
   let cancel: Implementation['cancel'];
   let runNow: Implementation['runNow'];
 }
+/* oxlint-enable typescript/no-namespace, no-unused-vars */
 type LaterMethods = typeof laterMethods;
 
 /** The result of `createPublisher`. */

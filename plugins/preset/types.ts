@@ -13,7 +13,7 @@ export type CommonKind<Given> = [Given] extends [AnsweringKind]
  * A `Kinds` map with narrower values. `Given` appears only as the subject of a condition, so TypeScript compares it in both directions. That
  * lets a program add any kind when it reassigns a variable, as in 1.3.0.
  */
-// eslint-disable-next-line @typescript-eslint/no-empty-object-type -- An intersection would be compared by its members instead.
+// oxlint-disable-next-line typescript/no-empty-object-type -- An intersection would be compared by its members instead.
 export interface KindsOf<Given> extends Narrowed<Given> {}
 type Narrowed<Given> = ReadonlyMap<string, CommonKind<Given>> & Kinds;
 

@@ -194,10 +194,10 @@ describe('README.md', () => {
   });
 
   test('names the Node versions that the linter supports', () => {
-    const { engines } = JSON.parse(read('node_modules/eslint/package.json')) as { engines: { node: string } };
-    expect(engines.node).toBe('^20.19.0 || ^22.13.0 || >=24');
+    const { engines } = JSON.parse(read('node_modules/oxlint/package.json')) as { engines: { node: string } };
+    expect(engines.node).toBe('^20.19.0 || >=22.12.0');
     const text = documentAt('CONTRIBUTING.md').text.replaceAll(/\s+/g, ' ');
-    expect(text).toContain('`make test` requires 20.19, 22.13 or 24');
+    expect(text).toContain('`make test` requires 20.19, 22.12 or 24');
   });
 });
 

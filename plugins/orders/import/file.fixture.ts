@@ -8,7 +8,7 @@ export function storedFile(content: Buffer | string, sizes: readonly number[] = 
   return {
     bytes: bytes.length,
     head: bytes.subarray(0, 65_536),
-    // eslint-disable-next-line @typescript-eslint/require-await -- as a stream would give them
+    // oxlint-disable-next-line typescript/require-await -- as a stream would give them
     read: async function* () {
       for (let at = 0, turn = 0; at < bytes.length; turn += 1) {
         const size = sizes[turn % sizes.length] ?? bytes.length;

@@ -197,7 +197,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
     header,
     names,
     columns,
-    // eslint-disable-next-line @typescript-eslint/require-await -- the other formats are read from a stream
+    // oxlint-disable-next-line typescript/require-await -- the other formats are read from a stream
     read: async function* () {
       for (const rows of sheet.read()) yield rows.filter(({ line }) => line > (header ?? 0)).map(withDay);
     },
