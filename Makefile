@@ -26,16 +26,16 @@ balance: ## checks that every row is accounted for; exit code 0: yes, 1: no, 2: 
 package: ## builds order-ingestion-VERSION.tgz, which your own project installs
 	@npm run --silent package
 
-check: ## checks the format, style and types of what has changed, and runs the unit tests
+check: ## runs make lint and the unit tests
 	@npm run --silent check
 
-test: ## installs missing requirements, then runs the unit tests, the integration tests and the main job
+test: ## installs missing requirements, then runs the unit tests, the integration tests of the core and the main job
 	@npm run --silent test
 
-test-more: ## runs the slower tests: processes, the installed package, old releases, every page, random faults
+test-more: ## runs the other tests of CI: features, processes, the installed package, old releases, every page, random faults
 	@npm run --silent test-more
 
-test-matrix: ## runs the fault matrix, and repeats tests on other brokers and another Node
+test-matrix: ## runs the fault matrix, the frameworks and Celery, and repeats tests on other brokers and another Node
 	@npm run --silent test-matrix
 
 test-all: ## runs test, test-more and test-matrix; use it after a change of the protocol

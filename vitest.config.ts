@@ -1,24 +1,33 @@
 import { defineConfig } from 'vitest/config';
 import { MIN_TIMEOUT_VARIABLE } from './runtime/response-timeout.ts';
-import { AT_ONCE } from './test/harness/at-once.ts';
+import { AT_ONCE, QUICK_AT_ONCE } from './test/harness/at-once.ts';
+import { LongestFirst } from './test/longest-first.ts';
 
 const ANYWHERE =
   '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
-const CHECKER = 'test/faults/checker/**';
-/** These integration tests run with the end-to-end tests, because they would take most of the time of `make test`. */
-const SLOW = [
-  // They start their own processes or servers.
-  '{test/releases,examples/checkout,examples/contacts}/*.integration.test.ts',
-  '{test/e2e,local/services}/*.broker.test.ts',
-  // They mostly wait for periodic work or for a timeout.
-  'test/{budgets,erasure,large-rows,old-snapshots,overview,prefix,problems,retention,stale-rows,without-broker}.integration.test.ts',
-  'apis/web/{balance/balance,dead-letters/worker,totals/totals}.integration.test.ts',
-  '{consumer/broker/connections,consumer/tables/descriptions,consumer/scheduler/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
-  'tables/{read/problems,schema/keys,schema/types}.integration.test.ts',
-  // They try long random sequences.
-  '{apis/web/any-request,tables/capture/attached,test/search-index}.integration.test.ts',
+/** The integration tests of `make test`: a message's way from its sender to its result or the desk, and the main job. */
+const CORE = [
+  'consumer/{crashes,follow-ups}.integration.test.ts',
+  'consumer/broker/{recorder,sweeper}.integration.test.ts',
+  'consumer/pipeline/{pipeline,settle,stores}.integration.test.ts',
+  'db/destination/{dead-letters,messages,sinks}/*.integration.test.ts',
+  'db/destination/{states,totals}.integration.test.ts',
+  'db/destination/scheduler/{poll,reuse,timing,waits}.integration.test.ts',
+  'apis/web/{accept,dead-letters/dead-letters}.integration.test.ts',
+  '{apis/source/publish,rabbitmq/messaging}.broker.test.ts',
+  'test/{outcomes,schema,send-in}.integration.test.ts',
+  'test/journeys/*.test.ts',
 ];
+/** These unit tests check the build, the deployment files and the fault checker. Most of them run a compiler, Helm or another program. */
+const TOOLING = [
+  'build/build.unit.test.ts',
+  'test/{chart,compose,releases/types}.unit.test.ts',
+  'test/faults/checker/*.unit.test.ts',
+];
+/** These install the software of others, and depend more on its versions than on our changes. */
+const THIRD_PARTY = ['test/package/frameworks.e2e.test.ts', 'plugins/queues/dead-letters/celery.e2e.test.ts'];
 
+const QUICK = { maxWorkers: QUICK_AT_ONCE, sequence: { groupOrder: 0 } };
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };
 /** Here, a wait can include several starts of a process, with a backoff between them. */
 const PROCESSES = { ...SERVERS, env: { ...SERVERS.env, TEST_LONGEST_WAIT: '120000' } };
@@ -38,9 +47,11 @@ const project = (name: string, include: string[], more: object) => ({
     name,
     include,
     // Tests wait for events and have no time limits. These timeouts only end tests that hang, even on the slowest machine.
-    ...{ testTimeout: 600_000, hookTimeout: 600_000, maxWorkers: AT_ONCE },
+    ...{ testTimeout: 600_000, hookTimeout: 600_000, maxWorkers: AT_ONCE, sequence: { groupOrder: 1 } },
     // The files of a worker share its modules: loading them again for each file would take longer than many tests.
     isolate: false,
+    // All projects and runs share the compiled modules.
+    experimental: { fsModuleCache: true },
     // Node loads the built package itself, as it does for users.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     // The summary of CI quotes an assertion's message but not its diff. By default, the message shows only 40 characters of a value.
@@ -53,13 +64,16 @@ const project = (name: string, include: string[], more: object) => ({
 /** A test file belongs to one project. `test/run-tests.ts` says which command runs which projects. */
 export default defineConfig({
   test: {
+    sequence: { sequencer: LongestFirst },
     projects: [
-      project('unit', [`${ANYWHERE}.unit.test.ts`], { exclude: [CHECKER] }),
-      project('integration', [`${ANYWHERE}.{integration,broker}.test.ts`], { ...SERVERS, exclude: [CHECKER, ...SLOW] }),
-      project('e2e', [`${ANYWHERE}.e2e.test.ts`, ...SLOW, `${CHECKER}/*.test.ts`], PROCESSES),
+      project('unit', [`${ANYWHERE}.unit.test.ts`], { ...QUICK, exclude: TOOLING }),
+      project('integration', CORE, { ...SERVERS, ...QUICK }),
+      project('e2e', [`${ANYWHERE}.{integration,broker,e2e,browser}.test.ts`, ...TOOLING], {
+        ...PROCESSES,
+        exclude: [...CORE, ...THIRD_PARTY],
+      }),
+      project('third-party', THIRD_PARTY, PROCESSES),
       project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
-      // Most of them run against a fake system.
-      project('browser', ['test/browser/**/*.browser.test.ts'], { ...PROCESSES, sequence: { groupOrder: 1 } }),
       project('random-faults', [RANDOM_FAULTS], FAULTS),
       project('faults', ['test/faults/*.faults.test.ts'], { ...FAULTS, exclude: [RANDOM_FAULTS] }),
       // The first run downloads and builds all images.

@@ -1,7 +1,7 @@
-import { stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { buildPrograms, DIST } from './build.ts';
+import { buildPrograms, DIST, LAST_BUILD } from './build.ts';
 
 const statsOf = (names: string[]) =>
   Promise.all(
@@ -15,6 +15,7 @@ test('builds that run at the same time leave unchanged files alone, because othe
   const names = await buildPrograms();
   const before = await statsOf(names);
   expect(before.filter(({ isExecutable }) => isExecutable).map(({ name }) => name)).toEqual(['cli.js']);
+  await rm(LAST_BUILD, { force: true });
   await Promise.all([buildPrograms(), buildPrograms()]);
   expect(await statsOf(names)).toEqual(before);
 });

@@ -65,7 +65,7 @@ const rowsOf = async ({ SOURCE_DATABASE_URL = '' }: NodeJS.ProcessEnv) => {
   return rows[0]?.n;
 };
 
-test('the whole system starts, refuses a second start, processes the sample, and stops completely', async () => {
+test('the whole system starts, refuses a second start, processes the sample, and outlives a killed launcher', async () => {
   const launcher = await start({ CONSUMERS: '2', RETRY_DELAYS: '200ms' });
   const { running } = launcher;
   const apis = (running.SOURCE_API_URLS ?? '').split(',').map((api) => api.split('=')[1] ?? '');
@@ -133,31 +133,25 @@ test('the whole system starts, refuses a second start, processes the sample, and
   // Without Kafka, the queue does not exist, because nothing would consume it.
   await expect(kafkaQueueOf(launcher.running)).rejects.toThrow('NOT_FOUND');
 
-  const stop = say('stop');
-  expect(await stop.exited).toBe('ended with exit code 0');
-  expect(await launcher.exited).toBe('ended with exit code 0');
-  expect(await commandLines()).toEqual([]);
-  expect(existsSync(join(folder, 'launcher.json'))).toBe(false);
+  launcher.signal('SIGKILL');
+  await launcher.exited;
+  expect(await commandLines()).not.toEqual([]);
 });
 
-test('after a launcher was killed, the next one cleans up and keeps the data', async () => {
+test('the next launcher cleans up, keeps the data, and stops completely', async () => {
   // The system starts even if Kafka is unavailable.
-  const killed = await start({ KAFKA_URL: 'kafka://127.0.0.1:1' });
-  await eventually(() => kafkaQueueOf(killed.running));
-  expect(await rowsOf(killed.running)).toBe(200);
-  killed.signal('SIGKILL');
-  await killed.exited;
-  expect(await commandLines()).not.toEqual([]);
-
-  const next = await start();
+  const next = await start({ KAFKA_URL: 'kafka://127.0.0.1:1' });
+  await eventually(() => kafkaQueueOf(next.running));
   const file = join(folder, 'desk', 'operator-password');
   expect(next.output()).toContain(`user operator, password: in ${file}`);
   expect(next.output()).not.toContain((await readFile(file, 'utf8')).trim());
   expect(next.output()).toContain('left behind by an earlier start');
   expect(await rowsOf(next.running)).toBe(200);
-  next.signal('SIGINT');
+
+  expect(await say('stop').exited).toBe('ended with exit code 0');
   expect(await next.exited).toBe('ended with exit code 0');
   expect(await commandLines()).toEqual([]);
+  expect(existsSync(join(folder, 'launcher.json'))).toBe(false);
 });
 
 test('invalid settings are all reported and prevent the start', async () => {

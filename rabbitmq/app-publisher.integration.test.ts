@@ -181,3 +181,14 @@ test('sending gives up after the timeout, and says why and what to do', async ()
   await withChannel(vhost.url, (channel) => channel.deleteQueue('primary_queue'));
   await fails(vhost.url, /no queue is bound/);
 });
+
+test('a new publisher disconnects an idle one with the same settings, as after a hot reload, and both keep working', async () => {
+  await declare();
+  const proxy = await startTcpProxy(Number(new URL(vhost.url).port));
+  onTestFinished(() => proxy.close());
+  const [before, after] = [publisherFor(through(proxy, vhost.url)), publisherFor(through(proxy, vhost.url))];
+  for (const publisher of [before, after]) await publisher.send('reading', {});
+  await eventually(() => expect(proxy.connections()).toBe(1));
+  await before.send('reading', {});
+  expect(await drain(vhost.url, 'primary_queue')).toHaveLength(3);
+});

@@ -15,7 +15,7 @@ import {
   startWeb,
   Type,
 } from '../index.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDestination } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
@@ -44,7 +44,7 @@ const payment = defineKind({
 });
 
 test('a kind is renamed, reordered and given another schema while its messages wait', async () => {
-  const system = await createSharedSystem({ createDestination: createDatabase });
+  const system = await createSharedSystem({ createDestination });
   onTestFinished(() => system.stop());
   const { urls } = system;
   const env = {

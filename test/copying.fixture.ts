@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, onTestFinished } from 'vitest';
 import { defineConfig, type SourceTable, startConsumer, startSource, startWeb, verify } from '../index.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { createServiceLog } from './harness/service-logs.ts';
@@ -9,7 +9,7 @@ import { createVhost, installedBroker } from './harness/vhosts.ts';
 
 /** Copies the tables that `sql.source` creates, with a source and two consumers inside the worker. */
 export async function startCopying(entry: SourceTable, sql: { source: string; destination?: string }) {
-  const [app, copy, vhost] = await Promise.all([createDatabase(), createDatabase(), createVhost(installedBroker())]);
+  const [app, copy, vhost] = await Promise.all([createDatabase(), createDestination(), createVhost(installedBroker())]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), app.drop(), copy.drop()]);
   });

@@ -24,7 +24,7 @@ import {
   Type,
 } from '../index.ts';
 import { recordLastAttempts } from '../messages/record.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { recordingLogger } from './harness/recording-logger.ts';
@@ -39,7 +39,7 @@ async function start() {
   const [vhost, app, destination, log] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
     mongo.skipped ? createDatabase() : mongo.createDatabase(),
   ]);
   const { logger, lines } = recordingLogger();

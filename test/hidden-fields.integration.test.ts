@@ -3,7 +3,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDestination, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { createVhost, installedBroker } from './harness/vhosts.ts';
@@ -25,7 +25,7 @@ const mail = defineKind({
 });
 
 test('the API, the feed, the logs and the attempt log never show a hidden field, and an edit keeps it', async () => {
-  const [database, vhost] = await Promise.all([createDatabase(), createVhost(installedBroker())]);
+  const [database, vhost] = await Promise.all([createDestination(), createVhost(installedBroker())]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), database.drop()]);
   });

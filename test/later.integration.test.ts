@@ -20,7 +20,7 @@ import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { inLists } from '../rabbitmq/lists.ts';
 import { DIRECT_REPLY } from '../rabbitmq/replies.ts';
 import { INTAKE_KEY } from '../rabbitmq/topology.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDatabase, createDestination } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { createVhost, drain, installedBroker, messagesIn, withChannel } from './harness/vhosts.ts';
 
@@ -31,7 +31,7 @@ async function start() {
   const [vhost, app, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
   ]);
   const source = createPool(app.url, { name: 'application', logger });
   const pool = createPool(destination.url, { name: 'test', logger });

@@ -21,7 +21,7 @@ import {
   startWeb,
   Type,
 } from '../index.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDatabase, createDestination } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { createVhost, installedBroker } from './harness/vhosts.ts';
@@ -40,7 +40,7 @@ test('the overview follows kinds and a table through problems, and the metrics a
   const [vhost, app, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
   ]);
   const application = createPool(app.url, { name: 'application', logger });
   const pool = createPool(destination.url, { name: 'test', logger });

@@ -3,7 +3,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { complaints, messagesOf } from '../doctor/complaints.fixture.ts';
 import { createPublisher, defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDestination, queryOnce } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { callManagement } from './harness/management.ts';
@@ -18,7 +18,7 @@ async function setUp() {
   const broker = installedBroker();
   const manage = (path: string, method?: string, body?: object) =>
     callManagement(broker.managementUrl, path, method, body);
-  const [vhost, database] = await Promise.all([createVhost(broker), createDatabase()]);
+  const [vhost, database] = await Promise.all([createVhost(broker), createDestination()]);
   const url = new URL(vhost.url);
   url.username = `prefix-${randomUUID()}`;
   await manage(`/users/${url.username}`, 'PUT', { password: PASSWORD, tags: 'monitoring' });

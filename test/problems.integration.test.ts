@@ -16,7 +16,7 @@ import {
   Type,
   webhook,
 } from '../index.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDestination } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { runTasks } from './harness/tasks.ts';
@@ -46,7 +46,7 @@ async function switchable(url: string) {
 
 /** Starts a web process that notifies a webhook without delay. */
 async function setUp() {
-  const [vhost, database] = await Promise.all([createVhost(installedBroker()), createDatabase()]);
+  const [vhost, database] = await Promise.all([createVhost(installedBroker()), createDestination()]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), database.drop()]);
   });

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join, matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
+import { LONGEST } from './longest-first.ts';
 import { ON_OTHER_NODE, PROJECTS } from './run-tests.ts';
 import config from '../vitest.config.ts';
 
@@ -53,7 +54,9 @@ test('each test file belongs to one project, and each project to one command', (
   expect(elsewhere).toEqual([]);
 });
 
-test('the files that are repeated on another version of Node exist', () => {
+test('the files that start first, or are repeated on another version of Node, exist', () => {
   const files = filesThatEndWith('.test.ts');
-  expect(ON_OTHER_NODE.files?.filter((part) => !files.some((file) => file.includes(part)))).toEqual([]);
+  expect(
+    [...LONGEST, ...(ON_OTHER_NODE.files ?? [])].filter((part) => !files.some((file) => file.includes(part))),
+  ).toEqual([]);
 });

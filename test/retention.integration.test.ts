@@ -3,7 +3,7 @@ import { planAttach } from '../tables/capture/attach.ts';
 import { runPlan } from '../tables/capture/steps.ts';
 import { createPool, withClient } from '../db/pool.ts';
 import { createPublisher, defineConfig, defineKind, startConsumer, startSource, Type } from '../index.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { recordingLogger } from './harness/recording-logger.ts';
 import { createVhost, installedBroker, withChannel } from './harness/vhosts.ts';
@@ -12,7 +12,7 @@ test('a message that its source repeats after the retention takes effect once, a
   const [vhost, app, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
   ]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), app.drop(), destination.drop()]);

@@ -5,7 +5,7 @@ import { copyOf, defineConfig, defineKind, startConsumer, startSource, Type } fr
 import { userOf } from '../rabbitmq/connection.ts';
 import { planAttach } from '../tables/capture/attach.ts';
 import { runPlan } from '../tables/capture/steps.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { callManagement } from './harness/management.ts';
 import { createServiceLog } from './harness/service-logs.ts';
@@ -25,7 +25,7 @@ const CONTENTS = 'select t::text from prices t union all select md5(t::text) fro
 /** Leaves every sort of delivery that needs trust in the broker, published by user `spring`. */
 async function setUp() {
   const broker = installedBroker();
-  const [app, copy, vhost] = await Promise.all([createDatabase(), createDatabase(), createVhost(broker)]);
+  const [app, copy, vhost] = await Promise.all([createDatabase(), createDestination(), createVhost(broker)]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), app.drop(), copy.drop()]);
   });

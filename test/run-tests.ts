@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { cpus } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { ROOT } from '../runtime/data-folder.ts';
 import { installByApt, thisMachine } from '../local/install.ts';
-import { ALL_CHECKS, changedFiles, checksOf, runChecks } from './checks.ts';
+import { runChecks } from './checks.ts';
 import { findBrowserForTests } from './harness/chromium.ts';
 import { outputOf } from '../local/services/process.ts';
 import { withoutSettings } from './harness/environment.ts';
@@ -11,8 +12,8 @@ import { withoutSettings } from './harness/environment.ts';
 /** The projects of `vitest.config.ts` that each command runs. Each project belongs to exactly one command. */
 export const PROJECTS = {
   test: ['unit', 'integration'],
-  'test-more': ['e2e', 'browser', 'random-faults'],
-  'test-matrix': ['other-brokers', 'faults'],
+  'test-more': ['e2e', 'random-faults'],
+  'test-matrix': ['third-party', 'other-brokers', 'faults'],
   'test-docker': ['docker'],
 } as const;
 
@@ -27,7 +28,7 @@ interface Selection {
  * of users, install the package, or follow the main path.
  */
 export const ON_OTHER_NODE: Selection = {
-  projects: ['unit', 'integration', 'e2e'],
+  projects: ['unit', 'integration', 'e2e', 'third-party'],
   files: [
     '.unit.test.ts',
     'config/',
@@ -46,7 +47,20 @@ type Form = keyof typeof PROJECTS | 'check' | 'lint';
 const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
 
 /** The Makefile's commands for checks and tests run this file after installing the requirements. */
-if (import.meta.filename === process.argv[1]) process.exit(await runTests(process.argv[2] as Form));
+if (import.meta.filename === process.argv[1]) {
+  const form = process.argv[2] as Form;
+  const before = busySeconds();
+  const code = await runTests(form);
+  console.log(
+    `\nmake ${form} took ${process.uptime().toFixed()} s, and ${(busySeconds() - before).toFixed()} s of CPU on the whole machine.`,
+  );
+  process.exit(code);
+}
+
+/** The CPU time of the whole machine, because servers and containers are not always our children. */
+function busySeconds(): number {
+  return cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys, 0) / 1_000;
+}
 
 /**
  * Runs the checks of a command, and then its tests. Resolves with the exit code, which is 1 if anything failed. If
@@ -73,8 +87,8 @@ async function runTests(form: Form): Promise<number> {
       if (signal !== 'SIGINT') vitest.kill(signal);
     });
   }
-  if (form === 'lint') return (await runChecks(ALL_CHECKS, env)) ? 0 : 1;
-  if (form === 'check' && !(await runChecks(checksOf(changedFiles()), env))) return 1;
+  if (form === 'lint') return (await runChecks(env)) ? 0 : 1;
+  if (form === 'check' && !(await runChecks(env))) return 1;
   const passes = async (node: string, { projects, files = [] }: Selection, env: NodeJS.ProcessEnv, file?: string) => {
     const result = file ? ['--reporter=json', `--outputFile.json=${file}`] : [];
     const args = [

@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest';
 import { createPool, rowsOf } from '../db/pool.ts';
 import { defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDestination } from './harness/databases.ts';
 import { deskSettings } from './harness/processes.ts';
 import { createServiceLog } from './harness/service-logs.ts';
 import { createVhost, installedBroker } from './harness/vhosts.ts';
@@ -21,7 +21,7 @@ export const digest = (cron: string | undefined, more: object = {}): AnyKind =>
 /** Creates a virtual host and a destination for one test. */
 export async function createStage() {
   const logger = pino({}, createServiceLog('schedules'));
-  const [vhost, destination] = await Promise.all([createVhost(installedBroker()), createDatabase()]);
+  const [vhost, destination] = await Promise.all([createVhost(installedBroker()), createDestination()]);
   const pool = createPool(destination.url, { name: 'test', logger });
   const running: { stop(): Promise<void> }[] = [];
   onTestFinished(async () => {

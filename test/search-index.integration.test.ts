@@ -6,7 +6,7 @@ import { runPlan } from '../tables/capture/steps.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import { defineConfig, defineKind, startConsumer, startSource, Type, Unavailable } from '../index.ts';
 import { createRandom } from './faults/random.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { startTcpProxy, through } from './harness/tcp-proxy.ts';
 import { createVhost, installedBroker } from './harness/vhosts.ts';
@@ -44,7 +44,7 @@ test('a search index and a store equal their table after random changes, failure
   const [vhost, app, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
   ]);
   const pool = createPool(app.url, { name: 'application', logger });
   const [toBroker, toDestination] = await Promise.all([

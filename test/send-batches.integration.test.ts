@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { createPublisher, defineConfig, defineKind, startConsumer, Type } from '../index.ts';
 import * as pauses from '../runtime/abort.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDestination } from './harness/databases.ts';
 import { eventually, LONGEST_WAIT } from './harness/eventually.ts';
 import { queryOnce } from './harness/query-once.ts';
 import { startTcpProxy, through } from './harness/tcp-proxy.ts';
@@ -19,7 +19,7 @@ const credit = defineKind({ name: 'credit', ...inOrder });
 const failing = defineKind({ name: 'failing', data, handle: () => Promise.reject(new Error('on purpose')) });
 
 async function start() {
-  const [vhost, destination] = await Promise.all([createVhost(installedBroker()), createDatabase()]);
+  const [vhost, destination] = await Promise.all([createVhost(installedBroker()), createDestination()]);
   const env = { RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url };
   const config = defineConfig({ kinds: [plain, slow, debit, credit, failing] });
   const logger = pino({ level: 'silent' });

@@ -15,7 +15,7 @@ import {
   startWeb,
   Type,
 } from '../index.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDestination } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { runTasks } from './harness/tasks.ts';
@@ -27,7 +27,7 @@ const failing = { ...plain, handle: () => Promise.reject(new RetryLater('1h')) }
 type Kinds = NonNullable<Parameters<typeof defineConfig>[0]['kinds']>;
 
 async function setUp(ofConsumer: Kinds, ofWeb = ofConsumer) {
-  const [vhost, database] = await Promise.all([createVhost(installedBroker()), createDatabase()]);
+  const [vhost, database] = await Promise.all([createVhost(installedBroker()), createDestination()]);
   const pool = createPool(database.url, { name: 'test', logger });
   onTestFinished(async () => {
     await pool.end();

@@ -10,7 +10,7 @@ import { asSuperuser, startPostgresPair } from './harness/postgres-pair.ts';
 import { privatePostgres } from './harness/private-services.ts';
 import { ODD_SETTINGS, setDefaults } from './harness/server-settings.ts';
 import { runTasks } from './harness/tasks.ts';
-import { createProject, query } from './surroundings.fixture.ts';
+import { createProject, newDatabase, query } from './surroundings.fixture.ts';
 
 const REDRIVE = ['/v0/dead-letters/redrive', { selection: { filter: {} } }] as const;
 
@@ -20,7 +20,7 @@ test.each([
 ])(
   'with synchronous_commit %s, %s and every other odd setting, the system works',
   async (given, isolation, expected) => {
-    const project = await createProject();
+    const project = await createProject({ destination: await newDatabase() });
     const { destination, source, refused } = project;
     const settings = { ...ODD_SETTINGS, synchronous_commit: given, default_transaction_isolation: isolation };
     await Promise.all([setDefaults(destination, 'database', settings), setDefaults(source, 'role', settings)]);

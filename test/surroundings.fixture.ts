@@ -12,7 +12,7 @@ import {
   Type,
   verify,
 } from '../index.ts';
-import { createDatabase, queryOnce } from './harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { deskSettings } from './harness/processes.ts';
@@ -21,8 +21,8 @@ import { createServiceLog } from './harness/service-logs.ts';
 import { call } from './harness/system.ts';
 import { createVhost, installedBroker } from './harness/vhosts.ts';
 
-export async function newDatabase(): Promise<string> {
-  const { url, drop } = await createDatabase();
+export async function newDatabase(create = createDatabase): Promise<string> {
+  const { url, drop } = await create();
   onTestFinished(drop);
   return url;
 }
@@ -38,7 +38,7 @@ export const query = (url: string, text: string) => queryOnce(withUsualSettings(
 /** A project with a job and a copied table, for tests that change its servers. Its services run inside the worker. */
 export async function createProject(given: { destination?: string; source?: string } = {}) {
   const vhost = await newVhost();
-  const { destination = await newDatabase(), source = await newDatabase() } = given;
+  const { destination = await newDatabase(createDestination), source = await newDatabase() } = given;
   await query(destination, 'create table notes (text text not null)');
   await query(
     source,

@@ -1,3 +1,4 @@
+import { appendFileSync } from 'node:fs';
 import type { Reporter, TestModule } from 'vitest/node';
 
 /** The seconds that a test file has taken, including its imports and hooks. `harness/each-file.ts` measures them. */
@@ -13,20 +14,28 @@ declare module 'vitest' {
   }
 }
 
-/** Prints the times of each file that has taken at least a second, slowest first, and the total of each project. */
+const lineOf = ({ title, elapsed, cpu }: FileTimes & { title: string }) =>
+  `${elapsed.toFixed(1).padStart(8)}${cpu.toFixed(1).padStart(8)}  ${title}\n`;
+
+/** Prints the total of each project, and the twenty files that took longest. If TEST_TIMES_FILE is set, appends all files to it. */
 export default class TimesReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
-    const lines = ['\n elapsed     CPU  (seconds)'];
-    for (const name of new Set(modules.map(({ project }) => project.name))) {
-      const files = modules
-        .filter(({ project }) => project.name === name)
-        .map((module) => ({ title: `  ${module.relativeModuleId}`, elapsed: 0, cpu: 0, ...module.meta().times }))
-        .sort((a, b) => b.elapsed - a.elapsed);
-      const sum = (time: keyof FileTimes) => files.reduce((total, file) => total + file[time], 0);
-      const total = { title: `all ${files.length} files of ${name}`, elapsed: sum('elapsed'), cpu: sum('cpu') };
-      for (const { title, elapsed, cpu } of [total, ...files.filter((file) => file.elapsed >= 1)])
-        lines.push(`${elapsed.toFixed(1).padStart(8)}${cpu.toFixed(1).padStart(8)}  ${title}`);
-    }
-    process.stdout.write(`${lines.join('\n')}\n`);
+    const files = modules
+      .map((module) => ({
+        project: module.project.name,
+        title: module.relativeModuleId,
+        elapsed: 0,
+        cpu: 0,
+        ...module.meta().times,
+      }))
+      .sort((a, b) => b.elapsed - a.elapsed);
+    const totals = [...new Set(files.map(({ project }) => project))].map((name) => {
+      const own = files.filter(({ project }) => project === name);
+      const sum = (time: keyof FileTimes) => own.reduce((total, file) => total + file[time], 0);
+      return { title: `all ${own.length} files of ${name}`, elapsed: sum('elapsed'), cpu: sum('cpu') };
+    });
+    const lines = [...totals, ...files.slice(0, 20)].map(lineOf);
+    process.stdout.write(`\n elapsed     CPU  (seconds, without the shared servers)\n${lines.join('')}`);
+    if (process.env.TEST_TIMES_FILE) appendFileSync(process.env.TEST_TIMES_FILE, files.map(lineOf).join(''));
   }
 }

@@ -21,7 +21,7 @@ import { nodeProgram } from '../local/services/node-program.ts';
 import { planMigrations } from '../plugins/preset/migrate.ts';
 import { github } from '../plugins/webhooks/index.ts';
 import { fromGithub, SECRET } from '../plugins/webhooks/senders.fixture.ts';
-import { queryOnce } from './harness/databases.ts';
+import { createDestination, queryOnce } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { deskSettings } from './harness/processes.ts';
@@ -47,7 +47,7 @@ async function createProject() {
   await once(listener.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void listener.close());
   const address = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
-  const url = await newDatabase();
+  const url = await newDatabase(createDestination);
   await query(url, 'create table notes (text text not null)');
   const env = {
     ...{ RABBITMQ_URL: `amqp://${address}`, RABBITMQ_MANAGEMENT_URL: `http://${address}`, ...deskSettings() },

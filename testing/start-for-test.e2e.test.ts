@@ -193,7 +193,7 @@ test('storeMany keeps the order of groups, and only the message that fails spend
       if (batch.some(({ result, context }) => result.n === 13 && context.attempt === 1)) throw new Error('not yet');
     },
   });
-  const system = await startForTest(defineConfig({ kinds: [entry] }), {
+  const system = await startForTest(defineConfig({ broker: false, kinds: [entry] }), {
     prepare: ({ query }) => query('create table entries (id serial, n integer)'),
   });
   onTestFinished(() => system.stop());

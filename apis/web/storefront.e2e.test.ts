@@ -13,11 +13,11 @@ test('the totals match the destination and every attempt is shown, even after th
   const system = await createSharedSystem({ sources: 1 });
   onTestFinished(() => system.stop());
   const [source, , storefront] = await Promise.all([
-    system.startSource(0),
-    system.startConsumer(),
+    system.embedSource(0),
+    system.embedConsumer(),
     system.startStorefront(),
   ]);
-  const another = await system.startStorefront();
+  const another = await system.embedStorefront();
   const [page, other] = await Promise.all([openFeed(storefront), openFeed(another)]);
   for (const one of [page, other])
     await one.until(() => one.connections()?.broker.state === 'up' && one.connections()?.endput.state === 'up');
@@ -25,7 +25,7 @@ test('the totals match the destination and every attempt is shown, even after th
   await call(source, 'POST', '/v0/process/run?wait=true');
   await page.until(() => sumOf(page.totals()).stored > 0);
   await storefront.kill();
-  const restarted = await system.startStorefront();
+  const restarted = await system.embedStorefront();
   await eventually(async () => expect(await system.books(0)).toMatchObject({ stored: 40, dead: 12, waiting: 0 }));
 
   const again = await openFeed(restarted, {

@@ -6,7 +6,7 @@ import { runPlan } from '../../tables/capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
 import { createPublisher, defineConfig, defineKind, startConsumer, startSource, Type } from '../../index.ts';
 import { pause } from '../../runtime/abort.ts';
-import { createDatabase } from '../../test/harness/databases.ts';
+import { createDestination } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
@@ -34,7 +34,7 @@ const kindOf = ({ n }: Event) => (n % 2 === 0 ? 'opened' : 'closed');
 
 async function setUp(broker: RunningBroker | undefined) {
   if (!broker) throw new Error('the test should have been skipped');
-  const [vhost, database] = await Promise.all([createVhost(broker), createDatabase()]);
+  const [vhost, database] = await Promise.all([createVhost(broker), createDestination()]);
   const pool = createPool(database.url, { name: 'test', logger });
   const running: { stop: () => Promise<void> }[] = [];
   onTestFinished(async () => {

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createContextManager } from '../../runtime/active-span.ts';
 import { createExporter } from '../../runtime/tracing.ts';
 import { withChannel } from '../../test/harness/vhosts.ts';
-import { createDatabase } from '../../test/harness/databases.ts';
+import { createDestination } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createServiceLog } from '../../test/harness/service-logs.ts';
 import { createSharedSystem } from '../../test/harness/system.ts';
@@ -23,7 +23,7 @@ test.each([
   async ({ isEmbedded, hasSdk }) => {
     const collector = await startTraceCollector();
     onTestFinished(collector.close);
-    const system = await createSharedSystem({ createDestination: createDatabase });
+    const system = await createSharedSystem({ createDestination });
     const { urls } = system;
     const publisher = createPublisher(urls.rabbitmq, { timeout: 600_000 });
     onTestFinished(() => publisher.close().finally(() => system.stop()));

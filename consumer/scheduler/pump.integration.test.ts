@@ -21,7 +21,7 @@ import {
 } from '../../index.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { envelopeOf, writeEnvelope } from '../../messages/outgoing.ts';
-import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
@@ -36,7 +36,7 @@ async function openSystem(...kinds: AnyKind[]) {
   const { logger } = recordingLogger();
   const [vhost, destination, log] = await Promise.all([
     createVhost(installedBroker()),
-    createDatabase(),
+    createDestination(),
     createDatabase(),
   ]);
   const pool = createDestinationPool(destination.url, { name: 'test', logger });

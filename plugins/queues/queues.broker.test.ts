@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createReport, type Finding } from '../../doctor/finding.ts';
 import { deadLettersOf, defineConfig, defineKind, startConsumer, Type } from '../../index.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
-import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
+import { createDestination, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
@@ -49,7 +49,7 @@ for (const { title, broker } of eachBroker()) {
     }
 
     async function start(url: string, kinds: AnyKind[]) {
-      const database = await createDatabase();
+      const database = await createDestination();
       onTestFinished(database.drop);
       const env = {
         ...{ RABBITMQ_URL: url, RABBITMQ_MANAGEMENT_URL: broker?.managementUrl, BATCH_SIZE: '2' },

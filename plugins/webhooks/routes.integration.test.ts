@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { defineConfig, defineKind, type RunningConsumer, startConsumer, startWeb, Type } from 'order-ingestion';
 import { github, InvalidSignatureError, isSameSignature, stripe } from 'order-ingestion/webhooks';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
+import { createDestination, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
 import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
@@ -48,7 +48,7 @@ const config = defineConfig({
 });
 
 const { logger, lines, warnings } = recordingLogger();
-let database: Awaited<ReturnType<typeof createDatabase>>;
+let database: Awaited<ReturnType<typeof createDestination>>;
 let vhost: Awaited<ReturnType<typeof createVhost>>;
 let consumer: RunningConsumer;
 let web: Awaited<ReturnType<typeof startWeb>>;
@@ -58,7 +58,7 @@ const envOf = () => ({
   ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, STOP_TIMEOUT: '60s' },
 });
 beforeAll(async () => {
-  [database, vhost] = await Promise.all([createDatabase(), createVhost(installedBroker())]);
+  [database, vhost] = await Promise.all([createDestination(), createVhost(installedBroker())]);
   consumer = await startConsumer(config, { env: envOf(), logger });
   web = await startWeb(config, { env: envOf(), logger });
 });

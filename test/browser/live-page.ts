@@ -9,12 +9,12 @@ import type { Chromium } from './in-chromium.ts';
 export const POSITIVE = 50;
 export const NEGATIVE = 10;
 
-/** Starts all processes of a system and opens the storefront's page. */
+/** Starts all services of a system and opens the storefront's page. */
 export async function openLivePage(chromium: Chromium, system: System) {
   const port = String(await freePort());
   const startStorefront = () => system.startStorefront({ WEB_HTTP_PORT: port });
-  const apis = await Promise.all([system.startSource(0), system.startSource(1)]);
-  await system.startConsumer();
+  const apis = await Promise.all([system.embedSource(0), system.embedSource(1)]);
+  await system.embedConsumer();
   const storefront = await startStorefront();
   const opened = await chromium.visit(`http://127.0.0.1:${port}/`);
   const { page } = opened;

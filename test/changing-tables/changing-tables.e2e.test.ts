@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { NOWHERE } from '../../doctor/complaints.fixture.ts';
 import { nodeProgram } from '../../local/services/node-program.ts';
-import { createDatabase, queryOnce } from '../harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type OurProcess, startConsumer, startSource } from '../harness/processes.ts';
 import { call } from '../harness/system.ts';
@@ -17,7 +17,7 @@ async function createShop() {
   const [vhost, shop, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
-    createDatabase(),
+    createDestination(),
   ]);
   const running: OurProcess[] = [];
   const stop = () => Promise.all(running.splice(0).map((child) => child.stop()));

@@ -134,7 +134,7 @@ test('no message can revive a dead or discarded one', async () => {
   await publish(messages);
   const dead = { state: 'dead', cycle: 0, attempt: 5 };
   await eventually(async () => expect(await states()).toEqual([dead, dead]));
-  const storefront = await system.startStorefront();
+  const storefront = await system.embedStorefront();
   const { token } = await logIn(storefront);
   const selection = { message_ids: ids.slice(1) };
   const discard = { selection, reason: 'not wanted' };

@@ -38,7 +38,7 @@ const deadLetters = () =>
 
 describe('examples/own-source', () => {
   test('stores its orders once and reports the error of an invalid one', async () => {
-    await system.startConsumer();
+    await system.embedConsumer();
     await publish(order(1, 'Tea'), order(2, 'Free tea', { price: '0' }), order(3, 'Coffee'));
     const both = [
       { product: 'Tea', attempt: 1, security_check: true },
@@ -203,7 +203,7 @@ test('another source system can be added with a new name and database', async ()
   const database = await createDatabase();
   onTestFinished(() => database.drop());
   const name = system.systemName(0).replace('system_1', 'warehouse');
-  await system.startConsumer();
+  await system.embedConsumer();
   const source = await system.embedSource(0, { SYSTEM: name, SOURCE_DATABASE_URL: database.url });
   await call(source, 'POST', '/v0/insert-data', { positive_inserts: 7, negative_inserts: 3 });
   await call(source, 'POST', '/v0/process/run?wait=true');

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createPublisher } from '../../rabbitmq/app-publisher.ts';
-import { createDatabase } from '../harness/databases.ts';
+import { createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createSharedSystem } from '../harness/system.ts';
 
@@ -8,7 +8,7 @@ const WAVES = 3;
 const WAVE = 400;
 
 test('every write of store takes effect once, although attempts fail and consumers are killed under load', async () => {
-  const system = await createSharedSystem({ createDestination: createDatabase });
+  const system = await createSharedSystem({ createDestination });
   const publisher = createPublisher(system.urls.rabbitmq, { timeout: 600_000 });
   onTestFinished(() => publisher.close().finally(() => system.stop()));
   await system.endput(`create table accounts as select generate_series(0, 19) as id, 0 as balance`);

@@ -7,7 +7,7 @@ import type { Difference } from '../../tables/verify/result.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import { order } from '../../plugins/orders/kind.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
-import { createDatabase, queryOnce } from '../harness/databases.ts';
+import { createDestination, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type OurProcess, startSource, startStorefront } from '../harness/processes.ts';
@@ -67,7 +67,7 @@ describe('attached tables', () => {
   const expectEqualItems = async () => expect(await system.endput(ITEMS)).toEqual(await inSource(ITEMS));
 
   beforeAll(async () => {
-    system = await createSharedSystem({ sources: 1, createDestination: createDatabase });
+    system = await createSharedSystem({ sources: 1, createDestination });
     const { rabbitmq, management, endput, attemptLog, sources } = system.urls;
     env = {
       ...{ RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management },

@@ -1,23 +1,31 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { afterAll } from 'vitest';
+import { createPasswords } from '../../apis/web/access/passwords.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import config from '../../ingestion.config.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
 import { postgresUrl } from './context.ts';
 import { queryOnce } from './query-once.ts';
+import { OPERATOR } from './secret.ts';
 
 export { queryOnce };
 
 /** Creates an empty database on the server of this test worker. */
 export const createDatabase = (): Promise<TestDatabase> => createFrom('template1');
 
-/** Creates a destination database with its tables. Copying a template takes a fifth of the time of running the migrations. */
-export async function createEndput(): Promise<TestDatabase> {
-  const database = await createFrom(await (endputTemplate ??= makeEndputTemplate()));
-  // The migrations have set this for the template, but a copy does not inherit it.
-  const name = new URL(database.url).pathname.slice(1);
-  await queryOnce(postgresUrl(), `alter role current_user in database ${name} set search_path = public, "$user"`);
+/** Creates a destination with our own tables and `OPERATOR`. Copying a template takes a tenth of the time of running the migrations. */
+export const createDestination = (): Promise<TestDatabase> => copyTemplate('destination').then(addOperator);
+
+/** Creates a destination that also has the tables of the demonstration, but no users. */
+export const createEndput = (): Promise<TestDatabase> => copyTemplate('endput');
+
+/** Adds `OPERATOR` with a cheap hash. With a real one, each start of a web process and each login would take half a second of CPU. */
+export async function addOperator(database: TestDatabase): Promise<TestDatabase> {
+  const hash = await createPasswords({ ln: 4, r: 8, p: 1 }).hash(OPERATOR.password);
+  const text = `insert into ingestion.users (name, role, password_hash) values ($1, 'operator', $2)`;
+  await queryOnce(database.url, text, [OPERATOR.name, hash]);
   return database;
 }
 
@@ -50,19 +58,31 @@ async function createFrom(template: string): Promise<TestDatabase> {
   };
 }
 
-let endputTemplate: Promise<string> | undefined;
+type Template = 'destination' | 'endput';
 
-/** Resolves with the template's name. An earlier test file of this worker may have created it. */
-async function makeEndputTemplate(): Promise<string> {
-  const name = 'endput_template';
+async function copyTemplate(template: Template): Promise<TestDatabase> {
+  const database = await createFrom(await makeTemplate(template));
+  // The migrations have set this for the template, but a copy does not inherit it.
+  await queryOnce(
+    postgresUrl(),
+    `alter role current_user in database ${nameOf(database.url)} set search_path = public, "$user"`,
+  );
+  return database;
+}
+
+/** Resolves with the template's name. An earlier worker on the same server may have created it. */
+const makeTemplate = rememberingAll(async (template: Template): Promise<string> => {
+  const name = `${template}_template`;
   const server = postgresUrl();
   const found = await queryOnce(server, 'select from pg_database where datname = $1', [name]);
   if (found.length > 0) return name;
-  await queryOnce(server, `create database ${name}_unfinished`);
-  await prepareDestination(at(server, `${name}_unfinished`), config.kinds, pino({ level: 'silent' }));
-  await queryOnce(server, `alter database ${name}_unfinished rename to ${name}`);
+  const { url } = await (template === 'endput' ? copyTemplate('destination') : createDatabase());
+  await prepareDestination(url, template === 'endput' ? config.kinds : new Map(), pino({ level: 'silent' }));
+  await queryOnce(server, `alter database ${nameOf(url)} rename to ${name}`);
   return name;
-}
+});
+
+const nameOf = (url: string) => new URL(url).pathname.slice(1);
 
 function at(server: string, database: string): string {
   const url = new URL(server);

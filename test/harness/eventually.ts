@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { reusingConnections } from './query-once.ts';
 
 /** In milliseconds. Only failing tests wait for it. `vitest.config.ts` raises it for tests in which processes or servers restart. */
 export const LONGEST_WAIT = Number(process.env.TEST_LONGEST_WAIT ?? 30_000);
@@ -9,18 +10,16 @@ export const LONGEST_WAIT = Number(process.env.TEST_LONGEST_WAIT ?? 30_000);
  *
  * A check only reads. If it repeated the action under test, a fault that occurs only the first time would go unnoticed.
  */
-export async function eventually<T>(
-  check: () => T | Promise<T>,
-  timeout = LONGEST_WAIT,
-  interval?: number,
-): Promise<T> {
+export function eventually<T>(check: () => T | Promise<T>, timeout = LONGEST_WAIT, interval?: number): Promise<T> {
   const startedAt = Date.now();
-  for (;;) {
-    try {
-      return await check();
-    } catch (error) {
-      if (Date.now() - startedAt > timeout) throw error;
+  return reusingConnections(async () => {
+    for (;;) {
+      try {
+        return await check();
+      } catch (error) {
+        if (Date.now() - startedAt > timeout) throw error;
+      }
+      await sleep(interval ?? Math.min(250, 25 + (Date.now() - startedAt) / 10));
     }
-    await sleep(interval ?? Math.min(250, 25 + (Date.now() - startedAt) / 10));
-  }
+  });
 }

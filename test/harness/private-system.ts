@@ -1,34 +1,21 @@
-import { privatePostgres, privateRabbitmq, privateRedis } from './private-services.ts';
-import { createSystem } from './system.ts';
-import { installedBroker } from './vhosts.ts';
+import { privatePostgres } from './private-services.ts';
+import { createSharedSystem, createSystem } from './system.ts';
 
-/** Creates a system with its own servers, for tests in which servers fail. */
+/** Creates a system whose destination and attempt log have their own servers, for tests in which these fail. */
 export async function createPrivateSystem(env: Record<string, string> = {}) {
-  const { serverDir } = installedBroker();
-  const [sources, endput, attemptLog, redis, rabbitmq] = await Promise.all([
-    privatePostgres(['source_1', 'source_2']),
+  const [shared, endput, attemptLog] = await Promise.all([
+    createSharedSystem({ sources: 2 }),
     privatePostgres(['endput']),
     privatePostgres(['attempt_log']),
-    privateRedis(),
-    privateRabbitmq(serverDir),
   ]);
-  const system = createSystem(
-    {
-      rabbitmq: rabbitmq.url,
-      management: rabbitmq.managementUrl,
-      redis: redis.url,
-      sources: [sources.url('source_1'), sources.url('source_2')],
-      endput: endput.url('endput'),
-      attemptLog: attemptLog.url('attempt_log'),
-    },
-    env,
-  );
+  const urls = { ...shared.urls, endput: endput.url('endput'), attemptLog: attemptLog.url('attempt_log') };
+  const system = createSystem(urls, { RUN_LEASE: '1m', ...env });
   return {
     ...system,
-    servers: { sources, endput, attemptLog, redis, rabbitmq },
+    servers: { endput, attemptLog },
     async stop(): Promise<void> {
       await system.stop();
-      await Promise.all([sources, endput, attemptLog, redis, rabbitmq].map((server) => server.remove()));
+      await Promise.all([shared.stop(), endput.remove(), attemptLog.remove()]);
     },
   };
 }

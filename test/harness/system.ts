@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { redisUrl } from './context.ts';
-import { createDatabase, createEndput, queryOnce } from './databases.ts';
+import { addOperator, createDatabase, createDestination, createEndput, queryOnce } from './databases.ts';
 import { embedConsumer, embedSource, embedStorefront } from './embedded.ts';
 import { eventually } from './eventually.ts';
 import {
@@ -169,7 +169,7 @@ export type System = ReturnType<typeof createSystem>;
 
 /** Starts the processes of a project whose only kind of message is `reading`, see `own-kind.ts`. */
 export async function startSystemWithOwnKind(broker: RunningBroker) {
-  const system = await createSharedSystem({ broker, createDestination: createDatabase });
+  const system = await createSharedSystem({ broker, createDestination });
   const program = 'test/harness/own-kind.ts';
   const [storefront] = await Promise.all([
     system.startStorefront({}, true, program),
@@ -189,7 +189,7 @@ interface SharedOptions {
 
 /** Creates a system on the shared servers, with a new virtual host and new databases. The attempt log is in the destination. */
 export async function createSharedSystem(options: SharedOptions = {}) {
-  const { broker = installedBroker(), env, createDestination = createEndput } = options;
+  const { broker = installedBroker(), env, createDestination = () => createEndput().then(addOperator) } = options;
   const [vhost, destination, ...sources] = await Promise.all([
     createVhost(broker),
     createDestination(),

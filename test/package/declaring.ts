@@ -2,8 +2,7 @@
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runToEnd } from '../../local/services/process.ts';
-import { ROOT } from '../../runtime/data-folder.ts';
+import { compileProject } from './compiler.ts';
 
 const KINDS = `
   const { Type } = api;
@@ -54,12 +53,18 @@ export async function importsOfDeclarations(nodeModules: string): Promise<Map<st
     await symlink(join(store, 'order-ingestion'), join(cwd, 'node_modules/order-ingestion'));
     // This file has to name the same types without an import of the package.
     await writeFile(join(cwd, 'second.mts'), `import * as first from './first.mjs'; export const all = { ...first };`);
-    const options = '--declaration --emitDeclarationOnly --strict --skipLibCheck --module nodenext --lib es2023';
-    const args = [join(ROOT, 'node_modules/typescript/bin/tsc'), ...options.split(' '), 'second.mts'];
+    const compilerOptions = {
+      declaration: true,
+      emitDeclarationOnly: true,
+      strict: true,
+      skipLibCheck: true,
+      module: 'nodenext',
+      lib: ['es2023'],
+    };
     const imports = new Map<string, string[]>();
     for (const [entry, program] of Object.entries(PROGRAMS)) {
       await writeFile(join(cwd, 'first.mts'), `import * as api from '${entry}';${program}`);
-      await runToEnd({ name: `tsc for ${entry}`, file: process.execPath, args, cwd });
+      compileProject(cwd, { compilerOptions, files: ['second.mts'] });
       const texts = await Promise.all(['first', 'second'].map((name) => readFile(join(cwd, `${name}.d.mts`), 'utf8')));
       imports.set(entry, [...new Set(texts.join('').match(/(?<=(from |import\()['"])[^'"]+/g))]);
     }

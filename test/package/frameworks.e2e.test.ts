@@ -1,18 +1,14 @@
 // Installs the package beside NestJS and Next.js, and runs the examples of the manual. The compiler options are those of new applications.
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { startTcpProxy, through } from '../harness/tcp-proxy.ts';
 import { createApplication } from './application.ts';
 import { packPackage } from './installed.ts';
 
-let packed: Awaited<ReturnType<typeof packPackage>>;
-beforeAll(async () => {
-  packed = await packPackage();
-});
-afterAll(() => packed.remove());
+const tarball = await packPackage();
 
 async function createServers() {
   const system = await createSharedSystem();
@@ -94,7 +90,7 @@ test.each([
       { ...NEST, 'package.json': manifest, 'tsconfig.json': { compilerOptions } },
       env,
     );
-    await app.run(`npm install ${packed.tarball} ${packages} reflect-metadata@0.2.2 rxjs@7.8.2 @types/node@20.19.43`);
+    await app.run(`npm install ${tarball} ${packages} reflect-metadata@0.2.2 rxjs@7.8.2 @types/node@20.19.43`);
     await app.run('order-ingestion init');
     await app.copyExample('nestjs');
     if (manifest.jest) {
@@ -135,7 +131,7 @@ test('Next.js with pnpm: routes and an action send in development and after a bu
   const { env, untilStored } = await createServers();
   const app = await createApplication(NEXT, { ...env, NEXT_TELEMETRY_DISABLED: '1' });
   await app.run(
-    `npx --yes pnpm@12.31.0 add --ignore-scripts --store-dir ${packed.folder}/store ${packed.tarball} ${NEXT_PACKAGES}`,
+    `npx --yes pnpm@12.31.0 add --ignore-scripts --store-dir ${dirname(tarball)}/store ${tarball} ${NEXT_PACKAGES}`,
   );
   await app.run('order-ingestion init');
   await app.copyExample('nextjs');

@@ -2,18 +2,19 @@ import { chmod, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { stopLeftovers, untilReady } from '../../local/services/process.ts';
-import { readRunningSettings, ROOT } from '../../runtime/data-folder.ts';
+import { readRunningSettings } from '../../runtime/data-folder.ts';
 import { blocksOf, documentAt, sectionOf } from '../docs/documents.ts';
-import { createDatabase, queryOnce } from '../harness/databases.ts';
+import { createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createApplication, type Files } from './application.ts';
+import { compileProject, forgetLibraries } from './compiler.ts';
 import { installPackage } from './installed.ts';
 
 let installed: Awaited<ReturnType<typeof installPackage>>;
 beforeAll(async () => {
   installed = await installPackage();
 });
-afterAll(() => installed.remove());
+afterAll(forgetLibraries);
 
 test("the README's steps lead to a running system, and to a program that sends", async () => {
   const blocks = blocksOf(sectionOf(documentAt('README.md'), 'Your own project'));
@@ -37,7 +38,6 @@ test("the README's steps lead to a running system, and to a program that sends",
   );
 });
 
-const TSC = `node ${join(ROOT, 'node_modules/typescript/bin/tsc')}`;
 const compiled = (type: string | undefined, options: object, folder = 'src'): Files => ({
   'package.json': { type },
   'tsconfig.json': {
@@ -52,7 +52,7 @@ const compiled = (type: string | undefined, options: object, folder = 'src'): Fi
   },
   [`${folder}/main.ts`]: "console.log('it runs');",
 });
-const BUILT = `${TSC} && node dist/main.js`;
+const BUILT = 'node dist/main.js';
 
 test.each<[string, Files, string, string]>([
   [
@@ -89,7 +89,7 @@ test.each<[string, Files, string, string]>([
 ])(
   'an application with %s still builds and runs after init, and the config loads',
   async (_, files, command, config) => {
-    const database = await createDatabase();
+    const database = await createDestination();
     onTestFinished(() => database.drop());
     const app = await createApplication(
       files,
@@ -100,6 +100,7 @@ test.each<[string, Files, string, string]>([
     const before = await contents();
     expect(await app.run('order-ingestion init')).toContain(`created ${config}\n`);
     expect(await contents()).toEqual(before);
+    if (command === BUILT) compileProject(app.folder);
     expect(await app.run(command)).toBe('it runs');
     if (command === BUILT) await app.run('node dist/ingestion.config.*js');
     await app.run('order-ingestion migrate');

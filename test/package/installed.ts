@@ -1,8 +1,7 @@
-import { existsSync } from 'node:fs';
-import { cp, mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { inject } from 'vitest';
+import { passOver } from '../../apis/web/access/first-operator.ts';
 import { buildCommonJs } from '../../build/commonjs.ts';
 import { buildTypes } from '../../build/types.ts';
 import { freePort } from '../../local/services/ports.ts';
@@ -10,6 +9,7 @@ import { DATA_FOLDER_VARIABLE, runToEnd, startProcess, untilReady } from '../../
 import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
+import { eventually } from '../harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import type { SystemUrls } from '../harness/system.ts';
 import { withoutSettings } from '../harness/environment.ts';
@@ -18,27 +18,33 @@ const PORTS = { consumer: 'CONSUMER_HTTP_PORT', storefront: 'WEB_HTTP_PORT', sou
 
 const npm = (cwd: string, ...args: string[]) => runToEnd({ name: `npm ${args[0] ?? ''}`, file: 'npm', args, cwd });
 
-/** Packs this package into a new folder. Later calls in the same test run get a copy. */
-export async function packPackage() {
-  const folder = await mkdtemp(join(tmpdir(), 'order-ingestion-installed-'));
-  const name = `${manifest.name}-${manifest.version}.tgz`;
-  const tarball = join(folder, name);
-  const ofThisRun = join(inject('services').folder, name);
-  if (existsSync(ofThisRun)) await cp(ofThisRun, tarball);
-  else {
-    // The global setup has built the programs.
-    await Promise.all([buildTypes(), buildCommonJs()]);
-    await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', folder);
-    await replaceFile(ofThisRun, await readFile(tarball));
-  }
-  return { folder, tarball, remove: () => rm(folder, { recursive: true }) };
+/** Resolves with a folder that all workers of this run share. The first caller fills it, and the others wait. */
+async function sharedFolder(name: string, fill: (folder: string) => Promise<void>): Promise<string> {
+  const folder = join(inject('services').folder, name);
+  const errorFile = `${folder}.error`;
+  if (await mkdir(folder).then(() => true, passOver('EEXIST')))
+    await replaceFile(errorFile, await fill(folder).then(() => '', String));
+  const error = await eventually(() => readFile(errorFile, 'utf8'), Infinity);
+  if (error !== '') throw new Error(error);
+  return folder;
 }
 
-/** Packs this package and installs it into a new folder, as users do. Projects in this folder can import it. */
+/** Packs this package once for each test run, and resolves with the path of the tarball. */
+export async function packPackage(): Promise<string> {
+  const folder = await sharedFolder('packed', async (to) => {
+    // The global setup has built the programs.
+    await Promise.all([buildTypes(), buildCommonJs()]);
+    await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', to);
+  });
+  return join(folder, `${manifest.name}-${manifest.version}.tgz`);
+}
+
+/** Installs the packed package once for each test run, as users do. Projects in its folder can import it, and need unique names. */
 export async function installPackage() {
-  const packed = await packPackage();
-  const { folder } = packed;
-  await npm(folder, 'install', packed.tarball, '--prefer-offline', '--no-audit', '--no-fund');
+  const tarball = await packPackage();
+  const folder = await sharedFolder('installed', (to) =>
+    npm(to, 'install', tarball, '--prefer-offline', '--no-audit', '--no-fund'),
+  );
 
   const command = (cwd: string, args: readonly string[], env: Record<string, string> = {}) => ({
     ...{ name: args.join(' '), file: join(folder, 'node_modules/.bin/order-ingestion'), args, cwd },
@@ -46,7 +52,8 @@ export async function installPackage() {
   });
   const children: ReturnType<typeof startProcess>[] = [];
   return {
-    ...packed,
+    folder,
+    tarball,
     command,
     /** Copies an example from this repository. Resolves with the folder of the new project. */
     async copyExample(name: string): Promise<string> {

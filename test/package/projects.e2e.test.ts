@@ -1,9 +1,6 @@
 import { createHmac } from 'node:crypto';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { findOnPath, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
@@ -12,10 +9,10 @@ import { fromStripe, SECRET } from '../../plugins/webhooks/senders.fixture.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
-import { publishByExample } from '../harness/publish-example.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { createSourceUser, installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
 import { releases } from '../releases/released-files.ts';
+import { compileProject, forgetLibraries } from './compiler.ts';
 import { installPackage } from './installed.ts';
 import { importsOfDeclarations } from './declaring.ts';
 
@@ -23,7 +20,7 @@ let installed: Awaited<ReturnType<typeof installPackage>>;
 beforeAll(async () => {
   installed = await installPackage();
 });
-afterAll(() => installed.remove());
+afterAll(forgetLibraries);
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 beforeEach(async () => {
@@ -75,7 +72,7 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
   );
 });
 
-test('init creates a project that conforms to its types, and an application can send messages to it', async () => {
+test('init creates a project that conforms to its types', async () => {
   const project = join(installed.folder, 'new');
   await mkdir(project);
   await installed.run(project, 'init');
@@ -96,13 +93,7 @@ test('init creates a project that conforms to its types, and an application can 
      // @ts-expect-error The data have no such field.
      defineKind({ name: 'a', data, title: (d) => d.title, table: 'a', columns: ['text'], handle: (d) => ({ text: d.text }) });`,
   );
-  const tsc = join(ROOT, 'node_modules/typescript/bin/tsc');
-  await runToEnd({ name: 'tsc', file: process.execPath, args: [tsc, '-p', project], cwd: project });
-
-  await installed.start(project, 'consumer', system.urls);
-  const env = { ...process.env, RABBITMQ_URL: system.urls.rabbitmq };
-  await runToEnd({ name: 'send.ts', file: join(ROOT, 'node_modules/.bin/tsx'), args: ['send.ts'], cwd: project, env });
-  await eventually(async () => expect(await system.endput('select sensor from readings')).toHaveLength(1));
+  compileProject(project);
 });
 
 test('init --no-broker runs without Erlang, and keeps its data when it gets a broker and leaves it', async () => {
@@ -154,19 +145,6 @@ test('examples/existing-queue: plain JSON from the queue of another program is s
   expect(await system.endput('select invoice, cents, tenant from invoice_payments')).toEqual([
     { invoice: 'A-17', cents: 250, tenant: 'north' },
   ]);
-});
-
-test('examples/own-handler: orders of the shop are checked by a service', async () => {
-  const service = createServer((_, response) => response.end('{"passed": false}')).listen(0, '127.0.0.1');
-  await once(service, 'listening');
-  onTestFinished(() => void service.close());
-  const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}/`;
-  const project = await installed.copyExample('own-handler');
-  await installed.start(project, 'consumer', system.urls, { SECURITY_CHECK_URL: url });
-  const order = { id: 1, product: 'Tea', price: '2.55', created_at: '2026-01-16T17:51:41Z' };
-  expect(await publishByExample(system.urls.rabbitmq, [order])).toEqual({ code: 0, errors: '' });
-  const stored = () => system.endput('select product, security_check from orders');
-  await eventually(async () => expect(await stored()).toEqual([{ product: 'Tea', security_check: false }]));
 });
 
 test('examples/own-tables: tables of another application are attached, copied and processed, and a corrected row heals', async () => {
@@ -272,16 +250,32 @@ test('the program of each release compiles against the package, and runs', async
   expect(packaged).toContain('1.1.0');
   const folder = join(installed.folder, 'releases');
   const node = (name: string, args: string[]) => runToEnd({ name, file: process.execPath, args, cwd: folder });
-  for (const release of packaged) await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
-
-  const options =
-    '--ignoreConfig --strict --noUncheckedIndexedAccess --skipLibCheck --module nodenext --target es2023 --types node';
-  const sources = packaged.map((release) => `${release}.mts`);
-  await node('tsc', [join(ROOT, 'node_modules/typescript/bin/tsc'), ...options.split(' '), ...sources]);
-  for (const release of packaged) await node(`the program of ${release}`, [`${release}.mjs`]);
+  const compilerOptions = {
+    strict: true,
+    noUncheckedIndexedAccess: true,
+    skipLibCheck: true,
+    module: 'nodenext',
+    target: 'es2023',
+    types: ['node'],
+  };
+  for (const release of packaged) {
+    await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
+    // Each is compiled alone, because the services that one declares would change the types for the others.
+    compileProject(folder, { compilerOptions, files: [`${release}.mts`] });
+    await node(`the program of ${release}`, [`${release}.mjs`]);
+  }
 });
 
 test('with declaration: true, a program exports what it gets from one entry point, without access to our dependencies', async () => {
   for (const [entry, imports] of await importsOfDeclarations(join(installed.folder, 'node_modules')))
     expect(imports).toEqual([entry]);
+});
+
+test('the CommonJS form for Jest has the exports of each entry point', async () => {
+  const script = `
+    for (const name of ['index', 'client', 'testing', 'webhooks']) {
+      const keysOf = (extension) => Object.keys(require('./node_modules/order-ingestion/dist/' + name + extension)).sort();
+      assert.deepStrictEqual(keysOf('.cjs'), keysOf('.js'));
+    }`;
+  await runToEnd({ name: 'require', file: process.execPath, args: ['--eval', script], cwd: installed.folder });
 });

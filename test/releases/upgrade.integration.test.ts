@@ -2,12 +2,14 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, type TestContext } from 'vitest';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import { mongo } from '../../db/attempt-log/stores.fixture.ts';
-import { createDatabase, queryOnce } from '../harness/databases.ts';
+import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
+import { sqlOf } from '../harness/describe-schema.ts';
 import { logIn } from '../harness/desk-login.ts';
+import { embedSource, embedStorefront } from '../harness/embedded.ts';
 import { eventually } from '../harness/eventually.ts';
 import { startPaymentProvider } from '../harness/payment-provider.ts';
 import { privateRedis } from '../harness/private-services.ts';
-import { startConsumer, startSource, startStorefront } from '../harness/processes.ts';
+import { startConsumer } from '../harness/processes.ts';
 import { call } from '../harness/system.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 import { restoreBroker, restoreCollection, restoreRedis } from './other-stores.ts';
@@ -40,6 +42,11 @@ async function restore(release: string, { onTestFinished }: TestContext) {
   await restoreRedis(redis.url, dump.redis);
   return { ...dump, rabbitmq: vhost.url, redisUrl: redis.url, provider, endput, attemptLog, source1, source2, broker };
 }
+
+/** Our tables and functions, and the names of our views. A restore rewrites the texts of views, and validates constraints. */
+const schemaOf = async (url: string) =>
+  (await sqlOf(url, 'ingestion')).replaceAll(' NOT VALID', '').replaceAll(/^CREATE VIEW (\S+)[^;]+;/gm, '$1');
+const newSchema = await createDestination().then(({ url, drop }) => schemaOf(url).finally(drop));
 
 interface Message {
   id: string;
@@ -75,19 +82,21 @@ test.concurrent.for(releases)('everything that release %s stored goes on and bal
   };
   const destination = { ...shared, ENDPUT_DATABASE_URL: endput, ATTEMPT_LOG_URL: stores.attemptLog };
   const startSystem = (system: string, url: string) =>
-    startSource({ ...shared, SYSTEM: system, SOURCE_DATABASE_URL: url, REDIS_URL: stores.redisUrl });
+    embedSource({ ...shared, SYSTEM: system, SOURCE_DATABASE_URL: url, REDIS_URL: stores.redisUrl });
   const [source1, source2, consumer] = await Promise.all([
     startSystem('system_1', stores.source1),
     startSystem('system_2', stores.source2),
     startConsumer({ ...destination, RETRY_TRANSPORT: 'ttl', RETRY_DELAYS: '100ms', PAYMENT_URL: provider.url }),
   ]);
-  const storefront = await startStorefront({
+  const storefront = await embedStorefront({
     ...destination,
     SOURCE_API_URLS: `system_1=${source1.url},system_2=${source2.url}`,
   });
   context.onTestFinished(async () => {
     await Promise.all([source1, source2, consumer, storefront].map((child) => child.stop()));
   });
+
+  expect(await schemaOf(endput)).toBe(newSchema);
 
   // Users log in with the passwords they had.
   const [operator, customer] = await Promise.all(users.map((user) => logIn(storefront, user)));

@@ -40,7 +40,7 @@ describe.each(releasesWith('uploads.sql'))('in a restored project of release %s 
 
   test('a finished job keeps its result, its data and its attempts', async () => {
     await expectFinished('done', []);
-    const details = await ask(`/v0/messages/${(await find('done')).id}`);
+    const details = await ask(`/v0/messages/${(await find('done')).id}?content=true`);
     expect(details).toMatchObject({ history: 'complete', data: { text: expect.stringContaining('"done"') as string } });
   });
 

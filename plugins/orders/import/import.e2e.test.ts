@@ -198,7 +198,7 @@ describe('an import', () => {
         }
         const used = await residentMemory(source.api.pid);
         expect(used - before).toBeLessThan(150 * 1024 * 1024);
-        await sleep(50);
+        await sleep(500);
       }
       const { status, body } = await importing;
       expect(status).toBe(201);
