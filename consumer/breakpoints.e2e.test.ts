@@ -2,11 +2,12 @@ import { spawn } from 'node:child_process';
 import { defineKind, sendIn } from 'order-ingestion';
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
+import { nodeProgram } from '../local/services/node-program.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { openConsumers } from './consumers.fixture.ts';
 import { data, RESULTS } from './scheduler/jobs.fixture.ts';
 
-const PROGRAM = ['--inspect=127.0.0.1:0', '--import', 'tsx', 'test/harness/paused-application.ts'];
+const PROGRAM = ['--inspect=127.0.0.1:0', ...(await nodeProgram('test/harness/paused-application.ts'))];
 const CLOCKS = {
   HANDLER_TIMEOUT: '2s',
   STORE_TIMEOUT: '4s',

@@ -16,7 +16,7 @@ const PORTS = [
 
 const CONFIG = `import { defineConfig } from 'order-ingestion';
 import { kinds } from './kinds/all.ts';
-export default defineConfig({ kinds });
+export default defineConfig({ broker: false, kinds });
 `;
 const kindsNamed = (...names: string[]) => `import { defineKind, Type } from 'order-ingestion';
 export const kinds = ${JSON.stringify(names)}.map((name) => defineKind({

@@ -6,6 +6,7 @@ import { serveRequests } from '../cli/desk/client.fixture.ts';
 import { showStatus } from '../cli/desk/status.ts';
 import { runAction } from '../cli/desk/terminal.fixture.ts';
 import { createPool } from '../db/pool.ts';
+import { complaints } from '../doctor/complaints.fixture.ts';
 import { defineConfig, defineKind, startConsumer, startWeb, Type, webhook } from '../index.ts';
 import { queryOnce } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
@@ -64,6 +65,15 @@ async function setUp() {
   const notifies = (text: RegExp) => eventually(() => expect(posts.join('\n')).toMatch(text));
   return { config, env, web, shows, notifies };
 }
+
+test('doctor reports a broker that blocks publishers because of its memory, until the alarm ends', async () => {
+  const env = { RABBITMQ_URL: broker.url, RABBITMQ_MANAGEMENT_URL: broker.managementUrl };
+  await broker.control('set_vm_memory_high_watermark', '0.0000001');
+  const message = expect.stringMatching(/blocks publishing: low on memory: free memory/) as string;
+  expect(await complaints(env, 'RabbitMQ')).toMatchObject([{ check: 'alarms', status: 'problem', message }]);
+  await broker.control('set_vm_memory_high_watermark', '0.4');
+  expect(await complaints(env, 'RabbitMQ')).toEqual([]);
+});
 
 test.each([
   ['default_transaction_read_only', 'on', /takes no writes.*read-only/],

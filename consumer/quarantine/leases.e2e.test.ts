@@ -4,11 +4,12 @@ import { defineKind, sendIn, Type } from 'order-ingestion';
 import { expect, onTestFinished, test } from 'vitest';
 import { rowsOf } from '../../db/pool.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
+import { nodeProgram } from '../../local/services/node-program.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
 
-const PROGRAM = ['--import', 'tsx', 'test/harness/poisoned-consumer.ts'];
+const PROGRAM = await nodeProgram('test/harness/poisoned-consumer.ts');
 const job = defineKind({ name: 'job', data: Type.Object({ n: Type.Integer() }), handle: () => undefined });
 
 test.each([

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'amqplib';
 import { createPublisher, defineKind } from 'order-ingestion';
 import { expect, onTestFinished, test } from 'vitest';
+import { nodeProgram } from '../../local/services/node-program.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { privateRabbitmq } from '../../test/harness/private-services.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
@@ -10,7 +11,7 @@ import { installedBroker } from '../../test/harness/vhosts.ts';
 import { openConsumers } from '../consumers.fixture.ts';
 import { createJobKind, data, RESULTS } from './jobs.fixture.ts';
 
-const PROGRAM = ['--import', 'tsx', 'test/harness/long-job-application.ts'];
+const PROGRAM = await nodeProgram('test/harness/long-job-application.ts');
 
 test('a long job, and the messages that wait in its lane, survive consumer_timeout and restarts of the broker', async () => {
   const broker = await privateRabbitmq(installedBroker().serverDir);

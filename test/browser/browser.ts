@@ -1,5 +1,6 @@
-import { existsSync } from 'node:fs';
-import { AxeBuilder } from '@axe-core/playwright';
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import type { Result } from 'axe-core';
 import { chromium, type Browser, type BrowserContext, type BrowserContextOptions, type Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { findBrowserForTests } from '../harness/chromium.ts';
@@ -35,7 +36,8 @@ export async function newContext(browser: Browser, options: BrowserContextOption
  * security policy.
  */
 export async function openPage(browser: Browser, url: string, options: BrowserContextOptions = {}) {
-  const context = await newContext(browser, options);
+  // The server would compress each of the page's many files again. The test of the transfer size covers compression.
+  const context = await newContext(browser, { extraHTTPHeaders: { 'x-no-compression': '1' }, ...options });
   const page = await context.newPage();
   const errors: string[] = [];
   page.on('console', (message) => {
@@ -54,6 +56,8 @@ export async function openPage(browser: Browser, url: string, options: BrowserCo
 }
 export type OpenPage = Awaited<ReturnType<typeof openPage>>;
 
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+
 /** Expects no violations of WCAG 2.2 AA or of axe's best practices. */
 export async function expectAccessible(page: Page): Promise<void> {
   // Waits for animations to finish, because colors are checked too.
@@ -62,14 +66,16 @@ export async function expectAccessible(page: Page): Promise<void> {
     animation.effect?.getComputedTiming().iterations === Infinity || animation.playState !== 'running')`;
   // Polls from outside, because the content security policy forbids `eval` in the page.
   await eventually(async () => expect(await page.evaluate(still)).toBe(true));
-  // Legacy mode takes half the time, and is sufficient for a page without frames.
-  const { violations } = await new AxeBuilder({ page })
-    .options({ resultTypes: ['violations'] })
-    .setLegacyMode()
-    .analyze();
+  if (!(await page.evaluate(`'axe' in window`))) await page.evaluate(AXE);
+  const violations = await page.evaluate<Result[]>(
+    `axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations)`,
+  );
   const found = violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html.slice(0, 300)).join(' | ')}`);
   expect(found).toEqual([]);
 }
+
+/** Makes the page ask its API now, instead of after its interval. */
+export const pollNow = (page: Page): Promise<unknown> => page.evaluate(`dispatchEvent(new Event('online'))`);
 
 /** Reads a number from the page, with commas or points as thousands separators. */
 export async function numberIn(page: Page, selector: string): Promise<number> {

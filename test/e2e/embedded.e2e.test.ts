@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, inject, onTestFinished, test } from 'vitest';
+import { nodeProgram } from '../../local/services/node-program.ts';
 import { createPublisher } from '../../rabbitmq/app-publisher.ts';
 import { createDatabase } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -10,11 +11,12 @@ import { createSharedSystem } from '../harness/system.ts';
 import { startTraceCollector } from '../harness/trace-collector.ts';
 
 /** Creates empty servers, and returns a function that starts an application on them. */
-async function openSystem() {
+async function openSystem(program: string) {
+  const args = await nodeProgram(`test/harness/${program}.ts`);
   const system = await createSharedSystem({ sources: 1, createDestination: createDatabase });
   onTestFinished(() => system.stop());
   const { urls } = system;
-  const start = (program: string, more: Record<string, string> = {}) => {
+  const start = (more: Record<string, string> = {}) => {
     const env = {
       ...process.env,
       LOCAL_DIR: join(inject('services').folder, 'application'),
@@ -30,7 +32,7 @@ async function openSystem() {
       STOP_TIMEOUT: '2m',
       ...more,
     };
-    const child = spawn(process.execPath, ['--import', 'tsx', `test/harness/${program}.ts`], { env });
+    const child = spawn(process.execPath, args, { env });
     onTestFinished(() => void child.kill('SIGKILL'));
     const output = { stdout: '', stderr: '' };
     child.stdout.on('data', (chunk: Buffer) => (output.stdout += chunk.toString()));
@@ -42,10 +44,10 @@ async function openSystem() {
 }
 
 test('services inside an application change nothing global, drain when they stop, and leave nothing open', async () => {
-  const { system, start } = await openSystem();
+  const { system, start } = await openSystem('host-application');
   const collector = await startTraceCollector();
   onTestFinished(() => collector.close());
-  const { output, ended } = start('host-application', { COLLECTOR: collector.url });
+  const { output, ended } = start({ COLLECTOR: collector.url });
   expect(await ended, output.stderr).toBe(0);
 
   const report = JSON.parse(output.stdout) as Record<string, unknown>;
@@ -68,8 +70,8 @@ test('services inside an application change nothing global, drain when they stop
 });
 
 test('a message that crashes the application becomes a dead letter, and one that ran beside it is not blamed', async () => {
-  const { system, start } = await openSystem();
-  let application = start('crashing-application');
+  const { system, start } = await openSystem('crashing-application');
+  let application = start();
   await eventually(() => expect(application.output.stdout).toContain('"consuming"'));
   const publisher = createPublisher(system.urls.rabbitmq, { timeout: 600_000 });
   for (const kind of ['innocent', 'deadly']) await publisher.send(kind, {}, { key: kind });
@@ -83,7 +85,7 @@ test('a message that crashes the application becomes a dead letter, and one that
       if (!hasCrashed()) expect(await system.endput(ends), application.output.stderr).toHaveLength(2);
     });
     if (!hasCrashed()) break;
-    application = start('crashing-application');
+    application = start();
   }
   expect(await system.endput(ends)).toEqual([
     { kind: 'deadly', state: 'dead', reason: 'consumer_crashed' },

@@ -1,6 +1,6 @@
 // An application with a consumer inside, which one message kills. It ends by itself after SIGTERM.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { defineConfig, defineKind, startConsumer, Type } from '../../index.ts';
+import { defineConfig, defineKind, startConsumer, Type } from 'order-ingestion';
 
 const deadly = defineKind({
   name: 'deadly',

@@ -13,7 +13,7 @@ import {
   startSource,
   startWeb,
   Type,
-} from '../../index.ts';
+} from 'order-ingestion';
 
 const globals = () => ({
   listeners: process.eventNames().map((name) => `${String(name)} ${process.listenerCount(name)}`),

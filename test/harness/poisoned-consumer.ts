@@ -1,5 +1,5 @@
 // A consumer without a broker, which job 0 kills. With EMBEDDED, it runs as in an application.
-import { defineConfig, defineKind, runConsumer, startConsumer, Type } from '../../index.ts';
+import { defineConfig, defineKind, runConsumer, startConsumer, Type } from 'order-ingestion';
 
 const job = defineKind({
   name: 'job',

@@ -1,4 +1,4 @@
-import { defineConfig, defineKind, runConsumer, Type } from '../../index.ts';
+import { defineConfig, defineKind, runConsumer, Type } from 'order-ingestion';
 
 /** Adds to a balance, which is not idempotent. Every tenth deposit fails twice after it has written, and a negative one always does. */
 const deposit = defineKind({

@@ -3,6 +3,9 @@ import { join } from 'node:path';
 import ts from 'typescript';
 import { expect } from 'vitest';
 
+/** Without `skipLibCheck`, these declarations would take a minute, although no change of ours can break them. */
+const UNCHECKED = /\/node_modules\/(typebox|typescript)\//;
+
 const libraries = new Map<string, ts.SourceFile | undefined>();
 
 /** Compiles a folder with its tsconfig.json, or with `config` in its place. Fails the test on any error. */
@@ -20,8 +23,17 @@ export function compileProject(folder: string, config?: object): void {
     return libraries.get(key);
   };
   const host = { ...disk, getSourceFile, jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors };
-  const program = ts.createProgram({ rootNames: fileNames, options, host, configFileParsingDiagnostics: errors });
-  expect(ts.formatDiagnostics([...ts.getPreEmitDiagnostics(program), ...program.emit().diagnostics], host)).toBe('');
+  const program = ts.createProgram({ rootNames: fileNames, options, host });
+  const checked = program.getSourceFiles().filter(({ fileName }) => !UNCHECKED.test(fileName));
+  const diagnostics = [
+    ...errors,
+    ...program.getOptionsDiagnostics(),
+    ...program.getSyntacticDiagnostics(),
+    ...checked.flatMap((file) => program.getSemanticDiagnostics(file)),
+    ...program.getGlobalDiagnostics(),
+    ...program.emit().diagnostics,
+  ];
+  expect(ts.formatDiagnostics(diagnostics, host)).toBe('');
 }
 
 /** Frees several hundred megabytes for the later files of this worker. */

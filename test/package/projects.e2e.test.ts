@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -258,12 +258,13 @@ test('the program of each release compiles against the package, and runs', async
     target: 'es2023',
     types: ['node'],
   };
-  for (const release of packaged) {
-    await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
-    // Each is compiled alone, because the services that one declares would change the types for the others.
-    compileProject(folder, { compilerOptions, files: [`${release}.mts`] });
-    await node(`the program of ${release}`, [`${release}.mjs`]);
-  }
+  for (const release of packaged) await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
+  const sources = packaged.map((release) => `${release}.mts`);
+  // A program that declares services would change the types for the others.
+  const isApart = (file: string) => readFileSync(join(folder, file), 'utf8').includes('declare module');
+  for (const files of [sources.filter((file) => !isApart(file)), ...sources.filter(isApart).map((file) => [file])])
+    compileProject(folder, { compilerOptions, files });
+  for (const release of packaged) await node(`the program of ${release}`, [`${release}.mjs`]);
 });
 
 test('with declaration: true, a program exports what it gets from one entry point, without access to our dependencies', async () => {

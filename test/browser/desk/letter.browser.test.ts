@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
-import { expectAccessible } from '../browser.ts';
+import { expectAccessible, pollNow } from '../browser.ts';
 import { pt } from '../left-over-english.ts';
 import { ID } from '../fake-id.ts';
 import { ALIVE, attemptOf, fakeLetter } from '../fake-letters.ts';
@@ -97,6 +97,7 @@ describeDesk((desk) => {
     // It was redriven and is waiting for its second attempt.
     const timeline = [...dead.timeline, attemptOf(1, 1, 'retrying', new Date().toISOString(), dead.error_message)];
     desk.state.letters = [{ ...dead, state: 'waiting', cycle: 1, attempt: 1, reason: null, timeline }];
+    await pollNow(page);
     await letter.locator('.message-state', { hasText: 'Waiting' }).waitFor();
     expect(await letter.locator('.attempt').count()).toBe(6);
     expect(await letter.getByRole('button', { name: 'Discard' }).count()).toBe(0);
@@ -116,8 +117,12 @@ describeDesk((desk) => {
       new MutationObserver((records) => window.drawn.push(...records.map(({ target }) => target.nodeName)))
         .observe(document.querySelector('dialog[open] .dialog-body'), { subtree: true, childList: true, attributes: true, characterData: true });
     })()`);
-    await page.waitForResponse((answer) => answer.url().endsWith(ID));
+    await Promise.all([
+      page.waitForResponse((answer) => answer.url().endsWith(ID)).then((answer) => answer.finished()),
+      pollNow(page),
+    ]);
     dead.title = 'Blue mug';
+    await pollNow(page);
     await letter.getByText('Blue mug', { exact: true }).waitFor();
     expect(await page.evaluate('window.drawn')).toEqual(['#text']);
   });
@@ -169,6 +174,7 @@ describeDesk((desk) => {
     expect(await stale.count()).toBe(0);
     await letter.locator('.letter-message').focus();
     desk.state.isAway = true;
+    await pollNow(page);
     await stale.filter({ hasText: said }).waitFor();
     expect(await letter.locator('.message-title').innerText()).toBe('White mug');
     await expectAccessible(page);
@@ -183,6 +189,7 @@ describeDesk((desk) => {
     const letter = page.getByRole('dialog', { name: 'Dead letter' });
     await letter.locator('.message-title').waitFor();
     desk.state.letters = [];
+    await pollNow(page);
     await letter.locator('#message-stale', { hasText: /Update failed: There is no such message\. Retrying/ }).waitFor();
     expect(await letter.locator('.message-title').innerText()).toBe('White mug');
   });

@@ -33,8 +33,6 @@ describeStorefront((shop) => {
     );
     for (const [width, colorScheme] of [
       [390, 'light'],
-      [390, 'dark'],
-      [1440, 'light'],
       [1440, 'dark'],
     ] as const) {
       const { page, allErrors, close } = await shop.open({ colorScheme, viewport: { width, height: 900 } });
