@@ -37,7 +37,7 @@ async function releaseWith(sql: string, version = FUNCTIONS.version + 1): Promis
   return {
     ...current,
     async findSteps(client) {
-      const step = await findFunctionStep(client, 'ingestion', { ...FUNCTIONS, folder, version });
+      const step = await findFunctionStep(client, 'ingestion', { ...FUNCTIONS, folder, version }, true);
       return step ? [[step]] : [];
     },
   };
@@ -103,12 +103,27 @@ test('a function that was replaced with another return type has to be dropped, a
   await query(
     'drop function ingestion.state_of_key; create function ingestion.state_of_key(uuid) returns int return 1',
   );
-  await expect(migrate()).rejects.toThrow('DROP FUNCTION state_of_key(uuid)');
+  await expect(migrate()).rejects.toThrow('DROP FUNCTION ingestion.state_of_key(uuid)');
 });
 
-test('a function that was dropped with its trigger is not installed without it', async () => {
-  await query('drop function ingestion.accept_sent cascade');
-  await expect(migrate()).rejects.toThrow('accept_sent is missing. That has also removed trigger accept_sent');
+test.each([
+  ['no trigger accept_sent uses', 'drop function ingestion.accept_sent cascade'],
+  ['no trigger accept_sent uses', 'drop trigger accept_sent on ingestion.sends'],
+  ['no trigger count_new uses', 'alter function ingestion.count_messages rename to kept'],
+  ['no index messages_by_phase uses', 'drop function ingestion.phase_of cascade'],
+])('migrate does not hide that %s its function after: %s', async (what, damage) => {
+  await query(damage);
+  await expect(migrate()).rejects.toThrow(what);
+  expect(await askDoctor()).toContain(what);
+});
+
+test('a function that another role restores belongs to the owner of our tables', async () => {
+  await query(`grant create on schema ingestion to pg_read_all_stats; alter table ingestion.migrations owner to pg_read_all_stats;
+               drop function ingestion.new_places`);
+  await migrate();
+  expect(await query(`select proname from ${OURS} and proowner = 'pg_read_all_stats'::regrole`)).toEqual([
+    { proname: 'new_places' },
+  ]);
 });
 
 test('the sources alone create every function, with the same grants', async () => {

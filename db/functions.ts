@@ -5,10 +5,10 @@ import type pg from 'pg';
 import { CodedError } from '../runtime/errors.ts';
 import { listSqlFolder, readSqlFile } from '../runtime/package-files.ts';
 import type { Step } from './migrate.ts';
-import { relationExists } from './pool.ts';
+import { relationExists, rowsOf } from './pool.ts';
 
 export interface Functions {
-  /** Its files run in the order of their names, and each statement must be repeatable. */
+  /** Its files run in the order of their names, and each statement must be repeatable and name the schema of its objects. */
   folder: string;
   /** Grows with each change of the sources. A process leaves the functions of a higher version alone. */
   version: number;
@@ -34,37 +34,48 @@ export async function findFunctionStep(
   client: pg.Client,
   schema: string,
   { folder, version, schemaFile }: Functions,
+  isMigrated: boolean,
 ): Promise<Step | undefined> {
   const [sources, installed] = await Promise.all([readSources(folder), readInstalled(client, schema)]);
   const [last] = installed;
   const isNewer = last !== undefined && last.version > version;
   const run = () => install(client, schema, sources, version);
-  const damaged = installed.filter(({ state }) => state !== 'intact');
-  if (damaged.length === 0) {
+  const lost = last && isMigrated && !isNewer ? await findLostDependents(client, installed, schemaFile) : [];
+  const what = [
+    ...installed.flatMap(({ name, state }) => (state === 'intact' ? [] : `function ${name} is ${state}`)),
+    ...lost,
+  ].join(', ');
+  if (what === '') {
     const isCurrent = last?.version === version && last.sources === sources.hash;
     return isNewer || isCurrent ? undefined : { name: `version ${version} of the SQL functions`, run };
   }
 
-  const what = damaged.map(({ name, state }) => `function ${name} is ${state}`).join(', ');
   const name = `repair of the SQL functions (${what})`;
-  const obstacle = isNewer ? NEEDS_NEWER : await findLostDependents(damaged, schemaFile);
-  if (obstacle === undefined) return { name, run, damage: `${what}. Run: order-ingestion migrate` };
-  const damage = `${what}. ${obstacle}`;
+  if (!isNewer && lost.length === 0) return { name, run, damage: `${what}. Run: order-ingestion migrate` };
+  const damage = `${what}. ${isNewer ? NEEDS_NEWER : NEEDS_OPERATOR}`;
   return { name, damage, run: () => Promise.reject(new CodedError('SCHEMA_INCOMPLETE', damage)) };
 }
 
 const NEEDS_NEWER = 'A newer release has installed the functions, so run order-ingestion migrate with that release';
+const NEEDS_OPERATOR =
+  'If a function was renamed, rename it back. Otherwise, restore a backup, or copy the function with all its triggers, indexes and views ' +
+  'from a dump of a newly migrated database';
 
-/** A function cannot be dropped without its triggers and indexes. Installing it again would only hide their loss. */
-async function findLostDependents(damaged: readonly Installed[], schemaFile: string): Promise<string | undefined> {
-  const statements = (await readSqlFile(schemaFile)).matchAll(/^CREATE (?:\w+ )?((?:TRIGGER|INDEX) \w+).*/gm);
-  const lost = [...statements]
-    .filter(([sql]) => damaged.some(({ name, state }) => state === 'missing' && sql.includes(`${name}(`)))
-    .map(([, dependent = '']) => dependent.toLowerCase());
-  if (lost.length === 0) return undefined;
-  return (
-    `That has also removed ${lost.join(', ')}, which migrate cannot restore. Restore a backup, or create them as ` +
-    'functions/ and schema.sql in dist/db/destination of the package describe them'
+/** A function takes its triggers and indexes with it when it is dropped or renamed. Installing it again would only hide their loss. */
+async function findLostDependents(
+  client: pg.Client,
+  installed: readonly Installed[],
+  schemaFile: string,
+): Promise<string[]> {
+  const text = `select format('%s %s.%s', tgname, pronamespace::regnamespace, proname) as pair
+                  from pg_trigger join pg_proc p on p.oid = tgfoid where not tgisinternal`;
+  const triggers = new Set((await rowsOf<{ pair: string }>(client, text)).map(({ pair }) => pair));
+  const dependents = (await readSqlFile(schemaFile)).matchAll(/^CREATE (?:\w+ )?(TRIGGER|INDEX) (\w+).*/gm);
+  return [...dependents].flatMap(([sql, type = '', dependent = '']) =>
+    installed
+      .filter(({ name }) => sql.includes(`${name}(`))
+      .filter(({ name, state }) => (type === 'TRIGGER' ? !triggers.has(`${dependent} ${name}`) : state === 'missing'))
+      .map(({ name }) => `no ${type.toLowerCase()} ${dependent} uses ${name}`),
   );
 }
 
@@ -100,9 +111,23 @@ async function readInstalled(client: pg.Client, schema: string): Promise<Install
 /** Runs in the caller's transaction. Replacing a function keeps its owner and its grants. */
 async function install(client: pg.Client, schema: string, { sql, hash }: Sources, version: number): Promise<void> {
   // Unchecked bodies can refer to functions in later files, and take no locks on the tables of running processes.
-  await client.query(`set local search_path = ${schema}; set local check_function_bodies = off`);
+  await client.query(`${PRINT_ALIKE}; set local check_function_bodies = off`);
+  const existing = await rowsOf<{ oid: number }>(
+    client,
+    'select oid from pg_proc where pronamespace = $1::regnamespace',
+    [schema],
+  );
   await client.query(sql);
-  await client.query(`${PRINT_ALIKE}; delete from ${schema}.installed_functions`);
+  // If an administrator owned a new function, it might run with their permissions, and our usual role could not replace it.
+  const handovers = await rowsOf<{ sql: string }>(
+    client,
+    `select format('alter routine %s owner to %s', p.oid::regprocedure, relowner::regrole) as sql
+       from pg_proc p join pg_class c on c.oid = '${schema}.migrations'::regclass and pronamespace = relnamespace
+      where p.oid <> all ($1) and proowner <> relowner and pg_has_role(relowner, 'member') and has_schema_privilege(relowner, relnamespace, 'create')`,
+    [existing.map(({ oid }) => oid)],
+  );
+  for (const handover of handovers) await client.query(handover.sql);
+  await client.query(`delete from ${schema}.installed_functions`);
   // The schema may also hold functions of the application, or those of attached tables.
   await client.query(
     `insert into ${schema}.installed_functions (signature, definition, postgres, version, sources)

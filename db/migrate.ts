@@ -199,6 +199,8 @@ async function runAsOne(
 }
 
 function remedyOf(error: unknown, grant: string | undefined): string {
+  if (isDatabaseError(error, 'insufficient_privilege') && error.message.startsWith('must be owner'))
+    return '. Run order-ingestion migrate as the role that owns it';
   if (isDatabaseError(error, 'insufficient_privilege') && grant) return `. An administrator can allow it: ${grant}`;
   if (isDatabaseError(error, 'lock_not_available'))
     return '. A long transaction, such as a backup, is using its tables. Try again when that has ended';

@@ -67,7 +67,7 @@ export async function findOwnSteps(
       });
     }
   }
-  const installation = functions && (await findFunctionStep(client, schema, functions));
+  const installation = functions && (await findFunctionStep(client, schema, functions, files.length === 0));
   if (installation) steps.push({ ...installation, grant });
   if (!(await hasRow(client, 'select from pg_namespace where nspname = $1', [schema]))) {
     steps.unshift({

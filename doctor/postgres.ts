@@ -187,7 +187,7 @@ async function checkSteps(
   else if (grants.length > 0)
     report.problem(
       'migrations',
-      `pending: ${names}. The user may not run them; as an administrator, run: ${grants.join('; ')}`,
+      `pending: ${names}. The user may not run them. Run order-ingestion migrate as a role that may, or as an administrator, run: ${grants.join('; ')}`,
     );
   else if (MIGRATE === 'off') report.problem('migrations', `pending: ${names}. Run: order-ingestion migrate`);
   else report.ok('migrations', `pending: ${names}. Processes run them when they start`);

@@ -6,7 +6,7 @@ create or replace function ingestion.words_of(title text) returns text[] languag
 
 -- Builds a query that matches each of these words as a prefix.
 create or replace function ingestion.words_query(words text) returns tsquery language sql immutable parallel safe
-  return (select string_agg(quote_literal(word) || ':*', ' & ') from unnest(words_of(words)) as word)::tsquery;
+  return (select string_agg(quote_literal(word) || ':*', ' & ') from unnest(ingestion.words_of(words)) as word)::tsquery;
 
 -- Copied rows carry all values as text. This parses the text for JSON columns, which would otherwise store it as a JSON string.
 create or replace function ingestion.unquoted(value json) returns json language sql immutable parallel safe
