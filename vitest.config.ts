@@ -50,8 +50,6 @@ const project = (name: string, include: string[], more: object) => ({
     ...{ testTimeout: 600_000, hookTimeout: 600_000, maxWorkers: AT_ONCE, sequence: { groupOrder: 1 } },
     // The files of a worker share its modules: loading them again for each file would take longer than many tests.
     isolate: false,
-    // All projects and runs share the compiled modules.
-    experimental: { fsModuleCache: true },
     // Node loads the built package itself, as it does for users.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     // The summary of CI quotes an assertion's message but not its diff. By default, the message shows only 40 characters of a value.

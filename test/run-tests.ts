@@ -111,7 +111,7 @@ async function runTests(form: Form): Promise<number> {
   if (node) {
     console.log(`\nRepeating some tests on Node ${OTHER_NODE}.`);
     // The command of the installed package finds Node on the PATH.
-    const there = { ...withOneBroker, PATH: `${dirname(node)}${delimiter}${env.PATH ?? ''}` };
+    const there = { ...withOneBroker, TEST_TYPESCRIPT: '6', PATH: `${dirname(node)}${delimiter}${env.PATH ?? ''}` };
     hasPassed = (await passes(node, ON_OTHER_NODE, there, file && `${file}.other-node`)) && hasPassed;
   }
   if (stoppedBy) return 130;

@@ -64,9 +64,9 @@ export async function importsOfDeclarations(nodeModules: string): Promise<Map<st
     const imports = new Map<string, string[]>();
     for (const [entry, program] of Object.entries(PROGRAMS)) {
       await writeFile(join(cwd, 'first.mts'), `import * as api from '${entry}';${program}`);
-      compileProject(cwd, { compilerOptions, files: ['second.mts'] });
+      await compileProject(cwd, { config: { compilerOptions, files: ['second.mts'] } });
       const texts = await Promise.all(['first', 'second'].map((name) => readFile(join(cwd, `${name}.d.mts`), 'utf8')));
-      imports.set(entry, [...new Set(texts.join('').match(/(?<=(from |import\()['"])[^'"]+/g))]);
+      imports.set(entry, [...new Set(texts.join('').match(/(?<=(from |import\()['"])(?!\.\/first\.mjs)[^'"]+/g))]);
     }
     return imports;
   } finally {

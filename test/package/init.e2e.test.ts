@@ -1,20 +1,19 @@
 import { chmod, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { stopLeftovers, untilReady } from '../../local/services/process.ts';
 import { readRunningSettings } from '../../runtime/data-folder.ts';
 import { blocksOf, documentAt, sectionOf } from '../docs/documents.ts';
 import { createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createApplication, type Files } from './application.ts';
-import { compileProject, forgetLibraries } from './compiler.ts';
+import { compileProject } from './compiler.ts';
 import { installPackage } from './installed.ts';
 
 let installed: Awaited<ReturnType<typeof installPackage>>;
 beforeAll(async () => {
   installed = await installPackage();
 });
-afterAll(forgetLibraries);
 
 test("the README's steps lead to a running system, and to a program that sends", async () => {
   const blocks = blocksOf(sectionOf(documentAt('README.md'), 'Your own project'));
@@ -100,7 +99,9 @@ test.each<[string, Files, string, string]>([
     const before = await contents();
     expect(await app.run('order-ingestion init')).toContain(`created ${config}\n`);
     expect(await contents()).toEqual(before);
-    if (command === BUILT) compileProject(app.folder);
+    // TypeScript 7 has dropped this way of resolving modules.
+    const version = JSON.stringify(files).includes('node10') ? '6' : undefined;
+    if (command === BUILT) await compileProject(app.folder, { version });
     expect(await app.run(command)).toBe('it runs');
     if (command === BUILT) await app.run('node dist/ingestion.config.*js');
     await app.run('order-ingestion migrate');

@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { findOnPath, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
 import { readRunningSettings, ROOT } from '../../runtime/data-folder.ts';
 import { fromStripe, SECRET } from '../../plugins/webhooks/senders.fixture.ts';
@@ -12,7 +12,7 @@ import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { createSourceUser, installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
 import { releases } from '../releases/released-files.ts';
-import { compileProject, forgetLibraries } from './compiler.ts';
+import { compileProject } from './compiler.ts';
 import { installPackage } from './installed.ts';
 import { importsOfDeclarations } from './declaring.ts';
 
@@ -20,7 +20,6 @@ let installed: Awaited<ReturnType<typeof installPackage>>;
 beforeAll(async () => {
   installed = await installPackage();
 });
-afterAll(forgetLibraries);
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 beforeEach(async () => {
@@ -93,7 +92,7 @@ test('init creates a project that conforms to its types', async () => {
      // @ts-expect-error The data have no such field.
      defineKind({ name: 'a', data, title: (d) => d.title, table: 'a', columns: ['text'], handle: (d) => ({ text: d.text }) });`,
   );
-  compileProject(project);
+  await compileProject(project);
 });
 
 test('init --no-broker runs without Erlang, and keeps its data when it gets a broker and leaves it', async () => {
@@ -262,8 +261,13 @@ test('the program of each release compiles against the package, and runs', async
   const sources = packaged.map((release) => `${release}.mts`);
   // A program that declares services would change the types for the others.
   const isApart = (file: string) => readFileSync(join(folder, file), 'utf8').includes('declare module');
-  for (const files of [sources.filter((file) => !isApart(file)), ...sources.filter(isApart).map((file) => [file])])
-    compileProject(folder, { compilerOptions, files });
+  const compile = (files: string[], version?: string) =>
+    compileProject(folder, { config: { compilerOptions, files }, version });
+  await compile(
+    sources.filter((file) => !isApart(file)),
+    '6',
+  );
+  for (const file of sources.filter(isApart)) await compile([file]);
   for (const release of packaged) await node(`the program of ${release}`, [`${release}.mjs`]);
 });
 

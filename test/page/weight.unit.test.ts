@@ -13,7 +13,10 @@ const FOLDERS = Object.entries({ ...ALL_PAGES.folders, '/lit-html/': LIT_HTML_FO
 async function filesOfThePage() {
   const own = FOLDERS.filter(([, folder]) => folder !== LIT_HTML_FOLDER).map(async ([prefix, folder]) => {
     const entries = await readdir(folder, { recursive: true, withFileTypes: true });
-    const paths = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
+    // The build leaves out tsconfig.json.
+    const paths = entries
+      .filter((entry) => entry.isFile() && entry.name !== 'tsconfig.json')
+      .map((entry) => join(entry.parentPath, entry.name));
     const nameOf = (path: string) => prefix.slice(1) + relative(folder, path).split(sep).join('/');
     return Promise.all(paths.map(async (path) => ({ name: nameOf(path), bytes: await readFile(path) })));
   });

@@ -7,7 +7,7 @@ import { drain, messagesIn } from '../harness/vhosts.ts';
 import { type Accounts, createAccounts, deliverPush, TOKENS } from './accounts.ts';
 import { restoreBroker } from './other-stores.ts';
 import { releasesWith } from './released-files.ts';
-import { readDump } from './restore.ts';
+import { keepPairing, readDump } from './restore.ts';
 
 // `dump-accounts.ts` shows what the dumps contain. The tests of a release share one restored system.
 describe.each(releasesWith('accounts-destination.sql'))('in a restored project of release %s', (release) => {
@@ -27,6 +27,7 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
     await accounts.query(
       'update ingestion.groups set held_in_turn = held_in_turn + 1e9; update ingestion.line set lease = lease + 1e9',
     );
+    await keepPairing(accounts.destination);
     await restoreBroker(accounts.vhost, dump.queues('accounts-rabbitmq'));
     ({ web } = await accounts.start());
   });

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../db/same-database.ts';
 import { queryOnce } from '../harness/databases.ts';
 import type { QueuedMessage } from './other-stores.ts';
 
@@ -44,6 +45,15 @@ export function readDump(release: string) {
     payments: read('payments.ndjson'),
     mongodb: readNow('attempt-log.mongodb.ndjson'),
   };
+}
+
+/** Makes a restored destination the same database as before. Since release 1.5.0, it would otherwise count as a copy, and be refused by its broker. */
+export async function keepPairing(url: string): Promise<void> {
+  if ((await queryOnce(url, `select where to_regclass('ingestion.pairing') is not null`)).length > 0)
+    await queryOnce(
+      url,
+      `update ingestion.pairing set database_id = ${DATABASE_ID}, running_id = ${RUNNING_DATABASE_ID}`,
+    );
 }
 
 /** Makes a restored source the same cluster as before, as if only the program had been upgraded. */

@@ -14,7 +14,7 @@ import { call } from '../harness/system.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 import { restoreBroker, restoreCollection, restoreRedis } from './other-stores.ts';
 import { releases } from './released-files.ts';
-import { keepCluster, readDump } from './restore.ts';
+import { keepCluster, keepPairing, readDump } from './restore.ts';
 
 /** Everything that a release has stored, on servers of this run. */
 async function restore(release: string, { onTestFinished }: TestContext) {
@@ -38,6 +38,7 @@ async function restore(release: string, { onTestFinished }: TestContext) {
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), redis.remove(), provider.stop()]);
   });
+  await keepPairing(endput);
   await restoreBroker({ ...vhost, management: broker.managementUrl }, dump.queues('rabbitmq'));
   await restoreRedis(redis.url, dump.redis);
   return { ...dump, rabbitmq: vhost.url, redisUrl: redis.url, provider, endput, attemptLog, source1, source2, broker };
