@@ -63,11 +63,12 @@ export async function keepCluster(url: string): Promise<void> {
   if ((await queryOnce(url, `select where to_regclass('ingestion.attached_tables') is not null`)).length > 0) {
     await queryOnce(url, `update ingestion.attached_tables set system_identifier = ${cluster}`);
     // Since release 1.3.0, definitions are keyed by object IDs. A restored table that gets the same ID by chance would look rewritten.
+    // Since 1.5.0, they also name the transactions that wrote the functions.
     const defined = await queryOnce(url, `select from ingestion.attached_tables t where to_jsonb(t) ? 'definition'`);
     if (defined.length > 0)
       await queryOnce(
         url,
-        `update ingestion.attached_tables set definition = definition || '{"files": {}, "triggers": {}}'`,
+        `update ingestion.attached_tables set definition = (definition - 'functions') || '{"files": {}, "triggers": {}}'`,
       );
     return;
   }
