@@ -56,6 +56,16 @@ export async function keepPairing(url: string): Promise<void> {
     );
 }
 
+/** Since release 1.5.0, the mark of a change list has the object ID of its table. This updates it without requesting a snapshot. */
+const KEEP_MARKS = `
+  do $$ declare t record; begin
+    if to_regproc('ingestion.mark_table') is null then return; end if;
+    for t in table ingestion.attached_tables loop
+      perform ingestion.mark_table(t.stem);
+      update ingestion.attached_tables set walk_requested = t.walk_requested where stem = t.stem;
+    end loop;
+  end $$`;
+
 /** Makes a restored source the same cluster as before, as if only the program had been upgraded. */
 export async function keepCluster(url: string): Promise<void> {
   const cluster = '(select system_identifier from pg_control_system())';
@@ -70,6 +80,7 @@ export async function keepCluster(url: string): Promise<void> {
         url,
         `update ingestion.attached_tables set definition = (definition - 'functions') || '{"files": {}, "triggers": {}}'`,
       );
+    await queryOnce(url, KEEP_MARKS);
     return;
   }
   const [last] = await queryOnce<{ xid: string }>(url, 'select max(xid::text::bigint)::text as xid from orders');
