@@ -53,7 +53,7 @@ export {
 } from './messages/wait.ts';
 export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
 export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
-export type { SendInOptions } from './db/destination/send-in.ts';
+export type { SendInArrayOptions, SendInOptions } from './db/destination/send-in.ts';
 export { cancelIn, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
 export type { CancelInResult } from './db/destination/cancel-in.ts';
 export type { FindMessagesOptions, MessagesPage } from './db/destination/outcomes/read.ts';

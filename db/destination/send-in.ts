@@ -21,6 +21,13 @@ export interface SendInOptions<Key = string> extends When {
   traceparent?: string | undefined;
 }
 
+/** The options for an array. A function gets each entry, and `at` or `delay` returns undefined for one that is due at once. */
+export interface SendInArrayOptions<Entry> extends Omit<SendInOptions<(data: Entry) => string>, keyof When> {
+  at?: When['at'] | ((data: Entry) => When['at']);
+  delay?: When['delay'] | ((data: Entry) => When['delay']);
+}
+export type AnySendInOptions = { [Name in keyof SendInOptions]?: unknown };
+
 /** The limit for all bodies of a call. They travel in one statement, so that the call is atomic even outside a transaction. */
 const MAX_BYTES = 64 * 1024 * 1024;
 const TOO_LARGE = 'a call can send at most 64 MiB. Split the array';
@@ -37,7 +44,7 @@ export async function sendThrough(
   client: SqlClient,
   kind: AnyKind,
   data: unknown,
-  options: SendInOptions<unknown>,
+  options: AnySendInOptions,
   traceparent: string | undefined,
 ): Promise<string[]> {
   const query = bindClient(client, 'sendIn');
@@ -56,13 +63,13 @@ export async function sendThrough(
   }
 }
 
-function prepareAll(kind: AnyKind, data: unknown, options: SendInOptions<unknown>): Prepared[] {
+function prepareAll(kind: AnyKind, data: unknown, options: AnySendInOptions): Prepared[] {
   if (kind.verbatim) throw new BodyError('it copies a table, so only a source can send its messages');
   const fault = faultOfOptions('options', options, ['key', 'delay', 'at', 'traceparent']);
   if (fault !== undefined) throw new BodyError(fault);
   const { key } = options;
-  const at = timeOf(options)?.toISOString();
-  if (!Array.isArray(data)) return [prepare(kind, data, key, at)];
+  const timeFor = timesOf(options);
+  if (!Array.isArray(data)) return [prepare(kind, data, key, timeFor(data))];
   if (key !== undefined && typeof key !== 'function')
     throw new BodyError('each entry of an array needs its own key. Pass a function, as in key: (data) => data.id');
   if (data.length > MAX_ENTRIES)
@@ -71,7 +78,7 @@ function prepareAll(kind: AnyKind, data: unknown, options: SendInOptions<unknown
   let bytes = 0;
   return Array.from(data, (entry, index) => {
     try {
-      const message = prepare(kind, entry, key, at);
+      const message = prepare(kind, entry, key, timeFor(entry));
       if ((bytes += message.body.length) <= MAX_BYTES) return message;
       throw new BodyError(TOO_LARGE);
     } catch (error) {
@@ -81,6 +88,19 @@ function prepareAll(kind: AnyKind, data: unknown, options: SendInOptions<unknown
       );
     }
   });
+}
+
+const valueFor = (data: unknown, option: unknown): unknown =>
+  typeof option === 'function' ? option.call(undefined, data) : option;
+
+/** All delays count from the same moment, so entries with equal delays keep their order. */
+function timesOf({ at, delay }: AnySendInOptions): (data: unknown) => string | undefined {
+  const now = Date.now();
+  const timeFor = (data?: unknown) =>
+    timeOf({ at: valueFor(data, at), delay: valueFor(data, delay) } as When, now)?.toISOString();
+  if (typeof at === 'function' || typeof delay === 'function') return timeFor;
+  const shared = timeFor();
+  return () => shared;
 }
 
 function isTooLarge(entries: readonly unknown[]): boolean {
@@ -94,10 +114,7 @@ function isTooLarge(entries: readonly unknown[]): boolean {
 }
 
 function prepare(kind: AnyKind, data: unknown, key: unknown, at: string | undefined) {
-  const { id, alias } =
-    key === undefined
-      ? { id: randomUUID() }
-      : idsOfSent(kind, typeof key === 'function' ? key.call(undefined, data) : key);
+  const { id, alias } = key === undefined ? { id: randomUUID() } : idsOfSent(kind, valueFor(data, key));
   return { id, alias, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data })) };
 }
 type Prepared = ReturnType<typeof prepare>;

@@ -1,4 +1,9 @@
-import { type SendInOptions, sendThrough } from '../../db/destination/send-in.ts';
+import {
+  type AnySendInOptions,
+  type SendInArrayOptions,
+  type SendInOptions,
+  sendThrough,
+} from '../../db/destination/send-in.ts';
 import type { SqlClient } from '../../db/foreign-client.ts';
 import { fieldsOf } from '../../messages/body.ts';
 import type { DataMessage } from '../../messages/define-kind.ts';
@@ -82,6 +87,13 @@ export function sendIn<Input>(
   client: SqlClient,
   kind: Kind<DataMessage<unknown, Input>, unknown>,
   data: readonly NoInfer<Input>[],
+  options?: SendInArrayOptions<NoInfer<Input>>,
+): Promise<string[]>;
+/** The same with one time for all entries. Released types include this signature. */
+export function sendIn<Input>(
+  client: SqlClient,
+  kind: Kind<DataMessage<unknown, Input>, unknown>,
+  data: readonly NoInfer<Input>[],
   options?: SendInOptions<(data: NoInfer<Input>) => string>,
 ): Promise<string[]>;
 /**
@@ -99,7 +111,7 @@ export async function sendIn(
   client: SqlClient,
   kind: AnyKind,
   data: unknown,
-  options: SendInOptions<unknown> = {},
+  options: AnySendInOptions = {},
 ): Promise<unknown> {
   checkArguments('sendIn', { kind: [kind, KIND] });
   refuseOrders(kind);
