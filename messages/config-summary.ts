@@ -52,13 +52,14 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
     if (kind.matched) return [];
     const lane = lanes.of(kind.name);
     const { ordered, deadBlocks, total, perGroup } = lanes.all.get(lane) ?? {};
+    const { attempts, delays, backoff } = kind.retries ?? {};
     const options = {
       name: kind.name,
       lane,
       order: [ordered, deadBlocks],
       limits: [total, perGroup],
       schedule: isRecurring(kind) && timesOf(kind.schedule),
-      retries: [kind.retries?.attempts, kind.retries?.delays],
+      retries: [attempts, backoff ? { first: backoff.first, max: backoff.max } : delays],
       keep: [retentionOf(kinds, kind), keptTimesOf(kinds, kind)],
       hide: kind.hide?.toSorted() ?? [],
     };

@@ -18,6 +18,7 @@ test.each([
   [{}, []],
   [{ lane: { concurrency: 3 } }, []],
   [{ lane: 'slow' }, ['lane']],
+  [{ retries: { backoff: { first: '1s', max: '1h' } } }, ['retries']],
   [{ keep: { result: '1d' }, hide: ['to'] }, ['keep', 'hide']],
   [{ name: 'c', aliases: ['a'], lane: 'a' }, ['name']],
 ])('a reordered config with %j disagrees about %j', (change, expected) => {

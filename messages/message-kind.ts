@@ -222,6 +222,8 @@ export interface RetryOptions {
   attempts?: number;
   /** The delay before each retry, such as `['1s', '10s', '5m']`. The last one repeats. */
   delays?: readonly string[];
+  /** An alternative to `delays`. The delay starts at `first`, and doubles with each retry until it reaches `max`. */
+  backoff?: { first: string; max: string };
   /** Randomizes each delay by up to this fraction: 0.2 means plus or minus 20%. Defaults to 0. */
   jitter?: number;
 }

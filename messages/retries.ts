@@ -1,4 +1,4 @@
-import { ConfigurationError, parseDurations } from '../runtime/configuration.ts';
+import { ConfigurationError, isDuration, parseDuration, parseDurations } from '../runtime/configuration.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { LONGEST_DELAY } from './failure.ts';
 import type { Kinds, RetryOptions } from './message-kind.ts';
@@ -25,14 +25,13 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
   const policies = new Map<RetryOptions | undefined, RetryPolicy>();
   for (const { name, retries } of kinds.values()) {
     if (retries === undefined) continue;
-    const fault = faultOfOptions('retries', retries, ['attempts', 'delays', 'jitter']) ?? faultOf(retries);
+    const fault = faultOfOptions('retries', retries, ['attempts', 'delays', 'backoff', 'jitter']) ?? faultOf(retries);
     if (fault !== undefined) faults.push(`kind "${name}": ${fault}`);
-    else
-      policies.set(retries, {
-        maxAttempts: maxAttemptsOf(kinds, name, preset.maxAttempts),
-        delays: retries.delays ? parseDurations(retries.delays.join(',')) : preset.delays,
-        jitter: retries.jitter ?? preset.jitter,
-      });
+    else {
+      const { attempts = preset.maxAttempts, delays, backoff, jitter } = retries;
+      const own = backoff ? doublingsOf(backoff, attempts) : delays && parseDurations(delays.join(','));
+      policies.set(retries, { maxAttempts: attempts, delays: own ?? preset.delays, jitter: jitter ?? preset.jitter });
+    }
   }
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
   return (kind) => policies.get(kinds.get(kind)?.retries) ?? preset;
@@ -42,11 +41,29 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
 export const maxAttemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
   kinds.get(kind)?.retries?.attempts ?? preset;
 
-function faultOf({ attempts, delays, jitter }: RetryOptions): string | undefined {
+type Backoff = NonNullable<RetryOptions['backoff']>;
+
+/** Lists only the delays that a message can reach, because each one may get a queue in the broker. */
+function doublingsOf({ first, max }: Backoff, attempts: number): number[] {
+  const delayOf = (_: unknown, n: number) => Math.min(parseDuration(first) * 2 ** n, parseDuration(max));
+  return [...new Set(Array.from({ length: Math.max(1, attempts - 1) }, delayOf))];
+}
+
+function faultOfBackoff(backoff: Backoff): string | undefined {
+  const { first, max, ...others } = { ...backoff };
+  if (!isDuration(first) || !isDuration(max) || Object.keys(others).length > 0)
+    return "retries.backoff must have the two durations first and max, such as { first: '1s', max: '1h' }";
+  if (parseDuration(first) === 0) return 'retries.backoff.first must be at least 1ms, because it doubles';
+  if (parseDuration(max) < parseDuration(first)) return 'retries.backoff.max must be at least as long as first';
+  return parseDuration(max) > LONGEST_DELAY ? 'retries.backoff.max must be at most 49 days' : undefined;
+}
+
+function faultOf({ attempts, delays, backoff, jitter }: RetryOptions): string | undefined {
   if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= 100))
     return 'retries.attempts must be an integer from 1 to 100';
   if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) return 'retries.jitter must be a number from 0 to 1';
-  if (delays === undefined) return undefined;
+  if (delays === undefined) return backoff === undefined ? undefined : faultOfBackoff(backoff);
+  if (backoff !== undefined) return 'retries has both delays and backoff. Remove one of them';
   if (!Array.isArray(delays) || delays.length === 0)
     return "retries.delays must be a list of durations, such as ['1s', '10s']";
   try {

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { RetryLater } from './failure.ts';
 import { kindsOf, type RetryOptions } from './message-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
+import { chooseRetryTransport } from '../rabbitmq/tickets.ts';
 import { delayBefore, delaysOf, policiesOf, retryPolicyOf } from './retries.ts';
 
 const preset = retryPolicyOf(5, '10s');
@@ -26,6 +27,27 @@ test('a kind overrides the settings, and the others keep them', () => {
   expect(delaysOf(kinds, of).sort((a, b) => a - b)).toEqual([1_000, 2_000, 10_000, 60_000]);
 });
 
+test('a backoff doubles up to its max', () => {
+  const policy = policyOf({ attempts: 100, backoff: { first: '1s', max: '1h' } });
+  const seconds = [2, 3, 4, 13, 14, 100].map((next) => delayBefore(next, policy) / 1_000);
+  expect(seconds).toEqual([1, 2, 4, 2_048, 3_600, 3_600]);
+  expect(policy.delays).toHaveLength(13);
+});
+
+test.each([
+  [{}, [1_000, 2_000, 4_000, 8_000]],
+  [{ attempts: 1 }, [1_000]],
+])('a backoff with %o has only the delays that a message can reach', (more, delays) => {
+  expect(policyOf({ backoff: { first: '1s', max: '1h' }, ...more }).delays).toEqual(delays);
+});
+
+test.each(['ttl', 'plugin'] as const)('transport %s has an exact ticket for each delay of a backoff', (name) => {
+  const kinds = kindsOf({ ...order, retries: { attempts: 100, backoff: { first: '3s', max: '49d' } } });
+  const of = policiesOf(kinds, preset);
+  const transport = chooseRetryTransport(name, delaysOf(kinds, of), { offersDelayedExchange: true, version: '4' });
+  expect(of('order').delays.map(transport.delayFor)).toEqual(of('order').delays);
+});
+
 test('jitter varies a delay in both directions', () => {
   const policy = policyOf({ jitter: 0.2 });
   expect([0, 0.5, 1].map((random) => delayBefore(2, policy, () => random))).toEqual([8_000, 10_000, 12_000]);
@@ -34,7 +56,15 @@ test('jitter varies a delay in both directions', () => {
 test.each<[RetryOptions, string]>([
   [{ attempts: 0 }, 'kind "order": retries.attempts must be an integer from 1 to 100'],
   [{ attempt: 1 } as RetryOptions, 'kind "order": retries.attempt is not an option. Did you mean attempts?'],
-  [{ backoff: 2 } as RetryOptions, 'kind "order": retries.backoff is not an option. Use delays'],
+  [{ retryBackoff: true } as RetryOptions, 'kind "order": retries.retryBackoff is not an option. Use backoff'],
+  [{ backoff: 2 as never }, 'kind "order": retries.backoff must have the two durations first and max, such as'],
+  [{ backoff: null as never }, 'must have the two durations'],
+  [{ backoff: { first: '1s' } as never }, 'must have the two durations'],
+  [{ backoff: { first: '1s', max: '1h', factor: 3 } as never }, 'must have the two durations'],
+  [{ backoff: { first: '0s', max: '1h' } }, 'retries.backoff.first must be at least 1ms'],
+  [{ backoff: { first: '1h', max: '1s' } }, 'retries.backoff.max must be at least as long as first'],
+  [{ backoff: { first: '1s', max: '50d' } }, 'retries.backoff.max must be at most 49 days'],
+  [{ backoff: { first: '1s', max: '1h' }, delays: ['1s'] }, 'retries has both delays and backoff'],
   [3 as RetryOptions, 'kind "order": retries must be an object'],
   [{ jitter: 20 }, 'kind "order": retries.jitter must be a number from 0 to 1'],
   [{ delays: [] }, 'retries.delays must be a list of durations'],

@@ -21,6 +21,8 @@ export interface AttemptContext extends Metadata {
   messageId: string;
   /** Starts at 1 and resets for each step. */
   attempt: number;
+  /** True if no retry is left, so that a failure makes a dead letter. Consumers always set it, but a test double may omit it. */
+  isLastAttempt?: boolean;
   results: Progress['results'];
   /** The time that a run of a `schedule` is for, even if it starts late or is retried. Undefined for messages that were sent. */
   scheduledAt?: Date;

@@ -17,7 +17,10 @@ export type StoreClient = {
 export interface StoreContext
   extends
     Metadata,
-    Pick<HandlerContext, 'messageId' | 'attempt' | 'version' | 'scheduledAt' | 'log' | 'send' | 'services'> {
+    Pick<
+      HandlerContext,
+      'messageId' | 'attempt' | 'isLastAttempt' | 'version' | 'scheduledAt' | 'log' | 'send' | 'services'
+    > {
   client: StoreClient;
   /** Aborted after `STORE_TIMEOUT` or on shutdown. The writes are then rolled back. */
   signal: AbortSignal;

@@ -259,8 +259,11 @@ function isolate(config: Config, { keepDelays = false, keepSchedules = false }: 
   };
   // Clear the ports, or the web process would query the project's real sources.
   const sources = Object.entries(config.sources).map(([name, source]) => [name, { ...source, port: 0 }] as const);
-  const withShortDelays = (kind: AnyKind): AnyKind =>
-    kind.retries?.delays && !keepDelays ? { ...kind, retries: { ...kind.retries, delays: [SHORT_DELAY] } } : kind;
+  const withShortDelays = (kind: AnyKind): AnyKind => {
+    const { backoff, ...retries } = kind.retries ?? {};
+    if (keepDelays || !(backoff ?? retries.delays)) return kind;
+    return { ...kind, retries: { ...retries, delays: [SHORT_DELAY] } };
+  };
   const kinds = mapKinds(config.kinds, (kind) =>
     withShortDelays(kind.schedule && !keepSchedules ? { ...kind, schedule: undefined } : kind),
   );

@@ -284,10 +284,9 @@ async function attempt(
 
   /** Runs `store` or `storeDead`, if there is a client, and resolves with the attempt that would be settled. */
   async function store(end: Attempt): Promise<Attempt> {
-    const run =
-      needsStore(end) && options.client
-        ? await tryStore(options.client, end, { timeout: storeTimeout, cutOff, sending, services, wrap, logger })
-        : undefined;
+    const { isLastAttempt } = decide;
+    const forStore = { timeout: storeTimeout, cutOff, sending, isLastAttempt, services, wrap, logger };
+    const run = needsStore(end) && options.client ? await tryStore(options.client, end, forStore) : undefined;
     if (run?.failure) return store(afterFailedStore(end, run.failure.error, decide));
     sent.push(...(run?.completed ?? [end]).flatMap(followUpsOf));
     return end;

@@ -51,6 +51,41 @@ test('a failure follows the retry policy of the kind', async () => {
   expect(await tryKind(failing(new Unavailable('smtp')), { to })).toMatchObject({ service: 'smtp' });
 });
 
+test.each([
+  [undefined, 4, false],
+  [undefined, 5, true],
+  [1, 1, true],
+  [20, 19, false],
+  [20, 20, true],
+  [20, 21, true],
+])(
+  'with a limit of %s, isLastAttempt of attempt %i says whether a failure is final',
+  async (attempts, attempt, isLast) => {
+    const seen: unknown[] = [];
+    const kind = defineKind({
+      ...{ name: 'mail', data },
+      retries: { ...(attempts && { attempts }), backoff: { first: '1s', max: '1h' } },
+      handle: (_, { isLastAttempt }) => seen.push(isLastAttempt),
+      store: (_, { isLastAttempt }) => Promise.reject(new Error(String(seen.push(isLastAttempt)))),
+    });
+    const client = { query: () => Promise.resolve({ rows: [] }) };
+    const { state, delay } = await tryKind(kind, { to }, { attempt, client });
+    expect(seen).toEqual([isLast, isLast]);
+    expect([state, delay]).toEqual(isLast ? ['dead', undefined] : ['retrying', attempts ? 3_600_000 : 8_000]);
+  },
+);
+
+test('each step has its own last attempt', async () => {
+  const kind = defineKind({
+    ...{ name: 'mail', data, retries: { attempts: 2 } },
+    steps: {
+      first: (_, { isLastAttempt }) => isLastAttempt,
+      second: (_, { isLastAttempt, results }) => [results.first as unknown, isLastAttempt],
+    },
+  });
+  expect((await tryKind(kind, { to }, { attempt: 2 })).result).toEqual([true, false]);
+});
+
 test('steps run in order, with queries, and their row is checked', async () => {
   const kind = defineKind({
     ...{ name: 'mail', data, table: 'mails', columns: ['id'] },

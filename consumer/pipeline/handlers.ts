@@ -207,6 +207,7 @@ export function createHandlers(options: HandlerOptions) {
       const about = withSignal({
         messageId,
         attempt,
+        isLastAttempt: decide.isLastAttempt(message),
         results,
         query,
         log,

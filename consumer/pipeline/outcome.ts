@@ -15,22 +15,26 @@ import { planWait } from '../../messages/waiting.ts';
  * Decides what to do with a message after a failed attempt. `delay` is the handler's requested retry delay, in ms. `idleFor` is the time
  * since any copy last made progress, in ms. It is only set for a copied row that is waiting for other rows.
  */
-export type Decide = (message: Message, error: Failure, delay?: number, idleFor?: number) => Outcome;
+type DecideFailure = (message: Message, error: Failure, delay?: number, idleFor?: number) => Outcome;
+export type Decide = DecideFailure & { isLastAttempt: (message: Message) => boolean };
 
 /** Retries only transient failures, up to the kind's limit. A copied row that waits for other rows gets extra attempts while copying progresses. */
-export const createDecide =
-  (kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide =>
-  (message, failure, delay, idleFor = Infinity) => {
+export function createDecide(kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide {
+  const isLastAttempt = (message: Message) =>
+    nextAttempt(message, message.progress) >= policyOf(message.kind).maxAttempts;
+  const decide: DecideFailure = (message, failure, delay, idleFor = Infinity) => {
     const mask = maskOfMessage(message, kinds);
     const error = mask ? maskFailure(failure, mask) : failure;
     const attempt = nextAttempt(message, message.progress);
     const policy = policyOf(message.kind);
-    if (error.kind === 'transient' && (attempt < policy.maxAttempts || idleFor < idleLimitOf(policy)))
+    if (error.kind === 'transient' && (!isLastAttempt(message) || idleFor < idleLimitOf(policy)))
       return { state: 'waiting', delay: delay ?? delayBefore(attempt + 1, policy), error };
     const body = message.asciiBody ?? message.body();
     const title = body === undefined ? undefined : titleOf(message.kind, parsedOfKept(message.messageId, body), kinds);
     return { state: 'dead', reason: error.kind === 'transient' ? 'attempts_exhausted' : error.kind, error, title };
   };
+  return Object.assign(decide, { isLastAttempt });
+}
 
 /**
  * A copied row that needs other rows keeps being retried while copying makes progress. Returns how long it may wait without progress, in

@@ -49,7 +49,7 @@ export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Deci
 export function openStores(
   url: string,
   name: string,
-  context: Omit<StoreOptions, 'onFailure' | 'sinks'> &
+  context: Omit<StoreOptions, 'onFailure' | 'sinks' | 'isLastAttempt'> &
     Needs<'hold' | 'decide'> & { concurrency: number; share?: Share },
 ) {
   const { hold, decide, cutOff, timeout, logger, share } = context;
@@ -69,8 +69,8 @@ export function openStores(
       const onFailure = (attempt: Attempt, error: unknown) =>
         void failed.push(afterFailedStore(attempt, error, decide));
       const hasWork = () => queue.length > 0 && !cutOff.aborted;
-      const transact = () =>
-        hasWork() ? hold(() => storeSome(pool, queue, { ...context, sinks: ALL_SINKS, onFailure })) : [];
+      const options = { ...context, sinks: ALL_SINKS, isLastAttempt: decide.isLastAttempt, onFailure };
+      const transact = () => (hasWork() ? hold(() => storeSome(pool, queue, options)) : []);
       const work = async () => {
         while (hasWork()) settled.push(...(await inTurn(transact)));
       };

@@ -75,7 +75,7 @@ export const outgoingOf = (
   options: { ...(hasKey && { key: job.name }), ...(delay !== undefined && { delay: `${delay}ms` }) },
 });
 
-export const RETRIES = { attempts: 4, delays: ['200ms'] };
+export const RETRIES = { attempts: 4, backoff: { first: '100ms', max: '250ms' } };
 export const KEEP = { stored: `${TIMES.keep}ms`, discarded: `${TIMES.keep}ms` };
 export const PROGRESS = 0.5;
 export const WEBHOOK_SECRET = 'the secret of the webhooks';

@@ -11,7 +11,7 @@ import {
 import { type Mask, maskOf, withResults } from '../../../../messages/hide.ts';
 import { plainFieldsOf } from '../../../../messages/result.ts';
 import { MessageLog } from '../../../../messages/log.ts';
-import type { Attempt } from '../../../../messages/message.ts';
+import type { Attempt, Message } from '../../../../messages/message.ts';
 import { NO_SERVICES, type Services } from '../../../../messages/services.ts';
 import { nextAttempt } from '../../../../messages/steps.ts';
 import type { StoreContext } from '../../../../messages/store.ts';
@@ -30,6 +30,7 @@ export interface RunOptions {
   /** Interrupts `store`. */
   cutOff: AbortSignal;
   sending: Sending;
+  isLastAttempt: (message: Message) => boolean;
   services?: Services | undefined;
   wrap?: Wrap | undefined;
   logger: Logger;
@@ -60,7 +61,7 @@ export async function runStore(
   connection: pg.ClientBase,
   attempts: Batch,
   cancel: () => Promise<unknown>,
-  { timeout, cutOff, sending, logger, wrap, services = NO_SERVICES }: RunOptions,
+  { timeout, cutOff, sending, isLastAttempt, logger, wrap, services = NO_SERVICES }: RunOptions,
 ): Promise<Run> {
   const [first, ...others] = attempts;
   const { outcome } = first;
@@ -84,6 +85,7 @@ export async function runStore(
       client,
       messageId,
       attempt: nextAttempt(message, progress),
+      isLastAttempt: isLastAttempt(message),
       log: new MessageLog(logger, message, mask),
       send(kind, data, options) {
         if (hasEnded) return refuseLateSend(message, kind, logger);
