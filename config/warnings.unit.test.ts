@@ -1,5 +1,6 @@
 import Type from 'typebox';
 import { expect, test } from 'vitest';
+import { z } from 'zod';
 import demonstration from '../ingestion.config.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
@@ -56,6 +57,7 @@ class ForeignSchema {
 test.each([
   ['that is a function', () => true, 'data is not a TypeBox schema'],
   ['that validates with a function', { type: 'object', parse: () => true }, 'data is not a TypeBox schema'],
+  ['of Zod inside Type.Unsafe', Type.Unsafe(z.object({})), 'data is not a TypeBox schema'],
   ['without Type.Object', { text: Type.String() }, 'data is not a TypeBox schema'],
   ['with a foreign part', Type.Object({ tags: Type.Array(new ForeignSchema()) }), 'data.tags is not a TypeBox schema'],
 ])('a schema %s is reported, because it validates nothing', (_, data, warning) => {

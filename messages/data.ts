@@ -1,7 +1,7 @@
 // Parses a message's `data` with its kind's schema. Bodies are stored and published exactly as sent, so defaults, transforms and upgrades
 // are applied on every read and never modify the body.
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec';
-import Type, { type Static, type TObject } from 'typebox';
+import Type, { type Static, type TObject, type TUnsafe } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { Settings } from 'typebox/system';
 import { Value } from 'typebox/value';
@@ -12,7 +12,8 @@ import type { Checker, Refusal } from './numbers.ts';
 import { hasDefaults } from './schema-check.ts';
 
 /** A TypeBox schema, or a schema from any Standard Schema library, such as Zod, Valibot or ArkType. */
-export type DataSchema = TObject | StandardSchemaV1;
+export type DataSchema = TypeBoxSchema | StandardSchemaV1;
+type TypeBoxSchema = TObject | TUnsafe;
 
 /** The default schema for kinds that omit `data`. Accepts any value. */
 export const ANY_DATA: StandardSchemaV1 = {
@@ -25,7 +26,7 @@ export type InputOf<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1
 /** The data that a handler receives. */
 export type OutputOf<Schema> = Schema extends StandardSchemaV1
   ? StandardSchemaV1.InferOutput<Schema>
-  : Schema extends TObject
+  : Schema extends TypeBoxSchema
     ? Static<Schema>
     : never;
 
@@ -38,13 +39,20 @@ export const isStandard = (schema: unknown): schema is StandardSchemaV1 =>
 
 /** Builds a function that applies defaults, transforms and upgrades. Returns undefined if there are none and a compiled validator is enough. */
 export function converterOf(schema: DataSchema, upgrade: Read | undefined): Read | undefined {
-  if (!upgrade && !isStandard(schema) && !hasDefaults(schema)) return undefined;
+  if (!upgrade && !isStandard(schema) && !hasDefaults(schema) && !hasPointers(schema)) return undefined;
   const read = isStandard(schema) ? (data: unknown) => readStandard(schema, data) : readerOfTypeBox(schema);
   return upgrade ? upgrading(read, upgrade) : read;
 }
 
-function readerOfTypeBox(schema: TObject): Read {
-  const validator = Compile(Type.Object({ data: schema })) as Validator<{ data: unknown }>;
+/** Whether a schema refers to its own parts, as in `#/$defs/name`. These references break inside another schema or an OpenAPI document. */
+const hasPointers = (schema: TypeBoxSchema): boolean =>
+  Type.IsUnsafe(schema) &&
+  JSON.stringify(schema, (_, value: unknown) => (typeof value === 'bigint' ? 0 : value)).includes('"$ref":"#');
+
+function readerOfTypeBox(schema: TypeBoxSchema): Read {
+  // An `$id` makes the schema the root of its references.
+  const own = hasPointers(schema) ? { $id: 'data', ...schema } : schema;
+  const validator = Compile(Type.Object({ data: own })) as Validator<{ data: unknown }>;
   return (data) => {
     const filled: object = { data: Value.Default(schema, structuredClone(data)) };
     // A default may violate its own schema, such as null for an optional string. If defaults make valid data invalid, use the original data.
@@ -102,8 +110,8 @@ const orElse =
     }
   };
 
-function checkerOfTypeBox(schema: TObject): Checker {
-  let compiled: ReturnType<typeof Compile<TObject>> | undefined;
+function checkerOfTypeBox(schema: TypeBoxSchema): Checker {
+  let compiled: ReturnType<typeof Compile<TypeBoxSchema>> | undefined;
   const validator = () => (compiled ??= Compile(schema));
   const isFilled = hasDefaults(schema);
   return {
@@ -171,7 +179,7 @@ const upgrading =
 
 /** Returns the JSON Schema for the sender's input. Falls back to allowing any object if the schema cannot be converted. */
 export function jsonSchemaOf(schema: DataSchema): TObject {
-  if (!isStandard(schema)) return schema;
+  if (!isStandard(schema)) return (hasPointers(schema) ? withoutReferences(schema, schema, ['#']) : schema) as TObject;
   try {
     const { jsonSchema } = schema['~standard'] as unknown as StandardJSONSchemaV1.Props;
     // Without this option, a single date field makes Zod fail to convert the whole schema.
@@ -188,7 +196,7 @@ function withoutReferences(part: unknown, root: object, open: readonly string[])
   if (typeof part !== 'object' || part === null) return part;
   const { $ref, ...rest } = fieldsOf(part);
   const entries = Object.entries(typeof $ref === 'string' ? rest : part)
-    .filter(([name]) => !['$schema', '$defs', '$id'].includes(name))
+    .filter(([name]) => !['$schema', '$defs', '$id'].includes(name) && !(part === root && name === 'definitions'))
     .map(([name, value]) => [name, withoutReferences(value, root, open)] as const);
   const isExpanded = typeof $ref === 'string' && $ref.startsWith('#') && !open.includes($ref);
   const target = isExpanded ? withoutReferences(Value.Pointer.Get(root, $ref.slice(1)), root, [...open, $ref]) : {};

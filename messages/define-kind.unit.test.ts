@@ -79,6 +79,40 @@ describe('a Standard Schema', () => {
   });
 });
 
+describe('Type.Unsafe', () => {
+  interface Folder {
+    name: string;
+    parent?: Folder;
+  }
+  const object = { type: 'object', required: ['name'] };
+
+  test('gives handlers and senders its type, and validates with its JSON schema', () => {
+    const data = Type.Unsafe<Folder>({ ...object, properties: { name: { type: 'string' } } });
+    const kind = defineKind({ name: 'a', data, handle: (folder) => expectTypeOf(folder).toEqualTypeOf<Folder>() });
+    expect(read(kind, { name: 'a' })).toEqual({ name: 'a' });
+    expect(() => read(kind, { name: 1 })).toThrow('data.name must be string');
+    expect(() => read(kind, {})).toThrow('required properties name');
+    expect(kind.warnings).toEqual([]);
+    const sending = (publisher: Publisher) => [
+      publisher.send(kind, { name: 'a' }),
+      // @ts-expect-error The name is a string.
+      publisher.send(kind, { name: 1 }),
+    ];
+    expectTypeOf(sending).returns.toEqualTypeOf<Promise<string>[]>();
+  });
+
+  test.each(['$defs', 'definitions'])('resolves references to itself and to its %s', (place) => {
+    const properties = { name: { $ref: `#/${place}/name` }, parent: { $ref: '#' } };
+    const data = Type.Unsafe<Folder>({ ...object, properties, [place]: { name: { type: 'string' } } });
+    const kind = defineKind({ name: 'a', data, handle, http: { path: '/a' } });
+    const folder = { name: 'a', parent: { name: 'b' } };
+    expect(read(kind, folder)).toEqual(folder);
+    expect(() => read(kind, { name: 'a', parent: { name: 1 } })).toThrow('data.parent.name must be string');
+    expect(kind.http?.isValidatedByKind).toBe(true);
+    expect(kind.http?.data).toEqual({ ...object, properties: { name: { type: 'string' }, parent: {} } });
+  });
+});
+
 describe('a kind that has changed', () => {
   test('applies the defaults of TypeBox without changing the body', () => {
     const lines = Type.Array(Type.Object({ n: Type.Integer({ default: 1 }) }));

@@ -50,6 +50,8 @@ function isJsonSchema(schema: unknown): schema is Record<string, unknown> {
   if ('~kind' in schema) return true;
   const prototype: unknown = Object.getPrototypeOf(schema);
   if (prototype !== Object.prototype && prototype !== null) return false;
+  // `Type.Unsafe` copies a Zod schema without its functions.
+  if ('def' in schema || '_def' in schema) return false;
   // A function-valued property means that the schema comes from another library.
   if (Object.values(schema).some((value) => typeof value === 'function')) return false;
   // Detect a field map that is missing its `Type.Object` wrapper: it has schemas under keys that are not keywords.

@@ -3,6 +3,11 @@
  * public types in CONTRIBUTING.md. docs/upgrading.md lists the uses that need a change.
  */
 export const TYPE_CHANGES: Record<string, string[]> = {
+  '1.5.0': [
+    // `defineKind` takes `Type.Unsafe`.
+    'DataSchema now includes TUnsafe<unknown>',
+    'KindDefinition.data now includes TUnsafe<unknown>',
+  ],
   '1.4.0': [
     // `sendIn` takes more libraries.
     'SqlClient now includes Record<"afterCommit", (...given: never[]) => unknown>',
@@ -43,6 +48,7 @@ export const TYPE_CHANGES: Record<string, string[]> = {
     'Definition.columns is now optional',
     'Definition.data is now optional',
     'Definition.data now includes StandardSchemaV1<unknown, unknown>',
+    'Definition.data now includes TUnsafe<unknown>',
     'Definition.table is now optional',
     'Definition.title is now optional',
     'Definition.title(data) is now unknown',
