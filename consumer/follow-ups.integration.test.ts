@@ -132,7 +132,7 @@ test('a store that fails sends nothing, and one that runs again after a rollback
   await settle(attempts);
   expect(calls.filter((n) => n === 2)).toHaveLength(2);
   expect(await accepted()).toEqual(['handler 2', 'store 2', 'handler 0', 'store 0']);
-  expect(() => late?.(note, { text: 'late' })).toThrow('the attempt has already ended');
+  expect(late?.(note, { text: 'late' })).toBe('00000000-0000-0000-0000-000000000000');
 });
 
 test('each finished step commits its follow-ups, which are linked to its attempt', async () => {

@@ -99,11 +99,11 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
 }
 export type Collector = ReturnType<typeof collectFollowUps>;
 
-/** Throws when `send` is called after its attempt has ended. Also logs the error, because nothing awaits a handler that has timed out. */
-export function refuseLateSend(parent: Message, kind: Named, logger: Logger): never {
+/** Logs a call of `send` after its attempt has ended, and returns the nil UUID. Nothing awaits the caller, so throwing would end the process. */
+export function refuseLateSend(parent: Message, kind: Named, logger: Logger): string {
   const text = `the attempt has already ended, so its message of kind "${nameOf(kind)}" was not sent. Unless it timed out or was interrupted, call send before returning`;
   logger.error({ kind: parent.kind, message_id: parent.messageId }, text);
-  throw new Error(text);
+  return '00000000-0000-0000-0000-000000000000';
 }
 
 /** Tolerates any value, because JavaScript callers may pass something other than a kind. */

@@ -19,7 +19,7 @@ export interface MessageOutcome<Result = unknown> {
   state: JobState | 'unknown';
   /** The number of the running attempt, or else of the last one. It is 0 before the first. */
   attempt: number;
-  /** From 0 to 1, while a job with a `timeout` runs and reports it. During a wait, the share of messages that have ended. */
+  /** From 0 to 1, while a job runs and reports it. During a wait, the share of messages that have ended. */
   progress: number | null;
   /** Null once the message has ended. */
   dueAt: Date | null;

@@ -53,7 +53,7 @@ export interface HandlerContext extends AttemptContext, WithServices {
 
 /** The context passed to handlers, steps and `onDelete`. */
 export interface JobContext extends HandlerContext {
-  /** Reports how much of this attempt is done, from 0 to 1. The kind's page shows it if the kind has a `timeout`. Calls are cheap and never throw. */
+  /** Reports how much of this attempt is done, from 0 to 1. The kind's page shows it. Calls are cheap and never throw. */
   progress: (fraction: number) => void;
 }
 

@@ -245,7 +245,7 @@ async function attempt(
   const runHandler = createHandlers({
     ...{ kinds, decide, sending, services, wrap, logger, cutOff, timeout: handlerTimeout },
     openSession: () => ({ query: queryOf(options), finish: () => Promise.resolve(), end: () => undefined }),
-    jobOf: () => ({ canceled: new AbortController(), onProgress: (fraction) => progress.push(fraction) }),
+    jobOf: () => ({ onProgress: (fraction) => progress.push(fraction) }),
     isAnswering: () => Promise.resolve(true),
   });
 

@@ -162,11 +162,11 @@ test('the follow-ups are those that a consumer would commit', async () => {
   ]);
 });
 
-test('send throws and logs an error after its attempt has ended', async () => {
+test('send only logs an error after its attempt has ended', async () => {
   let late: Send | undefined;
   const mail = defineKind({ name: 'mail', data, handle: (_, { send }) => void (late = send) });
   const { logs } = await tryKind(mail, { to });
-  expect(() => late?.(mail, { to })).toThrow('the attempt has already ended');
+  expect(late?.(mail, { to })).toBe('00000000-0000-0000-0000-000000000000');
   expect(logs).toMatchObject([{ level: 'error', kind: 'mail' }]);
 });
 

@@ -23,10 +23,10 @@ import type { Send } from '../../messages/send.ts';
 import { NO_SERVICES, type Services } from '../../messages/services.ts';
 import { isStepDone, type JobContext, nextAttempt } from '../../messages/steps.ts';
 import { refuseWait, resultsOfWaits } from '../../messages/wait.ts';
-import { follow } from '../../runtime/abort.ts';
 import { rememberingAll, rememberingLast } from '../../runtime/remembering.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
 import type { Needs } from '../context.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import { createDeadlines, type Deadline, grantOvertime } from './deadlines.ts';
 import { createNumberWarnings } from './number-warnings.ts';
@@ -37,8 +37,8 @@ export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | unde
 
 /** Connects a handler to whoever watches it. */
 export interface Job {
-  /** Aborts the handler's signal. Unlike an interruption, this waits for the handler to end. */
-  canceled: AbortController;
+  /** Aborts the handler's signal, and is set when it starts. Unlike an interruption, this waits for the handler to end. */
+  abort?: (reason: unknown) => void;
   onProgress: (fraction: number) => void;
 }
 
@@ -77,6 +77,11 @@ export function createHandlers(options: HandlerOptions) {
   };
   const warnOfNumbers = createNumberWarnings(logger);
   const keptBy = rememberingAll((kind: AnyKind) => keptTimesOf(kinds, kind));
+  const isFirstProgress = createWarningLimit(Infinity);
+  const ignoreProgressOf = rememberingAll(({ name }: AnyKind) => () => {
+    if (isFirstProgress(name))
+      logger.warn({ kind: name }, 'ignoring the progress of messages that come from RabbitMQ. Give the kind a timeout');
+  });
   let turns = 0;
 
   const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
@@ -124,7 +129,8 @@ export function createHandlers(options: HandlerOptions) {
         }
         if (run.hasEnded) return;
         reject(error);
-        (run.expired ??= new AbortController()).abort(deadline.signal.reason);
+        run.hasExpired = true;
+        controllerOf(run).abort(deadline.signal.reason);
       });
     });
   const wait = async (run: Run, working: Promise<unknown>): Promise<End> => {
@@ -134,7 +140,7 @@ export function createHandlers(options: HandlerOptions) {
       if (run.session) await Promise.race([run.session.finish(), expiry]);
       return succeeded(run, value);
     } catch (error) {
-      const hasExpired = run.expired?.signal.aborted === true;
+      const { hasExpired } = run;
       if (hasExpired && run.kind.onDelete && run.message.version) options.strays?.watch(run.message, working, timeout);
       if (error instanceof DestinationOutageError) throw error;
       const hasTimedOut = hasExpired && !cutOff.aborted && !run.lost?.aborted;
@@ -182,11 +188,12 @@ export function createHandlers(options: HandlerOptions) {
       pendingQueries: 0,
       session: undefined,
       sent: undefined,
-      expired: undefined,
-      signal: undefined,
+      controller: undefined,
+      hasExpired: false,
       hasEnded: false,
     };
-    const signalOfRun = () => (run.signal ??= createSignal(run, job));
+    if (job) job.abort = (reason) => controllerOf(run).abort(reason);
+    const signalOfRun = () => controllerOf(run).signal;
     const query: JobContext['query'] = (text, values) => {
       run.pendingQueries += 1;
       run.session ??= options.openSession(signalOfRun());
@@ -203,7 +210,7 @@ export function createHandlers(options: HandlerOptions) {
     const log = new MessageLog(logger, message);
     let working: unknown;
     try {
-      const report = job ? progressOf(job, log) : ignoreProgress;
+      const report = job ? progressOf(job, log) : ignoreProgressOf(kind);
       const about = withSignal({
         messageId,
         attempt,
@@ -249,9 +256,10 @@ interface Run {
   kind: AnyKind;
   deletion: Deletion | undefined;
   deadline: Deadline;
-  /** Aborted when the handler times out or is interrupted. Like `signal`, it is created on demand. */
-  expired: AbortController | undefined;
-  signal: AbortSignal | undefined;
+  /** Provides the handler's signal, and is created on demand. */
+  controller: AbortController | undefined;
+  /** True once the handler has timed out or was interrupted. */
+  hasExpired: boolean;
   /** Ends the time that makes up for waiting for a connection. */
   overtime?: AbortController;
   /** True if the handler has given up waiting for a connection. */
@@ -270,12 +278,11 @@ interface Run {
 
 const NO_CONNECTION = 'a free connection to the destination (see DESTINATION_CONNECTIONS)';
 
-function createSignal(run: Run, job: Job | undefined): AbortSignal {
-  run.expired ??= new AbortController();
-  // Both signals end with the attempt, so the listeners need no release.
-  const { signal } = job ? follow(run.expired.signal, job.canceled.signal) : run.expired;
-  setMaxListeners(0, signal);
-  return signal;
+function controllerOf(run: Run): AbortController {
+  if (run.controller) return run.controller;
+  run.controller = new AbortController();
+  setMaxListeners(0, run.controller.signal);
+  return run.controller;
 }
 
 /** A signal is expensive, and many handlers never read theirs. All contexts share this accessor, which keeps them fast objects in V8. */
@@ -292,8 +299,6 @@ const LAZY_SIGNAL: PropertyDescriptor & ThisType<{ [SIGNAL]: () => AbortSignal }
 };
 const withSignal = (context: Omit<JobContext, 'signal'> & { [SIGNAL]: () => AbortSignal }) =>
   Object.defineProperty(context, 'signal', LAZY_SIGNAL) as typeof context & JobContext;
-
-const ignoreProgress = () => undefined;
 
 /** An invalid fraction, such as that of 0 / 0, is only logged, because it must not cost hours of work. */
 function progressOf({ onProgress }: Job, log: Log): JobContext['progress'] {

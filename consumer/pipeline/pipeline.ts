@@ -2,6 +2,7 @@ import type { Message } from '../../messages/message.ts';
 import { follow } from '../../runtime/abort.ts';
 import { CLAIM_INTERVAL } from '../claims.ts';
 import { LONGEST_WAIT } from '../configuration.ts';
+import { watchCrowding } from '../observers/crowding.ts';
 import { type Activities, createActivities } from './activities.ts';
 import type { Attempts } from './attempt.ts';
 import { type Feed, idOf, type Work } from './feed.ts';
@@ -103,6 +104,7 @@ export async function runPipeline<Context extends RunnerContext>(
     waitedBefore = new Set(limiter.waiting());
   }, LONGEST_WAIT);
   const stopReporting = given.running?.add(inFlight.running);
+  const stopWatching = watchCrowding(lane, given.logger, limiter.running, inFlight.running);
   given.wakeUps.prefetched.add(limiter.waiting);
   const feeding = feeds.map((feed) => feed.run());
   if (given.ending?.aborted) stop();
@@ -113,6 +115,7 @@ export async function runPipeline<Context extends RunnerContext>(
     await activities.until(() => activities.isIdle() && runner.isIdle());
   } finally {
     clearInterval(returning);
+    stopWatching();
     given.wakeUps.prefetched.delete(limiter.waiting);
     interruption.abort();
     // Give finished attempts a chance to settle and publish, even after a failure.

@@ -1,4 +1,4 @@
-import { defineConfig, defineKind, startWeb, Unavailable } from 'order-ingestion';
+import { cancelIn, defineConfig, defineKind, outcome, sendIn, startWeb, Unavailable } from 'order-ingestion';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { countWaiting } from '../../db/destination/by-kind.ts';
@@ -129,6 +129,41 @@ test('the desk shows progress, and a cancel or an erasure aborts one job and sto
   await untilRows(RECORDED_CANCELS, { attempt: 1 });
   expect(await desk.ask(`messages/${a.messageId}`)).toMatchObject({ timeline: [{ error: { kind: 'canceled' } }] });
   expect(runs).toHaveLength(3);
+});
+
+test('a job without a timeout shows its progress, and a cancel aborts only its own signal', async () => {
+  const { kind, started, openDesk, untilRows, untilStates, pool, query } = await setUp({ timeout: undefined });
+  const desk = await openDesk();
+  await sendIn(pool, kind, [{ name: 'a' }, { name: 'b' }, { name: 'c' }]);
+  const [a, b, c] = await Promise.all([started('a'), started('b'), started('c')]);
+  b.progress(0.4);
+  await eventually(async () => expect(await outcome(pool, b.messageId)).toMatchObject({ progress: 0.4 }));
+  // A wait that is past its deadline still awaits an ordinary handler, unlike a long job.
+  const isAwaited = 'select distinct ingestion.is_pending_event(m, null, now()) as yes from messages m';
+  expect(await query(isAwaited)).toEqual([{ yes: true }]);
+  expect(await desk.ask(`messages/${a.messageId}`)).toMatchObject({ actions: ['cancel'] });
+  await desk.cancel(a.messageId);
+  await cancelIn(pool, c.messageId);
+  await eventually(() => expect([a, b, c].map(({ signal }) => signal.aborted)).toEqual([true, false, true]));
+  expect(c.signal.reason).toMatchObject({ code: 'CANCELED' });
+  c.finish();
+  b.finish();
+  await desk.untilListed({ message_id: a.messageId, canceled: true });
+  a.finish();
+  await untilRows('select from line');
+  await untilStates({ stored: 1, discarded: 2 });
+  await untilRows('table results', { name: 'b' });
+  await untilRows(RECORDED_CANCELS, { attempt: 1 }, { attempt: 1 });
+});
+
+test('the progress of a message that comes straight from the broker causes one warning', async () => {
+  const { send, started, consumer } = await setUp({ timeout: undefined });
+  await send('a', 'b');
+  for (const run of [await started('a'), await started('b')]) {
+    run.progress(0.5);
+    run.finish();
+  }
+  expect(consumer.timesLogged('ignoring the progress')).toBe(1);
 });
 
 test('a canceled job holds up its group until it is abandoned, and a success right after a cancel is dropped', async () => {

@@ -1,4 +1,4 @@
-// A job is an attempt of a kind with `timeout`. While jobs run, their lane reports their progress, and learns which ones were canceled.
+// A job is an attempt that runs under a lease. While jobs run, their lane reports their progress, and learns which ones were canceled.
 import { REPORT_INTERVAL, reportJobs } from '../../db/destination/scheduler/jobs.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Message } from '../../messages/message.ts';
@@ -13,11 +13,17 @@ export interface JobsContext extends Pick<HandlerOptions, 'kinds' | 'timeout' | 
   onSteady?: (message: Message) => void;
 }
 
+/** A job without a `timeout` is only reported once it has run for this many milliseconds, so a short one costs no statement. */
+const SHORT = REPORT_INTERVAL / 2;
+
 interface Running extends Job {
   message: Message;
   lease: Held;
   startedAt: number;
-  isSteady: boolean;
+  /** True if its kind has a `timeout`. */
+  isLong: boolean;
+  isSteady?: boolean;
+  isCanceled?: true;
   fraction?: number;
   abandoning?: NodeJS.Timeout;
 }
@@ -26,29 +32,41 @@ export function createJobs({ kinds, lane, pool, timeout, logger, onSteady }: Job
   const running = new Map<string, Running>();
   let timer: NodeJS.Timeout | undefined;
 
-  async function run(message: Message, lease: Held, next: RunHandler): Promise<End> {
-    // The leases of one poll share a signal, but a job must be interrupted on its own.
-    if (!lease.lost.signal.aborted) lease.lost = new AbortController();
+  function run(message: Message, lease: Held, next: RunHandler): End | Promise<End> {
+    const isLong = kinds.get(message.kind)?.timeout !== undefined;
+    // The leases of one poll share a signal, but a long job must be interrupted on its own.
+    if (isLong && !lease.lost.signal.aborted) lease.lost = new AbortController();
     const job: Running = {
-      ...{ message, lease, startedAt: performance.now(), isSteady: false, canceled: new AbortController() },
+      message,
+      lease,
+      isLong,
+      startedAt: performance.now(),
       onProgress: (fraction) => (job.fraction = fraction),
     };
     running.set(message.messageId, job);
+    const end = next(message);
+    if (end instanceof Promise) return watch(job, end);
+    running.delete(message.messageId);
+    return end;
+  }
+
+  async function watch(job: Running, ending: Promise<End>): Promise<End> {
     reportLater();
     try {
-      const end = await next(message);
-      if (!job.canceled.signal.aborted) return end;
+      const end = await ending;
+      if (!job.isCanceled) return end;
       // The row has moved on, so this outcome only reaches the listeners. The message is then judged again, which records the cancel.
-      return attemptOf(message, { state: 'waiting', delay: 0, error: { kind: 'canceled', message: 'canceled' } });
+      return attemptOf(job.message, { state: 'waiting', delay: 0, error: { kind: 'canceled', message: 'canceled' } });
     } finally {
       clearTimeout(job.abandoning);
-      running.delete(message.messageId);
+      running.delete(job.message.messageId);
     }
   }
 
   function reportLater(): void {
     timer ??= setTimeout(() => {
-      void report([...running.values()])
+      const now = performance.now();
+      void report([...running.values()].filter(({ isLong, startedAt }) => isLong || now - startedAt > SHORT))
         .catch((err: unknown) => logger.debug({ err }, 'the running jobs could not be reported'))
         .finally(() => {
           timer = undefined;
@@ -61,24 +79,27 @@ export function createJobs({ kinds, lane, pool, timeout, logger, onSteady }: Job
     if (jobs.length === 0) return;
     const reports = jobs.map((job) => {
       const { message, lease, fraction } = job;
-      const elapsed = Math.round(performance.now() - job.startedAt);
-      if (elapsed > timeout && !job.isSteady) onSteady?.(message);
-      job.isSteady = elapsed > timeout;
-      return { ...lease, cycle: message.cycle, attempt: message.attempt, elapsed, fraction, isSteady: job.isSteady };
+      const elapsed = job.isLong ? Math.round(performance.now() - job.startedAt) : undefined;
+      const isSteady = (elapsed ?? 0) > timeout;
+      if (isSteady && !job.isSteady) onSteady?.(message);
+      job.isSteady = isSteady;
+      return { ...lease, cycle: message.cycle, attempt: message.attempt, elapsed, fraction, isSteady };
     });
     const canceled = await reportJobs(pool, lane.name, reports);
     for (const job of jobs) {
       const { messageId, kind } = job.message;
-      if (!canceled.has(messageId) || job.abandoning || running.get(messageId) !== job) continue;
+      if (!canceled.has(messageId) || job.isCanceled || running.get(messageId) !== job) continue;
       logger.info({ message_id: messageId, kind }, 'aborting a job that was canceled or erased');
-      job.abandoning = setTimeout(() => job.lease.lost.abort(), timeout);
-      job.canceled.abort(Object.assign(new Error('the job was canceled'), { name: 'AbortError', code: 'CANCELED' }));
+      job.isCanceled = true;
+      // Any other handler reaches `HANDLER_TIMEOUT` first.
+      if (job.isLong) job.abandoning = setTimeout(() => job.lease.lost.abort(), timeout);
+      job.abort?.(Object.assign(new Error('the job was canceled'), { name: 'AbortError', code: 'CANCELED' }));
     }
   }
 
   const extension: Extension = {
     aroundHandler: (next) => (message) => {
-      const lease = message.placement && kinds.get(message.kind)?.timeout && leases.get(message.messageId);
+      const lease = message.placement && leases.get(message.messageId);
       return lease ? run(message, lease, next) : next(message);
     },
   };

@@ -193,7 +193,7 @@ export function registerMessageDetails(
     return onDestination(async () => ({
       ...details,
       ...(found && { job: jobOf(found) }),
-      actions: actionsOf(kinds, message, found),
+      actions: actionsOf(message, found),
       ...(await readShownWait(services, message, () => guard.isViewer(request))),
       ...(received && message && { received: (await readContent(sizedOf(message))).received }),
       ...(content && (await readJobContents(pool, kinds, message))),

@@ -63,16 +63,12 @@ export const JobDetails = Type.Object({
 /** Outside the scheduler, the SQL commands refuse a message that is due within this many milliseconds, because its ticket may start it. */
 const TICKET_MARGIN = 5_000;
 
-export function actionsOf(
-  kinds: Kinds,
-  message: KeptMessage | undefined,
-  found: Found | undefined,
-): Static<typeof Action>[] {
+export function actionsOf(message: KeptMessage | undefined, found: Found | undefined): Static<typeof Action>[] {
   if (message?.state === 'dead') return ['redrive', 'discard'];
   if (message?.state === 'discarded') return ['canceled', 'erased'].includes(message.reason) ? [] : ['restore'];
   if (message?.state !== 'waiting') return [];
   const cancel = message.version ? [] : (['cancel'] as const);
-  if (found?.jobState === 'running') return kinds.get(message.kind)?.timeout ? [...cancel] : [];
+  if (found?.jobState === 'running') return message.placement ? [...cancel] : [];
   const dueIn = message.dueAt.getTime() - Date.now();
   if (!message.placement && dueIn < TICKET_MARGIN) return [];
   return dueIn > 0 ? [...cancel, 'run'] : [...cancel];

@@ -73,7 +73,7 @@ const response = {
 };
 const cancelSchema = {
   tags,
-  summary: 'Cancel a waiting message, or a running one whose kind has a timeout',
+  summary: 'Cancel a waiting message, or one that runs under a lease',
   description: 'It becomes discarded with the reason `canceled`, and cannot be restored.',
   params: MessageParams,
   response,

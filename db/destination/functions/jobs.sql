@@ -1,4 +1,4 @@
--- Tracks the running attempts of kinds with `timeout`. Call this function outside a transaction.
+-- Tracks the attempts that run under a lease. Call this function outside a transaction.
 
 -- Stores the progress of running attempts. Returns the messages that were canceled or erased, even if their key has been used again.
 create or replace function ingestion.report_jobs(

@@ -1,4 +1,4 @@
-// Reports the attempts of kinds with `timeout`, and lists all running handlers. See ../functions/jobs.sql.
+// Reports the attempts that run under a lease, and lists all running handlers. See ../functions/jobs.sql.
 import type { Position } from '../../../messages/steps.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
@@ -8,8 +8,8 @@ import type { Lease } from './poll.ts';
 export const REPORT_INTERVAL = 1_000;
 
 export interface JobReport extends Lease, Position {
-  /** Milliseconds since the handler started. */
-  elapsed: number;
+  /** Milliseconds since the handler started. Only kinds with `timeout` set it, because `is_pending_event` recognizes long jobs by their start time. */
+  elapsed: number | undefined;
   fraction: number | undefined;
   /** True once the job has run for longer than `HANDLER_TIMEOUT`. */
   isSteady: boolean;
@@ -43,7 +43,8 @@ export const readRunningJobs = (
        from (select r.message_id, j.kind, j.source, coalesce(j.title, r.title) as title, j.created_at as first_seen_at, j.started_at, j.progress, j.state
                from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j where j.state = 'running'
               union all
-             select message_id, m.kind, m.source, m.title, m.first_seen_at, e.job_started_at, e.job_progress, m.state
+             select message_id, m.kind, m.source, m.title, m.first_seen_at,
+                    coalesce(e.job_started_at, (select started_at from ingestion.running where message_id = e.message_id)), e.job_progress, m.state
                from ingestion.line e join ingestion.messages m using (message_id) where ${IS_RUNNING_JOB} and m.state = 'discarded') m
       where ($3::text[] is null or kind = any ($3)) and (started_at, message_id) > ${AFTER} order by started_at, message_id limit $4`,
     [...valuesOf(after), kinds ?? null, limit],

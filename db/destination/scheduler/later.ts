@@ -44,13 +44,13 @@ export async function cancelMessage(
   return outcomeOf(context.pool, 'ingestion.cancel_message($1, $2, $3, $4, $5, $6, $7)', values);
 }
 
-/** Like `cancelMessage`, but also cancels a running job of a kind with `timeout`. Only operators may do that. */
+/** Like `cancelMessage`, but also cancels a job that runs under a lease. Only operators may do that. */
 export async function cancelOrAbort(
   messageId: string,
   actor: string,
   context: LaterContext,
 ): ReturnType<typeof cancelMessage> {
-  const { pool, kinds } = context;
+  const { pool } = context;
   // A job that has just started can only be aborted after its first report.
   const deadline = performance.now() + 3 * REPORT_INTERVAL;
   for (;;) {
@@ -63,8 +63,7 @@ export async function cancelOrAbort(
     if (isAborted && message)
       await inTime(recordLastAttempts([message], context), REPORT_INTERVAL).catch(() => undefined);
     if (isAborted || message?.reason === 'canceled') return 'canceled';
-    if (message?.state !== 'waiting' || !kinds.get(message.kind)?.timeout || performance.now() > deadline)
-      return outcome;
+    if (message?.state !== 'waiting' || !message.placement || performance.now() > deadline) return outcome;
     await sleep(REPORT_INTERVAL / 5);
   }
 }
@@ -129,12 +128,13 @@ async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): 
 
 /**
  * Reads a message and logs its last attempt before a command such as a cancel overwrites it, in case the consumer crashed before logging
- * it. Messages in the scheduler need no such logging, because their lease is held until the record is written. The exception is
- * a job that has timed out, which can be canceled while it still has its lease.
+ * it. In the scheduler, only a message that still has its lease needs this, because a lease is held until the record is written.
  */
 async function readAndRecord(messageId: string, context: LaterContext) {
   const message = (await readMessages(context.pool, [messageId])).get(messageId);
-  if (message?.state === 'waiting' && (!message.placement || context.kinds.get(message.kind)?.timeout))
+  if (message?.state !== 'waiting' || message.attempt === 0) return message;
+  const isLeased = 'select from ingestion.line where message_id = $1 and lease is not null';
+  if (!message.placement || (await hasRow(context.pool, isLeased, [messageId])))
     await recordLastAttempts([message], context);
   return message;
 }
