@@ -54,11 +54,17 @@ export {
 export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
 export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
 export type { SendInArrayOptions, SendInOptions } from './db/destination/send-in.ts';
-export { cancelIn, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
+export { cancelIn, countMessages, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
 export type { CancelInResult } from './db/destination/cancel-in.ts';
-export type { FindMessagesOptions, MessagesPage } from './db/destination/outcomes/read.ts';
+export type {
+  CountMessagesOptions,
+  FindMessagesOptions,
+  MessageCounts,
+  MessagesPage,
+  MessagesPageWithData,
+} from './db/destination/outcomes/read.ts';
 export type { JobState, MessageOutcome } from './messages/job-state.ts';
-export type { ResultOfKind, MessageRef } from './messages/outcome.ts';
+export type { DataOfKind, ResultOfKind, MessageRef } from './messages/outcome.ts';
 export type { SqlClient } from './db/foreign-client.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
 export type { Webhook } from './plugins/webhooks/hook.ts';

@@ -5,7 +5,7 @@ import { LOG_SCHEMA } from './attempt-log/postgres.ts';
 import { DESTINATION_SCHEMA } from './destination/prepare.ts';
 import { hasRow } from './pool.ts';
 import { findMissingAccess, needsOfProcesses, planDefaults } from './schema/access.ts';
-import { CLIENTS, type Needs, OUTBOX_SENDER } from './schema/roles.ts';
+import { CLIENTS, DATA_READER, type Needs, OUTBOX_SENDER } from './schema/roles.ts';
 
 export type Purpose = 'process' | keyof typeof CLIENTS;
 
@@ -19,6 +19,7 @@ export async function planRoleGrants(client: pg.ClientBase, purpose: Purpose, ro
   for (const own of purpose === 'process' ? [DESTINATION_SCHEMA, LOG_SCHEMA] : [DESTINATION_SCHEMA])
     if (await has(own.schema, 'store_format'))
       wanted.push([own.schema, purpose === 'process' ? await needsOfProcesses(own) : CLIENTS[purpose]]);
+  if (purpose === 'reader' && wanted.length > 0) wanted.push(['ingestion', DATA_READER]);
   if (purpose === 'sender' && (await has('ingestion', 'outbox_sent'))) wanted.push(['ingestion', OUTBOX_SENDER]);
   if (wanted.length === 0)
     throw new ConfigurationError(

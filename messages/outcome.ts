@@ -42,6 +42,10 @@ export type ResultOfKind<Of> = AsJson<
       : unknown
 >;
 
+/** The type of the data that a kind's handler gets. */
+export type DataOfKind<Of extends AnyKind> =
+  ReturnType<Of['read']> extends { data: infer Data } ? Data : ReturnType<Of['read']>;
+
 // oxlint-disable-next-line typescript/no-invalid-void-type -- a handler may return nothing
 type Omitted = void | symbol | ((...given: never[]) => unknown);
 

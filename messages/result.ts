@@ -89,7 +89,7 @@ export function hideInResult(hide: Hide, result: unknown, maskOfData?: Mask): un
   const visit = (value: unknown): unknown => {
     if (typeof value === 'string') return mask(value);
     if (typeof value === 'number') return mask(String(value)) === String(value) ? value : HIDDEN;
-    if (typeof value !== 'object' || value === null) return value;
+    if (typeof value !== 'object' || value === null || value instanceof Date) return value;
     if (Array.isArray(value)) return value.map(visit);
     const fields = Object.entries(value).map(([name, field], n): [string, unknown] => {
       const shown = mask(name);

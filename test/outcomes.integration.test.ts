@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  countMessages,
   defineKind,
   findMessages,
   type MessagesPage,
@@ -11,6 +12,7 @@ import {
 } from 'order-ingestion';
 import pg from 'pg';
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
 import { createDatabase, createEndput } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
 
@@ -74,6 +76,60 @@ test('findMessages filters and pages', async () => {
   await expect(findMessages(pool, { state: 'dead', after: first.next })).rejects.toThrow('the same state');
   // @ts-expect-error The option is misspelled.
   await expect(findMessages(pool, { stat: 'dead' })).rejects.toThrow('Did you mean state?');
+});
+
+test('countMessages counts by state, also under former names', async () => {
+  const { pool, storeAll } = await open();
+  await sendIn(pool, report, numbers(5));
+  await sendIn(pool, report, { n: 0 }, { delay: '1h' });
+  const none = { scheduled: 0, waiting: 0, running: 0, retrying: 0, dead: 0 };
+  expect(await countMessages(pool, { kind: renamed })).toEqual({ ...none, scheduled: 1, waiting: 5 });
+  expect(await countMessages(pool, { kind: report, group: 1 })).toEqual({ ...none, waiting: 2 });
+  await expect(countMessages(pool, { kind: renamed, group: 0 })).rejects.toThrow('has no groups');
+  await storeAll();
+  expect(await countMessages(pool)).toEqual(none);
+});
+
+test('withData adds the data that the handler gets, unless it is hidden, invalid or not kept', async () => {
+  const { pool, storeAll } = await open();
+  const dataOf = async (kind: typeof report | typeof renamed) =>
+    (await findMessages(pool, { kind, withData: true })).messages.map((one) => one.data);
+  const id = await sendIn(pool, report, { n: 1 });
+  expect(await dataOf(report)).toEqual([{ n: 1 }]);
+  expect(await dataOf(renamed)).toEqual([{ n: '[hidden]' }]);
+  expect((await findMessages(pool, { kind: report })).messages[0]).not.toHaveProperty('data');
+  await expect(findMessages(pool, { withData: true })).rejects.toThrow('needs options.kind');
+  await storeAll();
+  expect(await dataOf(report)).toEqual([null]);
+  await pool.query(`insert into ingestion.kept_data values ($1, 'report')`, [id]);
+  expect(await dataOf(report)).toEqual([{ n: 1 }]);
+
+  const login = defineKind({
+    name: 'login',
+    aliases: ['report'],
+    data: z.object({ pin: z.string(), at: z.string() }).transform(({ pin, at }) => ({ code: pin, at: new Date(at) })),
+    hide: ['pin'],
+    handle: () => undefined,
+  });
+  await sendIn(pool, login, { pin: 'sésame', at: '2030-01-01' });
+  const { messages } = await findMessages(pool, { kind: login, withData: true });
+  expect(messages.map((one) => one.data)).toEqual([{ code: '[hidden]', at: new Date('2030-01-01') }, null]);
+  const page = await findMessages(pool, { kind: report, withData: true });
+  expectTypeOf(page.messages.map((one) => one.data)).toEqualTypeOf<({ n: number } | null)[]>();
+});
+
+test('a page of large data ends early, and the next one continues it', async () => {
+  const { pool } = await open();
+  const file = defineKind({ name: 'file', data: Type.Object({ text: Type.String() }), handle: () => undefined });
+  await sendIn(
+    pool,
+    file,
+    Array.from({ length: 19 }, () => ({ text: 'a'.repeat(250_000) })),
+  );
+  const first = await findMessages(pool, { kind: file, withData: true });
+  const second = await findMessages(pool, { kind: file, withData: true, after: first.next });
+  expect([first.messages.length, second.messages.length, second.next]).toEqual([17, 2, null]);
+  expect([...first.messages, ...second.messages].every((one) => one.data?.text.length === 250_000)).toBe(true);
 });
 
 test('a thousand waiters share one connection, and wait for messages that are still unknown', async () => {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { JOB_STATES } from '../../messages/job-state.ts';
 import { newMessage } from '../../messages/message.ts';
 import { openEndput } from '../../test/harness/databases.ts';
@@ -61,6 +61,55 @@ test.each([...JOB_STATES, null])('the pages of state %s have exactly the message
     const ascends = JOB_STATES.slice(0, 4).some((one) => one === state);
     expect(found).toMatchObject(ascends ? expected : expected.toReversed());
   }
+});
+
+const FILTERS = [
+  [null, null],
+  [['mail', 'email'], null],
+  [['mail'], 'g1'],
+  [null, 'g0'],
+];
+
+test.each(FILTERS)('the counts for kinds %j and group %j are those of the view', async (...values) => {
+  const expected = await rowsOf(
+    pool,
+    `select json_object_agg(state, n) as counts from (
+       select j.state, count(*) as n from ingestion.jobs j left join ingestion.messages m on message_id = id
+        where ($1::text[] is null or j.kind = any ($1)) and ($2::text is null or group_key = $2)
+          and j.state not in ('stored', 'replaced', 'discarded') group by 1) c`,
+    values,
+  );
+  expect(await rowsOf(pool, 'select to_json(c) as counts from ingestion.count_jobs($1, $2) c', values)).toEqual(
+    expected,
+  );
+});
+
+test.each(FILTERS)('the count for kinds %j and group %j reads no finished job', async (...values) => {
+  const client = await pool.connect();
+  onTestFinished(() => client.query('rollback').then(() => client.release()));
+  const readSoFar = async () => {
+    const text = `select sum(pg_stat_get_xact_tuples_returned(oid))::int as n from pg_class
+                   where oid = 'ingestion.messages'::regclass or oid in (select indexrelid from pg_index where indrelid = 'ingestion.messages'::regclass)`;
+    return (await rowsOf<{ n: number }>(client, text))[0]?.n ?? NaN;
+  };
+  const entriesRead = async () => {
+    const before = await readSoFar();
+    await client.query('select ingestion.count_jobs($1, $2)', values);
+    return (await readSoFar()) - before;
+  };
+  await client.query('begin');
+  await entriesRead();
+  const withFew = await entriesRead();
+  await client.query(
+    `insert into ingestion.messages (message_id, kind, source, state, attempt, died_at, group_key)
+     select gen_random_uuid(), 'mail', 'app', state, 1, case when state in ('dead', 'discarded') then now() end, 'g' || n % 2
+       from unnest($1::text[]) state, generate_series(1, 1000) n`,
+    [['stored', 'deleted', 'discarded', ...(values[1] ? [] : ['dead'])]],
+  );
+  await client.query('analyze ingestion.messages');
+  expect(withFew).toBeGreaterThan(0);
+  // The planner also looks at the ends of an index.
+  expect(await entriesRead()).toBeLessThan(withFew + 20);
 });
 
 test.each(['join', 'left join'])('a %s by ID can use the primary key', async (join) => {

@@ -1,5 +1,6 @@
 import {
   cancelIn,
+  countMessages,
   defineConfig,
   defineKind,
   findMessages,
@@ -92,6 +93,14 @@ test('on a strict host, each role can do its work with its grants, and nothing e
   onTestFinished(() => consumer.stop());
   expect(await outcome(reader, id, { wait: '1m' })).toMatchObject({ state: 'stored' });
   expect((await findMessages(reader, { group: 'a' })).messages).toHaveLength(2);
+  expect(await countMessages(reader, { group: 'a' })).toMatchObject({ waiting: 0, dead: 0 });
+  const withData = { kind: note, state: 'discarded', withData: true } as const;
+  expect((await findMessages(reader, withData)).messages).toMatchObject([{ data: {} }]);
+  await clerk.query('drop policy ingestion_reader on ingestion.message_bodies');
+  await expect(findMessages(reader, withData)).rejects.toThrow('permission to read data');
+  await clerk.query('revoke select on ingestion.message_bodies, ingestion.kept_data from reader');
+  await expect(findMessages(reader, withData)).rejects.toThrow('order-ingestion grants reader');
+  expect(await askDoctor(app)).toBe('');
   await eventually(async () => expect((await app.query('table ingestion_log.attempts')).rowCount).toBeGreaterThan(0));
   await reader.query('table ingestion.jobs');
   await scaler.query(`select ingestion.runnable_messages('primary')`);

@@ -11,10 +11,13 @@ export const CLIENTS = {
   sender: { tables: { sends: ['insert'] }, functions: ['send_in', 'cancel_in'] },
   reader: {
     tables: { jobs: ['select'] },
-    functions: ['find_jobs', 'is_uncommitted', 'phase_of', 'storable', 'stored_id', 'with_outcomes'],
+    functions: ['count_jobs', 'find_jobs', 'is_uncommitted', 'phase_of', 'storable', 'stored_id', 'with_outcomes'],
   },
   autoscaler: { tables: {}, functions: ['runnable_messages'] },
 } satisfies Record<string, Needs>;
+
+/** A reader needs these only for `withData`. They contain hidden fields, so access to the view alone must not reveal them. */
+export const DATA_READER: Needs = { tables: { message_bodies: ['select'], kept_data: ['select'] }, functions: [] };
 
 /** A sender in an attached database. */
 export const OUTBOX_SENDER: Needs = { tables: {}, functions: ['send', 'cancel', 'complete_entry'] };

@@ -1,9 +1,13 @@
 // The public functions that look up and cancel messages through an application's database client.
 import { type CancelInResult, cancelThrough } from '../../db/destination/cancel-in.ts';
 import {
+  type CountMessagesOptions,
+  countThrough,
   type FindMessagesOptions,
   findThrough,
+  type MessageCounts,
   type MessagesPage,
+  type MessagesPageWithData,
   readOutcome,
 } from '../../db/destination/outcomes/read.ts';
 import { waitForOutcome } from '../../db/destination/outcomes/wait.ts';
@@ -11,7 +15,7 @@ import type { SqlClient } from '../../db/foreign-client.ts';
 import { fieldsOf, isUuid } from '../../messages/body.ts';
 import { JOB_STATES, type MessageOutcome } from '../../messages/job-state.ts';
 import { type AnyKind, firstNameOf, KIND } from '../../messages/message-kind.ts';
-import type { ResultOfKind, MessageRef, Target } from '../../messages/outcome.ts';
+import type { DataOfKind, ResultOfKind, MessageRef, Target } from '../../messages/outcome.ts';
 import { idsOfKey } from '../../messages/outgoing.ts';
 import { textOfKey } from '../../messages/placement.ts';
 import {
@@ -43,12 +47,17 @@ const MESSAGE = rule(`${ID.expected}, { kind, key } or { kind, id }`, (value) =>
 const omissible = (expected: string, accepts: Rule['accepts']) =>
   rule(expected, (value) => value === undefined || accepts(value));
 const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: omissible('a duration such as 10s', isDuration) });
-const FIND_OPTIONS = objectWith<FindMessagesOptions>({
+const FILTERS = {
   kind: omissible(KIND.expected, KIND.accepts),
-  state: omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value)),
   group: omissible('a text of 1 to 255 bytes or an integer', (value) => textOfKey(value) !== undefined),
+};
+const COUNT_OPTIONS = objectWith<CountMessagesOptions>(FILTERS);
+const FIND_OPTIONS = objectWith<FindMessagesOptions>({
+  ...FILTERS,
+  state: omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value)),
   limit: omissible('an integer from 1 to 1000', (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= 1000),
   after: optional(STRING),
+  withData: omissible('true or false', (value) => typeof value === 'boolean'),
 });
 
 /** A misspelled option would change the answer, so it is an error instead of a warning. */
@@ -90,6 +99,16 @@ export async function outcome(client: SqlClient, message: MessageRef, options: O
   return wait > 0 ? waitForOutcome(client, target, wait) : readOutcome(client, target);
 }
 
+function requireGroups(caller: string, { kind, group }: CountMessagesOptions): void {
+  if (group !== undefined && kind && !kind.group)
+    throw new TypeError(`${caller}: kind "${kind.name}" has no groups. Omit options.group, or add group to the kind`);
+}
+
+/** Lists a page of messages with their data. A page of large messages can be shorter than `limit`. */
+export function findMessages<Of extends AnyKind>(
+  client: SqlClient,
+  options: FindMessagesOptions<Of> & { kind: Of; withData: true },
+): Promise<MessagesPageWithData<ResultOfKind<Of>, DataOfKind<Of>>>;
 /** Lists a page of messages. Unfinished states are sorted by due time, earliest first. Other lists begin with the latest. */
 export function findMessages<Of extends AnyKind = AnyKind>(
   client: SqlClient,
@@ -97,11 +116,17 @@ export function findMessages<Of extends AnyKind = AnyKind>(
 ): Promise<MessagesPage<ResultOfKind<Of>>>;
 export async function findMessages(client: SqlClient, options: FindMessagesOptions = {}) {
   checkOptions('findMessages', options, FIND_OPTIONS);
-  if (options.group !== undefined && options.kind && !options.kind.group)
-    throw new TypeError(
-      `findMessages: kind "${options.kind.name}" has no groups. Omit options.group, or add group to the kind`,
-    );
+  requireGroups('findMessages', options);
+  if (options.withData && !options.kind)
+    throw new TypeError('findMessages: options.withData needs options.kind, because its schema and its hide apply');
   return findThrough(client, options);
+}
+
+/** Counts the unfinished messages and the dead letters by state. Its cost does not grow with the number of finished messages. */
+export async function countMessages(client: SqlClient, options: CountMessagesOptions = {}): Promise<MessageCounts> {
+  checkOptions('countMessages', options, COUNT_OPTIONS);
+  requireGroups('countMessages', options);
+  return countThrough(client, options);
 }
 
 /**

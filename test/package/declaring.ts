@@ -20,7 +20,8 @@ const KINDS = `
   export const parent = api.defineKind({ name: 'parent', data, steps: {
     split: (given, { send }) => api.waitFor([send(job, given)], { timeout: '1d' }), last: (_, context) => ({ context, late: context.results.split.timedOut }) } });
   export const waits = [api.sleepFor('1h'), { ...api.sleepFor('1h') }] as const;
-  export const outcomes = [{ ...(await api.outcome(null!, { kind: steps, key: 'a' })) }, await api.findMessages(null!, { kind: row })] as const;
+  export const outcomes = [{ ...(await api.outcome(null!, { kind: steps, key: 'a' })) }, await api.findMessages(null!, { kind: row }),
+    await api.findMessages(null!, { kind: job, withData: true }), await api.countMessages(null!)] as const;
   export const hook = api.defineKind({ name: 'hook', on: { paid: (_, context) => ({ ...context }) } });
   export const parts = [{ ...job }, { ...row.http }, { ...job.read({}).data }, { ...api.createPublisher('') }] as const;
   export const wrapper = (given: Parameters<typeof api.defineKind>[0]) => [{ ...given }, api.defineKind(given)] as const;

@@ -48,3 +48,35 @@ begin
         coalesce(kinds, array(select kind from ingestion.totals union select kind from ingestion.totals_changes)), phases;
 end
 $$;
+
+-- Counts messages by the states that `find_jobs` lists, without reading those that have ended. Both arguments may be null. The totals do not
+-- know groups, so the dead letters of a group are counted in its index.
+create or replace function ingestion.count_jobs(
+  kinds text[], of_group text, out scheduled bigint, out waiting bigint, out running bigint, out retrying bigint, out dead bigint
+) language plpgsql stable security definer
+  set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+begin
+  if not has_table_privilege(coalesce(nullif(current_setting('role'), 'none')::name, session_user), 'ingestion.jobs', 'select') then
+    raise insufficient_privilege using message = 'permission denied for view jobs';
+  end if;
+  execute format($count$
+    with active as materialized (
+      select j.id from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
+       where j.state = 'running' and ($1 is null or j.kind = any ($1))
+         and ($2 is null or (select group_key from ingestion.messages where message_id = j.id) = $2)
+    ), totals as materialized (
+      select kind, state, messages from ingestion.totals union all select kind, state, messages from ingestion.totals_changes
+    )
+    select count(*) filter (where phase = 'new' and is_later), count(*) filter (where phase = 'begun' or phase = 'new' and not is_later),
+           (select count(*) from active), count(*) filter (where phase = 'retrying'), count(*) filter (where phase = 'dead') + (
+             select coalesce(sum(messages), 0) from totals where $2 is null and state = 'dead' and ($1 is null or kind = any ($1)))
+      from (select distinct unnest(coalesce($1, array(select distinct kind from totals)))) k (name), unnest($3) as p (phase), lateral (
+        select message_id, due_at > statement_timestamp() as is_later from ingestion.messages
+         where %s and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = p.phase offset 0) m
+     where message_id not in (table active)$count$,
+    case when of_group is null then 'kind collate "C" = k.name' else $c$kind = k.name and group_key = $2 and group_key <> ''$c$ end)
+  into scheduled, waiting, running, retrying, dead
+  using kinds, of_group, '{new,begun,retrying}'::text[] || case when of_group is not null then '{dead}'::text[] end;
+end
+$$;

@@ -1,12 +1,13 @@
 // Reads view `jobs` on an application's client. Each statement returns one JSON text.
-import { UUID_TEXT } from '../../../messages/body.ts';
+import { fieldsOf, parsedOfKept, UUID_TEXT } from '../../../messages/body.ts';
+import { hideInBody, maskOf } from '../../../messages/hide.ts';
 import type { JobState, MessageOutcome } from '../../../messages/job-state.ts';
 import { type AnyKind, type GroupKey, namesOf } from '../../../messages/message-kind.ts';
 import { otherKindError, type Target } from '../../../messages/outcome.ts';
 import { hideInResult } from '../../../messages/result.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { bindClient, type QueryValue, type SqlClient, textsIn, unknownClient } from '../../foreign-client.ts';
-import { CLIENTS, grantsAdvice, lacksExecute } from '../../schema/roles.ts';
+import { CLIENTS, DATA_READER, grantsAdvice, lacksExecute } from '../../schema/roles.ts';
 import { quoted } from '../send-in.ts';
 
 /** Never fails because of missing objects or permissions, which would abort the caller's transaction. */
@@ -86,7 +87,12 @@ export interface FindMessagesOptions<Of extends AnyKind = AnyKind> {
   limit?: number | undefined;
   /** The `next` of the previous page. */
   after?: string | null | undefined;
+  /** Adds `data` to each message. Requires `kind`. */
+  withData?: boolean | undefined;
 }
+
+export type CountMessagesOptions = Pick<FindMessagesOptions, 'kind' | 'group'>;
+export type MessageCounts = Record<'scheduled' | 'waiting' | 'running' | 'retrying' | 'dead', number>;
 
 export interface MessagesPage<Result = unknown> {
   messages: MessageOutcome<Result>[];
@@ -94,25 +100,82 @@ export interface MessagesPage<Result = unknown> {
   next: string | null;
 }
 
-const FIND = `
-  select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text
-    from ingestion.find_jobs(${textsIn('$1')}, nullif($2::text, ''), ingestion.storable(nullif($3::text, '')), $4::text::integer,
-                             nullif($5::text, '')::bigint, nullif($6::text, '')::uuid) with ordinality as i (id, at, n) ${JOIN_JOBS}`;
+export interface MessagesPageWithData<Result = unknown, Data = unknown> extends MessagesPage<Result> {
+  /** `data` is null if it was not kept, was erased, or does not match the kind's schema. */
+  messages: (MessageOutcome<Result> & { data: Data | null })[];
+}
+
+const GROUP = `ingestion.storable(nullif($2::text, ''))`;
+const filterOf = ({ kind, group = '' }: CountMessagesOptions) => [
+  JSON.stringify(kind ? namesOf(kind) : []),
+  quoted(String(group)) ?? '',
+];
+
+const FOUND = `
+  ingestion.find_jobs(${textsIn('$1')}, nullif($3::text, ''), ${GROUP}, $4::text::integer,
+                      nullif($5::text, '')::bigint, nullif($6::text, '')::uuid) with ordinality as i (id, at, n) ${JOIN_JOBS}`;
+const FIND = `select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text from ${FOUND}`;
+/** A page ends early once its bodies have this many bytes. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+/** The body of a message that has succeeded stays for a while even without `keep.data`. */
+const FIND_WITH_DATA = `
+  select coalesce(json_agg(json_build_array(job, place, case when fits then encode(body, 'base64') end, fits) order by n), '[]')::text from (
+    select ${JOB} as job, i.at || '_' || i.id as place, i.n, body,
+           (sum(octet_length(body)) over (order by i.n rows between unbounded preceding and 1 preceding) >= ${PAGE_BYTES}) is not true as fits
+      from ${FOUND} left join lateral (
+        select body from ingestion.message_bodies where message_id = i.id
+           and (j.state not in ('stored', 'replaced') or exists (select from ingestion.kept_data where message_id = i.id)) limit 1) b on true) f`;
+/** Without a policy, row-level security would make the data look as if it had not been kept. */
+const MAY_READ_DATA = `
+  select bool_and(has_table_privilege(t::oid, 'select') and (not row_security_active(t::oid) or exists (
+           select from pg_policy, unnest(polroles) grantee where polrelid = t and (grantee = 0 or pg_has_role(grantee, 'usage')))))::text
+    from unnest('{ingestion.${Object.keys(DATA_READER.tables).join(',ingestion.')}}'::regclass[]) t`;
 /** A cursor names its state, because the states are sorted differently. */
 const CURSOR = new RegExp(`^([a-z]*)_(\\d{1,17})_(${UUID_TEXT})$`);
 
 export async function findThrough(client: SqlClient, options: FindMessagesOptions): Promise<MessagesPage> {
-  const { kind, state = '', group = '', limit = 100, after } = options;
+  const { kind, state = '', limit = 100, after, withData } = options;
   const [, stateOfCursor, at = '', id = ''] = CURSOR.exec(after ?? '') ?? [];
   if (typeof after === 'string' && stateOfCursor !== state)
     throw new TypeError('findMessages: options.after must be the next of an earlier page with the same state');
   const query = bindClient(client, 'findMessages');
   await requireView(query, 'findMessages');
-  const filter = [JSON.stringify(kind ? namesOf(kind) : []), state, quoted(String(group)) ?? ''];
-  const rows = await readJson<[JobRow, string][]>(query, FIND, [...filter, String(limit + 1), at, id]);
-  const last = rows.length > limit && rows[limit - 1];
+  if (withData && (await query(MAY_READ_DATA, [])) !== 'true')
+    throw new ConfigurationError(`findMessages lacks the permission to read data. ${grantsAdvice('reader')}`);
+  const values = [...filterOf(options), state, String(limit + 1), at, id];
+  type Found = [job: JobRow, place: string, body?: string | null, fits?: boolean];
+  const rows = await readJson<Found[]>(query, withData ? FIND_WITH_DATA : FIND, values);
+  const page = rows.slice(0, limit).filter(([, , , fits]) => fits !== false);
+  const last = rows.length > page.length && page.at(-1);
   return {
-    messages: rows.slice(0, limit).map(([row]) => outcomeOf(row, kind)),
+    messages: page.map(([row, , body]) => ({
+      ...outcomeOf(row, kind),
+      ...(withData && kind && { data: body ? dataOf(kind, row.id, Buffer.from(body, 'base64')) : null }),
+    })),
     next: last ? `${state}_${last[1]}` : null,
   };
+}
+
+/** Returns the data as the handler gets it, without the hidden values, or null if it is invalid. */
+function dataOf(kind: AnyKind, id: string, body: Buffer): unknown {
+  const parsed = parsedOfKept(id, body);
+  let message: Record<string, unknown>;
+  try {
+    message = fieldsOf(kind.read(parsed));
+  } catch {
+    return null;
+  }
+  const data = 'data' in message ? message.data : message;
+  if (!kind.hide) return data;
+  // The schema or `upgrade` may have moved a hidden value to another field.
+  const shown = fieldsOf(hideInBody(kind.hide, { ...fieldsOf(parsed), data })).data;
+  return hideInResult(kind.hide, shown, maskOf(kind.hide, parsed));
+}
+
+export async function countThrough(client: SqlClient, options: CountMessagesOptions): Promise<MessageCounts> {
+  const query = bindClient(client, 'countMessages');
+  if ((await requireView(query, 'countMessages')) !== STORED_ID)
+    throw new ConfigurationError(`countMessages ${ADVICE.unprepared ?? ''}`);
+  const text = `select to_json(c)::text from ingestion.count_jobs(${textsIn('$1')}, ${GROUP}) c`;
+  return readJson(query, text, filterOf(options));
 }
