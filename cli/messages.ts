@@ -1,7 +1,15 @@
 import { Command } from 'commander';
 import { JOB_STATES } from '../messages/job-state.ts';
 import type { FindOptions } from './desk/messages.ts';
-import { EXIT_CODES, inTerminal, refusingMistakes, subcommand, type WebOptions, withLimit } from './web-command.ts';
+import {
+  EXIT_CODES,
+  inTerminal,
+  readCount,
+  refusingMistakes,
+  subcommand,
+  type WebOptions,
+  withLimit,
+} from './web-command.ts';
 
 const load = () => import('./desk/messages.ts');
 
@@ -55,6 +63,13 @@ subcommand(messages, 'run <id>', 'makes a waiting message due now, or ends the w
   .option('--step <name>', 'only if it waits in this step')
   .action((id: string, options: WebOptions & { step?: string }) =>
     inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, 'run', id, options.step)),
+  );
+
+subcommand(messages, 'retry', 'makes all retrying messages of a kind due, for example after an outage')
+  .requiredOption('--kind <name>', 'the kind of message')
+  .option('--rate <count>', 'the largest number of messages per second', readCount)
+  .action((options: WebOptions & { kind: string; rate?: number }) =>
+    inTerminal(options, async (terminal) => (await load()).retryNow(terminal, options.kind, options.rate)),
   );
 
 export const schedules = refusingMistakes(

@@ -19,7 +19,7 @@ export const digest = (cron: string | undefined, more: object = {}): AnyKind =>
   });
 
 /** Creates a virtual host and a destination for one test. */
-export async function createStage() {
+export async function createStage({ broker }: { broker?: false } = {}) {
   const logger = pino({}, createServiceLog('schedules'));
   const [vhost, destination] = await Promise.all([createVhost(installedBroker()), createDestination()]);
   const pool = createPool(destination.url, { name: 'test', logger });
@@ -34,20 +34,24 @@ export async function createStage() {
     ...{ RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl, RETRY_TRANSPORT: 'ttl', HANDLER_TIMEOUT: '10m' },
     ...{ HTTP_HOST: '127.0.0.1', HTTP_PORT: '0', WEB_HTTP_PORT: '0', CONSUMER_HTTP_PORT: '0', ...deskSettings() },
   };
+  const configOf = (kinds: AnyKind[]) => defineConfig({ kinds, ...(broker === false && { broker }) });
   function track<Service extends (typeof running)[number]>(service: Service) {
     running.push(service);
     return service;
   }
   const column = async <T>(text: string) => (await rowsOf<[T]>(pool, { text, rowMode: 'array' })).map(([one]) => one);
   return {
+    publisherUrl: vhost.url,
     pool,
+    env,
+    configOf,
     destinationUrl: destination.url,
     logger,
     column,
     runs: () => column<Date>('select at from runs order by at'),
     consumer: (kinds: AnyKind[], more = {}) =>
-      startConsumer(defineConfig({ kinds }), { env: { ...env, ...more }, logger }).then(track),
-    web: (kinds: AnyKind[]) => startWeb(defineConfig({ kinds }), { env, logger }).then(track),
+      startConsumer(configOf(kinds), { env: { ...env, ...more }, logger }).then(track),
+    web: (kinds: AnyKind[]) => startWeb(configOf(kinds), { env, logger }).then(track),
     /** Pretends that no consumer has run since 2001. */
     age: () =>
       pool.query(`update ingestion.kinds set served_at = '2001-01-01Z';

@@ -7,7 +7,7 @@ import type { JobContent } from '../../apis/web/messages/job.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
 import type { OpenWait } from '../../apis/web/messages/wait.ts';
-import type { RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
+import type { RetriedNow, RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { QueuePosition } from '../../apis/web/scheduler/queue-position.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
@@ -125,6 +125,17 @@ export async function changeMessage(
   const query = step === undefined ? '' : `?step=${encodeURIComponent(step)}`;
   const answer = await web.post<Static<typeof WaitingChange>>(`/v0/messages/${readId(id)}/${change}${query}`);
   print(answer, () => [`Message ${answer.message_id} is ${answer.result} now.`]);
+  return EXIT.ok;
+}
+
+export async function retryNow({ web, print }: Terminal, kind: string, rate?: number): Promise<number> {
+  const answer = await web.post<Static<typeof RetriedNow>>('/v0/messages/retry', { kind, rate });
+  const when = rate === undefined ? 'now' : `by ${moment(answer.due_by)}`;
+  print(answer, () => [
+    answer.total === 0
+      ? `No message of kind ${kind} is waiting for a later retry.`
+      : `${counted(answer.total, 'retry is', 'retries are')} due ${when}.`,
+  ]);
   return EXIT.ok;
 }
 

@@ -53,7 +53,7 @@ const ROUTES = {
     ...['redrive', 'discard', 'restore', 'rebuild', ':message_id/edit'].map((act) => `POST /v0/dead-letters/${act}`),
     ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/:id/${change}`),
     ...['POST /v0/lanes/:name/pause', 'POST /v0/lanes/:name/resume', 'POST /v0/held-groups/:message_id/release'],
-    ...['POST /v0/erasures', 'GET /v0/erasures/:id'],
+    ...['POST /v0/erasures', 'GET /v0/erasures/:id', 'POST /v0/messages/retry'],
     ...['POST /v0/messages/:message_id/cancel', 'POST /v0/messages/:message_id/run', 'POST /v0/schedules/:kind/run'],
   ],
 };

@@ -1,6 +1,7 @@
 import Type from 'typebox';
 import { readRunningJobs } from '../../../db/destination/scheduler/jobs.ts';
 import { cancelOrAbort, runMessageNow } from '../../../db/destination/scheduler/later.ts';
+import { retryNow } from '../../../db/destination/scheduler/retries.ts';
 import { readScheduled } from '../../../db/destination/scheduler/scheduled.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
@@ -93,12 +94,34 @@ const runSchema = {
   }),
 };
 
+export const RetriedNow = named('RetriedNow', {
+  total: Type.Integer({ description: 'The number of retries that were not due yet.' }),
+  due_by: Time('When the last of them is due'),
+});
+const retrySchema = {
+  tags,
+  summary: 'Make all retrying messages of a kind due',
+  description:
+    'They keep their order and the number of their attempts, and none is postponed. The limits of their lane still apply. Held groups are probed at once.',
+  body: strict('RetryNow', {
+    kind: Type.String({ minLength: 1, maxLength: 255, description: 'The name of the kind.' }),
+    rate: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 100_000,
+        description: 'How many become due per second. By default, all at once.',
+      }),
+    ),
+  }),
+  response: { 200: RetriedNow, ...errorAnswers({ 404: 'There is no such kind.' }) },
+};
+
 type ScheduledServices = Pick<
   Services,
   'pool' | 'kinds' | 'lanes' | 'guard' | 'readSchedulerCounts' | 'record' | 'maxAttempts'
 >;
 
-/** `GET /v0/scheduled-messages` and `running-jobs`; `POST /v0/messages/{message_id}/cancel` and `run`. */
+/** `GET /v0/scheduled-messages` and `running-jobs`; `POST /v0/messages/retry`, `/v0/messages/{message_id}/cancel` and `run`. */
 export function registerScheduled(app: HttpServer, services: ScheduledServices): void {
   const { pool, kinds, lanes, guard, readSchedulerCounts, record, maxAttempts } = services;
 
@@ -154,6 +177,15 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
       runMessageNow(id, guard.actorOf(request).name, context, undefined, request.query.step),
     ),
   );
+  app.post('/v0/messages/retry', { onRequest, schema: retrySchema }, async (request) => {
+    const { kind: name, rate } = request.body;
+    const kind = kinds.get(name);
+    if (!kind)
+      throw new ApiError(404, 'KIND_UNKNOWN', `There is no kind ${name}. "order-ingestion status" lists the kinds.`);
+    const actor = guard.actorOf(request).name;
+    const { total, dueBy } = await onDestination(() => retryNow(kind, { actor, rate }, context));
+    return { total, due_by: dueBy.toISOString() };
+  });
 
   type Result = Awaited<ReturnType<typeof cancelOrAbort | typeof runMessageNow>>;
   async function answer(params: { message_id: string }, change: (id: string) => Promise<Result>) {

@@ -133,3 +133,28 @@ begin
   return (select outcome from ingestion.commands where message_id = id and action = of_action and issued = of_issued);
 end
 $$;
+
+-- Brings retries forward, so that the first is due at `first_at`, and the others follow at intervals of `spacing`. None is postponed. The caller
+-- has recorded the attempts at the given positions. The rules for tickets, locks and held groups are those of `run_message_now`.
+create or replace function ingestion.hasten_retries(ids uuid[], cycles integer[], attempts integer[], own_lane text, first_at timestamptz, spacing interval)
+returns void language plpgsql set enable_seqscan = off set jit = off as $$
+declare
+  moved uuid[];
+begin
+  perform from ingestion.messages where message_id = any (ids) order by message_id for update;
+  perform ingestion.lock_any_lane(name) from (
+    select distinct coalesce(lane, own_lane) as name from ingestion.messages where message_id = any (ids) order by 1) l;
+  with changed as (
+    update ingestion.messages m set due_at = i.at, lane = coalesce(lane, own_lane), group_key = coalesce(group_key, '')
+      from (select *, first_at + (nth - 1) * spacing as at from unnest(ids, cycles, attempts) with ordinality as u (id, cycle, attempt, nth)) i
+     where m.message_id = i.id and (m.cycle, m.attempt) = (i.cycle, i.attempt) and m.error_kind is not null
+       and coalesce(m.due_at, '-infinity') > greatest(i.at, clock_timestamp() + case when m.lane is null then interval '5 s' else '0' end)
+    returning i.id, i.nth
+  )
+  select array_agg(id order by nth) into moved from changed;
+  perform ingestion.look_again(moved);
+  perform ingestion.wake_group(ingestion.lock_any_lane(lane collate "default"), key collate "default") from (
+    select distinct g.lane, g.key from ingestion.messages m join ingestion.groups g on g.lane = m.lane and g.key = m.group_key
+     where m.message_id = any (moved) and g.held_since is not null) held;
+end
+$$;

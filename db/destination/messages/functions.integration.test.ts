@@ -87,6 +87,12 @@ const CASES: Record<string, Case> = {
     changes: { waiting: { ...NOTIFIED, debounce: { key: OLD, wait: 0 } } },
   },
   'run_message_now 2': { run: RUN_NOW, setUp: IN_FUTURE, changes: { waiting: { ...NOTIFIED, due_at: 'now' } } },
+  'hasten_retries 1': {
+    run: sql(`select hasten_retries(array[$1::uuid], '{2}', '{3}', 'new', now(), '1 s')`),
+    setUp: IN_FUTURE,
+    changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
+    unless: [...MOVED, 'error_kind = null'],
+  },
   'reuse_id 1, for a publisher': { ...REUSE, run: replaceAt(6) },
   'reuse_id 1, for a message from before the cancel': { ...REUSE, run: replaceAt(4), changes: {} },
   'reuse_id 1, for sendIn': { ...REUSE, run: sql(SEND) },

@@ -24,6 +24,7 @@ export const auditTexts = {
   'audit.action.cancel_message': ['Message canceled', 'Mensagem cancelada'],
   'audit.action.erase': ['Erasure', 'Apagamento'],
   'audit.action.run_now': ['Run now', 'Execução imediata'],
+  'audit.action.retry_now': ['Retry now', 'Nova tentativa imediata'],
   'audit.action.run_schedule': ['Additional run', 'Execução adicional'],
   'audit.action.release_group': ['Group released', 'Grupo liberado'],
   'audit.action.rebuild': ['Rebuild', 'Reconstrução'],
