@@ -5,20 +5,23 @@ export interface Rule {
   /** Completes the sentence "... must be". */
   expected: string;
   accepts: (value: unknown) => boolean;
+  /** Says what is wrong with a value if its type would not. Returns undefined otherwise. */
+  mistakeOf?: (value: unknown) => string | undefined;
   /** The rules for the properties of an object. Any other property causes a warning. */
   options?: Readonly<Record<string, Rule>>;
   /** Warns instead of throwing, because earlier releases worked with such values. */
   isLenient?: true;
 }
 
-/** Throws a `TypeError` that names the first invalid argument. It shows only the type of the value, which may be a secret. */
+/** Throws a `TypeError` that names the first invalid argument. Unless its rule says more, it shows only the type of the value, which may be a secret. */
 export function checkArguments(caller: string, all: Readonly<Record<string, readonly [unknown, Rule]>>): void {
   for (const [name, [value, rule]] of Object.entries(all)) check(caller, name, value, rule);
 }
 
-function check(caller: string, name: string, value: unknown, { expected, accepts, options, isLenient }: Rule): void {
+function check(caller: string, name: string, value: unknown, given: Rule): void {
+  const { expected, accepts, mistakeOf, options, isLenient } = given;
   if (!accepts(value)) {
-    const fault = `${caller}: ${name} must be ${expected}, but it is ${describe(value)}`;
+    const fault = `${caller}: ${name} must be ${expected}, but it is ${mistakeOf?.(value) ?? describe(value)}`;
     if (!isLenient) throw new TypeError(fault);
     warnOnce(fault);
   } else if (options && isObject(value)) {
@@ -37,7 +40,7 @@ function describe(value: unknown): string {
 
 const warned = new Set<string>();
 
-function warnOnce(warning: string): void {
+export function warnOnce(warning: string): void {
   if (warned.has(warning) || warned.size >= MAX_WARNINGS) return;
   warned.add(warning);
   process.emitWarning(warning);
@@ -54,6 +57,13 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
   !('then' in value && hasMethods(value, 'then'));
 
 export const rule = (expected: string, accepts: Rule['accepts']): Rule => ({ expected, accepts });
+/** For a string of a certain form. `mistake` describes a string that lacks the form. */
+export const ofString = (given: Rule, mistake: (text: string) => string): Rule => ({
+  ...given,
+  mistakeOf: (value) => (typeof value === 'string' && value !== '' ? mistake(value) : undefined),
+});
+/** Only for values that are never secret, such as states and durations. */
+export const quoting = (given: Rule): Rule => ofString(given, (text) => JSON.stringify(text.slice(0, 50)));
 export const lenient = (given: Rule): Rule => ({ ...given, isLenient: true });
 export const optional = (given: Rule): Rule => ({
   ...given,

@@ -123,6 +123,20 @@ test('an error shows the type of a value, but not a secret', async () => {
 });
 
 test.each([
+  ['findMessages', [database, { state: 'failed' }], '"failed"'],
+  ['findMessages', [database, { state: ['dead'] }], 'an array'],
+  ['outcome', [database, crypto.randomUUID(), { wait: '10' }], '"10"'],
+  ['outcome', [database, 'ana@example.com'], 'not a UUID. For a key, pass { kind, key }'],
+  ['cancelIn', [database, { kind: note, id: 'a' }], 'not a UUID'],
+  ['cancelIn', [database, { kind: note }], 'an object with neither key nor id'],
+  ['cancelIn', [database, { kind: note, id: 'a', key: 'a' }], 'an object with both key and id'],
+  ['untilWaiting', [database, 'a'], 'not a UUID'],
+  ['previewImport', [env, config, { queue: 'a', kind: 'a', as: 'died' }], '"died"'],
+])('%s names the mistake in a value of the right type (%#)', async (name, given, mistake) => {
+  await expect(call(name, ...given)).rejects.toThrow(`, but it is ${mistake}`);
+});
+
+test.each([
   [[undefined, {}], 'kind must be a kind or its name'],
   [[note, {}, 'key'], 'options must be an object'],
   [[note, {}, { jobId: 'a' }], 'jobId is not an option. Use key'],

@@ -37,6 +37,7 @@ import {
   MILLISECONDS,
   OBJECT,
   objectWith,
+  ofString,
   optional,
   rule,
   STRING,
@@ -112,9 +113,9 @@ const OPTIONS = objectWith<TestOptions>({
 });
 const WAITING = objectWith({ timeout: optional(MILLISECONDS) });
 const RUN = objectWith({ scheduledAt: optional(DATE) });
-const MESSAGE_ID = rule(
-  'the ID that send resolves with',
-  (value) => typeof value === 'string' && /^[\da-f-]{32,36}$/i.test(value),
+const MESSAGE_ID = ofString(
+  rule('the ID that send resolves with', (value) => typeof value === 'string' && /^[\da-f-]{32,36}$/i.test(value)),
+  () => 'not a UUID',
 );
 const SYSTEM = rule('the result of startForTest', (value) => hasMethods(value, 'query'));
 const VALUES = optional(rule('an array', Array.isArray));

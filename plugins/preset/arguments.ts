@@ -14,6 +14,7 @@ import {
   OBJECT,
   objectWith,
   optional,
+  quoting,
   rule,
   SIGNAL,
   STRING,
@@ -71,7 +72,7 @@ export const REPUBLISH_OPTIONS = objectWith<RepublishOptions>({
   onProgress: optional(FUNCTION),
 });
 
-const AS = rule("'dead' or 'waiting'", (value) => value === 'dead' || value === 'waiting');
+const AS = quoting(rule("'dead' or 'waiting'", (value) => value === 'dead' || value === 'waiting'));
 export const IMPORT_OPTIONS = objectWith<ImportOptions>({
   queue: NAME,
   kind: NAME,

@@ -23,7 +23,9 @@ import {
   NAME,
   OBJECT,
   objectWith,
+  ofString,
   optional,
+  quoting,
   type Rule,
   rule,
   STRING,
@@ -36,17 +38,23 @@ export interface OutcomeOptions {
   wait?: string | undefined;
 }
 
-const ID = rule('the UUID of a message', isUuid);
-const MESSAGE = rule(`${ID.expected}, { kind, key } or { kind, id }`, (value) =>
-  OBJECT.accepts(value)
-    ? (fieldsOf(value).id === undefined) !== (fieldsOf(value).key === undefined)
-    : ID.accepts(value),
-);
+const ID = ofString(rule('the UUID of a message', isUuid), () => 'not a UUID. For a key, pass { kind, key }');
+const MESSAGE: Rule = {
+  expected: `${ID.expected}, { kind, key } or { kind, id }`,
+  accepts: (value) =>
+    OBJECT.accepts(value)
+      ? (fieldsOf(value).id === undefined) !== (fieldsOf(value).key === undefined)
+      : ID.accepts(value),
+  mistakeOf: (value) =>
+    OBJECT.accepts(value)
+      ? `an object with ${fieldsOf(value).id === undefined ? 'neither key nor id' : 'both key and id'}`
+      : ID.mistakeOf?.(value),
+};
 
 /** Unlike `optional`, this refuses null, because a filter that is null by mistake would match everything. */
 const omissible = (expected: string, accepts: Rule['accepts']) =>
   rule(expected, (value) => value === undefined || accepts(value));
-const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: omissible('a duration such as 10s', isDuration) });
+const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: quoting(omissible('a duration such as 10s', isDuration)) });
 const FILTERS = {
   kind: omissible(KIND.expected, KIND.accepts),
   group: omissible('a text of 1 to 255 bytes or an integer', (value) => textOfKey(value) !== undefined),
@@ -54,7 +62,7 @@ const FILTERS = {
 const COUNT_OPTIONS = objectWith<CountMessagesOptions>(FILTERS);
 const FIND_OPTIONS = objectWith<FindMessagesOptions>({
   ...FILTERS,
-  state: omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value)),
+  state: quoting(omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value))),
   limit: omissible('an integer from 1 to 1000', (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= 1000),
   after: optional(STRING),
   withData: omissible('true or false', (value) => typeof value === 'boolean'),
