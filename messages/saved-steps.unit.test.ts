@@ -1,5 +1,5 @@
 import Type from 'typebox';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { tryKind } from '../testing/index.ts';
 import { defineKind } from './define-kind.ts';
 import { unknownSteps } from './saved-steps.ts';
@@ -67,12 +67,20 @@ test('a result that JSON would change fails with the name of its step', () => {
 });
 
 test('dates, simple instances and missing values are saved as JSON writes them', () => {
-  const result = { at: new Date(0), one: new Entity(), none: undefined, list: [undefined, {}, Object.create(null)] };
+  const result = { at: new Date(0), one: new Entity(), none: undefined, list: [null, {}, Object.create(null)] };
   expect(savedResultOf('a', result)).toStrictEqual({
     at: '1970-01-01T00:00:00.000Z',
     one: { id: 1 },
     list: [null, {}, {}],
   });
+});
+
+test('undefined in an array becomes null, with one warning for its step', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  for (const result of [undefined, { none: undefined }, [null]]) savedResultOf('quiet', result);
+  expect(savedResultOf('find', { ids: [1, undefined, undefined] })).toEqual({ ids: [1, null, null] });
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('step find returned an array with undefined')]]);
 });
 
 test('the hidden values in the results of steps and awaited messages are masked in errors and logs', async () => {

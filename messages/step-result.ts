@@ -1,10 +1,19 @@
 // The result of a step reaches later steps through JSON, which must not change it silently.
 import { InvalidResultError, isPlain, textOf } from './failure.ts';
+import { warnOnce } from '../runtime/arguments.ts';
 
 /** Returns the result as later steps will get it. A value with `toJSON`, such as a `Date`, chooses its own form. */
 export function savedResultOf(step: string, result: unknown): unknown {
+  function check(this: Record<string, unknown>, name: string, value: unknown): unknown {
+    // This is only a warning, because `Promise.all` of functions without a result is a common way to end a step.
+    if (value === undefined && Array.isArray(this))
+      warnOnce(
+        `step ${step} returned an array with undefined, which later steps get as null. Use null for such entries, or do not return the array`,
+      );
+    return refuseLoss.call(this, name, value);
+  }
   try {
-    return JSON.parse(JSON.stringify(result ?? null, refuseLoss));
+    return JSON.parse(JSON.stringify(result ?? null, check));
   } catch (error) {
     throw new InvalidResultError(
       `step ${step} returned a result that JSON cannot represent: ${textOf(error)}. Return plain objects, arrays, strings and numbers`,
