@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { warnOnce } from '../runtime/arguments.ts';
 import {
   BodyError,
   claimedMessageId,
@@ -16,7 +17,7 @@ import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
-import { groupOf, groupOfRuns, timingOf } from './placement.ts';
+import { groupOf, groupOfRuns, textOfKey, timingOf } from './placement.ts';
 import type { Content, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
@@ -196,8 +197,8 @@ export function titleOf(kind: string, body: unknown, kinds: Kinds): string | und
   }
 }
 
-/** Serializes a message. Throws a `BodyError` if a consumer would reject the message. */
-export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given: object): Buffer {
+/** Serializes a message. Throws a `BodyError` if a consumer would reject the message. `key` is the sender's. */
+export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given: object, key?: unknown): Buffer {
   try {
     const text = writeJson(given, (name, value) => {
       if (isPlain(name) && (typeof value !== 'string' || isPlain(value))) return exactNumber(name, value);
@@ -208,6 +209,10 @@ export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given:
     kind.check?.(message);
     groupOf(kind, message);
     timingOf(kind, message);
+    if (key !== undefined && kind.debounce && textOfKey(kind.debounce.key(message)) === key)
+      warnOnce(
+        `a message of kind "${kind.name}" has its debounce key as its key, so all later ones are dropped as duplicates, even after it has run. Send it without key`,
+      );
     return body;
   } catch (error) {
     if (error instanceof BodyError) throw error;

@@ -62,7 +62,7 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
     const at = timeOf(options);
     const keyed = options.key === undefined ? undefined : idsOfKey(firstNameOf(kind), options.key);
     const messageId = keyed?.id ?? idOf(parent, followUps.length);
-    const body = writeBody(kind, envelopeOf({ id: messageId, source: FOLLOW_UP_SOURCE, data }));
+    const body = writeBody(kind, envelopeOf({ id: messageId, source: FOLLOW_UP_SOURCE, data }), options.key);
     if (followUps.length >= MAX_FOLLOW_UPS || bytes + body.length > MAX_MEBIBYTES * 1024 * 1024)
       throw new BodyError(
         `an attempt can send at most ${MAX_FOLLOW_UPS} messages, with ${MAX_MEBIBYTES} MiB in total. Send a few messages that each send a part`,

@@ -220,7 +220,7 @@ export function createPublisher(
     if (system === FOLLOW_UP_SOURCE && !hasSent) process.emitWarning(SHARED_WITH_FOLLOW_UPS);
     hasSent = true;
     const sendAt = sendAtOf(options);
-    const body = bodyOf(kind, envelopeOf({ id: messageId, source: system, data, sendAt }));
+    const body = bodyOf(kind, envelopeOf({ id: messageId, source: system, data, sendAt }), options.key);
     const headers = issue();
     if (alias !== undefined) headers[HEADERS.alias] = alias;
     // Consumers would ignore a malformed value. Publishing it could fail, and the rest of the batch with it.
@@ -341,10 +341,10 @@ function sendAtOf(when: When): Date | undefined {
   }
 }
 
-function bodyOf(kind: AnyKind | string, message: object): Buffer {
+function bodyOf(kind: AnyKind | string, message: object, key: string | undefined): Buffer {
   const name = typeof kind === 'string' ? kind : kind.name;
   try {
-    return writeBody(typeof kind === 'string' ? { read: (body) => body } : kind, message);
+    return writeBody(typeof kind === 'string' ? { read: (body) => body } : kind, message, key);
   } catch (error) {
     if (error instanceof BodyError)
       throw new InvalidMessageError(`this is not a message of kind "${name}": ${error.message}`);

@@ -83,11 +83,21 @@ function prepareAll(kind: AnyKind, data: unknown, options: AnySendInOptions): Pr
       throw new BodyError(TOO_LARGE);
     } catch (error) {
       if (!(error instanceof BodyError)) throw error;
+      if (index === 0 && !fitsSchema(kind, entry) && fitsSchema(kind, data))
+        throw new BodyError('each entry of an array is a message. To send this array as one, wrap it: [data]');
       throw new BodyError(
         `each entry of the array is a message, and none was sent because of entry ${index}: ${error.message}`,
       );
     }
   });
+}
+
+function fitsSchema(kind: AnyKind, data: unknown): boolean {
+  try {
+    return kind.read(envelopeOf({ id: randomUUID(), source: SEND_IN_SOURCE, data })) !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 const valueFor = (data: unknown, option: unknown): unknown =>
@@ -113,9 +123,10 @@ function isTooLarge(entries: readonly unknown[]): boolean {
   }
 }
 
-function prepare(kind: AnyKind, data: unknown, key: unknown, at: string | undefined) {
-  const { id, alias } = key === undefined ? { id: randomUUID() } : idsOfSent(kind, valueFor(data, key));
-  return { id, alias, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data })) };
+function prepare(kind: AnyKind, data: unknown, option: unknown, at: string | undefined) {
+  const key = valueFor(data, option);
+  const { id, alias } = option === undefined ? { id: randomUUID() } : idsOfSent(kind, key);
+  return { id, alias, at, body: writeBody(kind, envelopeOf({ id, source: SEND_IN_SOURCE, data }), key) };
 }
 type Prepared = ReturnType<typeof prepare>;
 

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineKind, InvalidMessageError, sendIn, Type } from '../../client.ts';
+import { tryKind } from '../../testing/index.ts';
 
 const reminder = defineKind({
   name: 'reminder',
@@ -44,4 +45,35 @@ test.each([
   await expect(sending).rejects.toThrow(InvalidMessageError);
   await expect(sending).rejects.toThrow(`none was sent because of entry 1: ${fault}`);
   expect(database.times).toEqual([]);
+});
+
+test('an array that is the data of one message has to be wrapped', async () => {
+  const data = Type.Unsafe<number[]>(Type.Array(Type.Number()));
+  const sum = defineKind({ name: 'sum', data, handle: () => undefined });
+  const database = databaseOf('destination');
+  await expect(sendIn(database, sum, [1, 2] as never[])).rejects.toThrow('wrap it: [data]');
+  await expect(sendIn(database, sum, [['a']] as never[])).rejects.toThrow('because of entry 0');
+  expect(await sendIn(database, sum, [[1, 2]])).toHaveLength(1);
+});
+
+test('a key that equals the debounce key causes one warning for its kind', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const data = Type.Object({ id: Type.Integer() });
+  const kindOf = (name: string) =>
+    defineKind({ name, data, debounce: { key: ({ id }) => id, wait: '5s' }, handle: () => undefined });
+  const database = databaseOf('destination');
+  await sendIn(database, kindOf('quiet'), { id: 1 });
+  await sendIn(database, kindOf('quiet'), { id: 1 }, { key: '1:v2' });
+  await sendIn(database, kindOf('index'), [{ id: 1 }, { id: 2 }], { key: ({ id }) => String(id) });
+  const parent = defineKind({
+    name: 'edit',
+    data,
+    handle: (page, { send }) => send(kindOf('child'), page, { key: '1' }),
+  });
+  await tryKind(parent, { id: 1 });
+  expect(warn.mock.calls.flat()).toEqual([
+    expect.stringContaining('kind "index" has its debounce key as its key'),
+    expect.stringContaining('kind "child" has its debounce key as its key'),
+  ]);
 });
