@@ -20,7 +20,7 @@ import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChanne
 import { faultsOfBroker } from './broker.ts';
 import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
-import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
+import { warningsOfDeletions, warningsOfKind, warningsOfMigrations } from './warnings.ts';
 import {
   bindPassword,
   type DatabaseOptions,
@@ -145,6 +145,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const warnings = [
     ...kinds.flatMap(warningsOfKind),
     ...warningsOfDeletions(kinds, withKindsOfTables([], sources)),
+    ...warningsOfMigrations(kinds),
     ...warningsOfOptions(definition),
     ...warningsOfTables(given),
   ];

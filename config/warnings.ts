@@ -1,3 +1,6 @@
+import { readdirSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { closestMatch } from 'leven';
 import { fieldsOf } from '../messages/body.ts';
 import type { AnyKind, HttpRoute } from '../messages/message-kind.ts';
@@ -34,5 +37,25 @@ export function warningsOfDeletions(kinds: readonly AnyKind[], ofTables: readonl
     const option = (['onDelete', 'storeDeletion'] as const).find((name) => name in kind);
     if (!option || ofTables.includes(kind) || kind.plugins?.some(({ source }) => source)) return [];
     return `kind "${kind.name}": ${option} is never called, because no table has this kind. Name it in the tables of a source, or remove ${option}`;
+  });
+}
+
+/** Warns about files of the same name in several folders of migrations. */
+export function warningsOfMigrations(kinds: readonly AnyKind[]): string[] {
+  const owners = new Map<string, { folder: string; name: string }>();
+  return kinds.flatMap(({ name, migrations }) => {
+    try {
+      if (!migrations) return [];
+      const folder = resolve(fileURLToPath(migrations));
+      return readdirSync(folder).flatMap((file) => {
+        const owner = owners.get(file) ?? { folder, name };
+        owners.set(file, owner);
+        if (owner.folder === folder || !/^[^.].*\.sql$/.test(file)) return [];
+        return `kinds "${owner.name}" and "${name}" both have a migration ${file}, but a file is skipped once another of its name has run. Rename the one that has not run, or merge them if both have`;
+      });
+    } catch {
+      // Senders may lack the folder. The processes that need it report the error.
+      return [];
+    }
   });
 }

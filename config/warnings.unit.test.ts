@@ -1,5 +1,9 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import Type from 'typebox';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import demonstration from '../ingestion.config.ts';
 import { defineKind } from '../messages/define-kind.ts';
@@ -70,4 +74,20 @@ test('a plain JSON schema validates, so it is accepted', () => {
   });
   expect(warningsOf({ kinds: [kind] })).toEqual([]);
   expect(() => kind.read({ message_id: crypto.randomUUID(), data: { text: 1 } })).toThrow('data.text');
+});
+
+test('migrations of the same name are reported, unless their kinds share the folder', () => {
+  const root = mkdtempSync(join(tmpdir(), 'migrations-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const folder of ['a', 'b']) {
+    mkdirSync(join(root, folder));
+    for (const file of ['0001_init.sql', `0002_${folder}.sql`, 'README.md'])
+      writeFileSync(join(root, folder, file), '');
+  }
+  const kinds = ['a', 'a/', 'b', 'missing'].map((folder, n) =>
+    note({ name: `kind${n}`, table: `notes${n}`, migrations: pathToFileURL(join(root, folder)) }),
+  );
+  expect(warningsOf({ kinds })).toEqual([
+    expect.stringContaining('kinds "kind0" and "kind2" both have a migration 0001_init.sql'),
+  ]);
 });
