@@ -15,7 +15,7 @@ export type TestQuery = <Row extends object = Record<string, unknown>>(
 
 /** A message's final outcome. The attempt count includes the final attempt. */
 export type TestOutcome =
-  | { state: 'stored' | 'deleted'; attempts: number; reason?: undefined; error?: undefined }
+  | { state: 'stored' | 'deleted' | 'replaced'; attempts: number; reason?: undefined; error?: undefined }
   | {
       state: 'dead' | 'discarded';
       attempts: number;
@@ -41,7 +41,8 @@ interface MessageRow {
 }
 
 const MESSAGE = `
-  select m.state, m.attempt as attempts, m.reason, m.error_kind as kind, m.error_message as message, m.due_at as due, g.held_for as service,
+  select case when m.state = 'deleted' and m.reason = 'replaced' then 'replaced' else m.state end as state,
+         m.attempt as attempts, m.reason, m.error_kind as kind, m.error_message as message, m.due_at as due, g.held_for as service,
          (select e.message_id from ingestion.line e join ingestion.messages d using (message_id)
            where e.lane = m.lane and e.group_key = m.group_key and e.until = 'infinity' and d.state = 'dead' limit 1) as blocker
     from ingestion.messages m left join ingestion.groups g on g.lane = m.lane and g.key = m.group_key
@@ -59,7 +60,7 @@ export async function waitForOutcome(
     const [row] = await query<MessageRow>(MESSAGE, [messageId]);
     if (row && row.state !== 'waiting') {
       const { state, attempts, reason, kind, message } = row;
-      if (state === 'stored' || state === 'deleted') return { state, attempts };
+      if (state === 'stored' || state === 'deleted' || state === 'replaced') return { state, attempts };
       return { state, attempts, reason, error: { kind, message: message ?? '' } };
     }
     const left = timeLeft();

@@ -61,7 +61,7 @@ test.each([true, false])(
     const deposit = defineKind({
       name: 'deposit',
       data: Type.Object({ amount: Type.Integer() }),
-      retries: { delays: ['1h'] },
+      retries: broker ? { delays: ['1h'] } : { backoff: { first: '1h', max: '1d' } },
       http: { path: '/deposits', answer: 'Thank you' },
       handle: ({ amount }, { services }) => {
         if (amount < 0) throw new InvalidMessageError('the amount is negative');
@@ -178,6 +178,18 @@ test.each([true, false])(
       await expect(connects(Number(new URL(url).port))).rejects.toThrow('ECONNREFUSED');
   },
 );
+
+test('a message that debouncing has dropped is replaced', async () => {
+  const debounce = { key: () => 'page', wait: '1s' };
+  const index = defineKind({ name: 'index', data: Type.Object({}), debounce, handle: () => undefined });
+  const system = await startForTest(defineConfig({ broker: false, kinds: [index] }));
+  onTestFinished(() => system.stop());
+  const ids = await system.transaction((client) => sendIn(client, index, [{}, {}]));
+  expect(await Promise.all(ids.map((id) => system.outcome(id, { timeout: 60_000 })))).toEqual([
+    { state: 'replaced', attempts: 0 },
+    { state: 'stored', attempts: 1 },
+  ]);
+});
 
 test('storeMany keeps the order of groups, and only the message that fails spends a second attempt', async () => {
   const batches: number[][] = [];

@@ -7,6 +7,8 @@ export const TYPE_CHANGES: Record<string, string[]> = {
     // `defineKind` takes `Type.Unsafe`.
     'DataSchema now includes TUnsafe<unknown>',
     'KindDefinition.data now includes TUnsafe<unknown>',
+    // A replaced message was reported as `deleted`.
+    'TestOutcome.state now includes "replaced"',
   ],
   '1.4.0': [
     // `sendIn` takes more libraries.
