@@ -45,7 +45,7 @@ test.each(['ttl', 'plugin'] as const)('transport %s has an exact ticket for each
   const kinds = kindsOf({ ...order, retries: { attempts: 100, backoff: { first: '3s', max: '49d' } } });
   const of = policiesOf(kinds, preset);
   const transport = chooseRetryTransport(name, delaysOf(kinds, of), { offersDelayedExchange: true, version: '4' });
-  expect(of('order').delays.map(transport.delayFor)).toEqual(of('order').delays);
+  expect(of('order').delays.map((delay) => transport.delayFor(delay))).toEqual(of('order').delays);
 });
 
 test('jitter varies a delay in both directions', () => {

@@ -89,11 +89,12 @@ export function sendIn<Input>(
   data: readonly NoInfer<Input>[],
   options?: SendInArrayOptions<NoInfer<Input>>,
 ): Promise<string[]>;
-/** The same with one time for all entries. Released types include this signature. */
+/** The same with one time for all entries. */
 export function sendIn<Input>(
   client: SqlClient,
   kind: Kind<DataMessage<unknown, Input>, unknown>,
   data: readonly NoInfer<Input>[],
+  // oxlint-disable-next-line typescript/unified-signatures -- Released types include this signature.
   options?: SendInOptions<(data: NoInfer<Input>) => string>,
 ): Promise<string[]>;
 /**
