@@ -52,7 +52,7 @@ export function refuseError(returned: unknown, by: string): void {
 
 /** Options for `RetryLater` and `Unavailable`. */
 export interface HoldOptions extends ErrorOptions {
-  /** Set to `group` to pause this message's entire group without affecting other groups. Ignored if the message has no group. */
+  /** Set to `group` to pause this message's entire group without affecting other groups. A message without a group waits alone. */
   scope?: 'group' | undefined;
 }
 
@@ -93,7 +93,7 @@ export class RetryLater extends StacklessError {
 recognizeAcrossCopies(RetryLater, 'RetryLater');
 
 /**
- * Throw this from a handler when a required service is down, as in `new Unavailable('the payment provider')`. This does not count as an
+ * Throw this from a handler or `store` when a required service is down, as in `new Unavailable('the payment provider')`. This does not count as an
  * attempt. The lane pauses and periodically retries a single message, then resumes once a retry gets through.
  */
 export class Unavailable extends StacklessError {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { holdOf } from '../consumer/pipeline/handlers.ts';
+import { refusalOf } from '../consumer/pipeline/handlers.ts';
 import { createDecide } from '../consumer/pipeline/outcome.ts';
 import { defineConfig, defineKind, kindsOf, Type, Unavailable } from '../index.ts';
 import { createEmbeddedLogger } from '../runtime/logger.ts';
@@ -74,7 +74,7 @@ test('the service that a group waits for is masked', () => {
   const message = { ...messageOf(JSON.stringify(body)), placement: { lane: 'mail', group: 'a' } };
   contentOf(message, kinds);
   const error = new Unavailable(`the mailbox ${EMAIL}`, { scope: 'group' });
-  expect(holdOf(message, error)).toEqual({ service: `the mailbox ${HIDDEN}` });
+  expect(refusalOf(message, error)).toEqual({ unavailable: `the mailbox ${HIDDEN}`, holds: 'group' });
 });
 
 test('a value is found in another case, also if that changes the form of a letter', () => {

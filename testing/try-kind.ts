@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { createWrap } from '../consumer/pipeline/around.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
-import { attemptOf, createHandlers } from '../consumer/pipeline/handlers.ts';
+import { attemptOf, createHandlers, type Refusal } from '../consumer/pipeline/handlers.ts';
 import { createDecide } from '../consumer/pipeline/outcome.ts';
-import { afterFailedStore, needsStore } from '../consumer/pipeline/stores.ts';
+import { afterFailedStore, needsStore, refusalOfStore } from '../consumer/pipeline/stores.ts';
 import { type Around, hasBuiltInHandler, markHandlerAsBuiltIn } from '../messages/around.ts';
 import { receivedMessageOf } from '../messages/incoming.ts';
 import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';
@@ -116,7 +116,7 @@ type Ending<Result> =
   | In<'deleted', Result, 'store'>
   | In<'retrying', Result, 'error' | 'delay'>
   | In<'dead', Result, 'error' | 'reason'>
-  /** The handler threw `Unavailable`, so the attempt does not count. */
+  /** The handler or `store` threw `Unavailable`, so the attempt does not count. */
   | In<'unavailable', Result, 'service'>
   /** The kind's `on` option has no handler for this type, so the message would be counted but not processed. */
   | In<'ignored', Result, never>
@@ -253,7 +253,7 @@ async function attempt(
   for (let message = messageOf(kind, data, options); ;) {
     const end = await runHandler(message);
     if (end === undefined) throw new Error('the handler was interrupted');
-    if ('unavailable' in end) return { state: 'unavailable', service: end.unavailable };
+    if ('unavailable' in end) return unavailable(end);
     const { outcome } = end;
     if (outcome.state === 'waiting' && outcome.progress && (outcome.wait || outcome.delay === 0)) {
       sent.push(...followUpsOf(end));
@@ -267,7 +267,8 @@ async function attempt(
         for (const child of sent)
           if (wait.messages.some(({ id }) => id === child.messageId)) refuseHeld(message, child, sending);
       } catch (error) {
-        return endingOf((await store(attemptOf(message, decide(message, failureOf(error))))).outcome);
+        const failed = await store(attemptOf(message, decide(message, failureOf(error))));
+        return 'unavailable' in failed ? unavailable(failed) : endingOf(failed.outcome);
       }
       const supplied = wait.messages.length > 0 ? options.waits?.[wait.step] : [];
       if (!supplied) return endingOf(outcome);
@@ -275,6 +276,7 @@ async function attempt(
       continue;
     }
     const last = await store(end);
+    if ('unavailable' in last) return unavailable(last);
     if (!('kind' in last.outcome)) return endingOf(last.outcome);
     const ran = !needsStore(end) ? undefined : options.client ? 'ran' : 'did not run: pass the option client';
     return outcome.state === 'stored'
@@ -283,11 +285,12 @@ async function attempt(
   }
 
   /** Runs `store` or `storeDead`, if there is a client, and resolves with the attempt that would be settled. */
-  async function store(end: Attempt): Promise<Attempt> {
+  async function store(end: Attempt): Promise<Attempt | Refusal> {
     const { isLastAttempt } = decide;
     const forStore = { timeout: storeTimeout, cutOff, sending, isLastAttempt, services, wrap, logger };
     const run = needsStore(end) && options.client ? await tryStore(options.client, end, forStore) : undefined;
-    if (run?.failure) return store(afterFailedStore(end, run.failure.error, decide));
+    if (run?.failure)
+      return refusalOfStore(end, run.failure.error) ?? store(afterFailedStore(end, run.failure.error, decide));
     sent.push(...(run?.completed ?? [end]).flatMap(followUpsOf));
     return end;
   }
@@ -320,6 +323,8 @@ function bodyOf(kind: AnyKind, id: string, data: unknown, options: TryOptions): 
     return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source, data, scheduledAt }));
   return receivedMessageOf({ kind, id, source: SOURCE, payload: { data }, bytes: Buffer.alloc(0), metadata }).body();
 }
+
+const unavailable = (refusal: Refusal): Ending<never> => ({ state: 'unavailable', service: refusal.unavailable });
 
 function endingOf(outcome: Outcome): Ending<never> {
   if (outcome.state === 'dead') return { state: 'dead', reason: outcome.reason, error: outcome.error };

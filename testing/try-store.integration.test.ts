@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import { withClient } from '../db/pool.ts';
-import { type Around, type AroundJob, defineKind, InvalidMessageError, type StoreMany } from '../index.ts';
+import { type Around, type AroundJob, defineKind, InvalidMessageError, type StoreMany, Unavailable } from '../index.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { tryKind } from './index.ts';
 
@@ -27,6 +27,11 @@ test('store runs in a transaction, so a failure leaves none of its writes', asyn
   const ignored = await tryKind(kind, { all: [3, 1], ignoresErrors: true }, { client: pool });
   expect(ignored.error?.message).toContain('one of its statements had failed');
   expect(await numbers()).toEqual([1]);
+});
+
+test('Unavailable means the same in store as in a handler', async () => {
+  const down = defineKind({ name: 'down', data: z.object({}), store: () => Promise.reject(new Unavailable('search')) });
+  expect(await tryKind(down, {}, { client: pool })).toMatchObject({ state: 'unavailable', service: 'search' });
 });
 
 test('the transaction of a test stays open', async () => {

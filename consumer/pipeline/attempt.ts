@@ -9,7 +9,7 @@ import type { Strays } from '../tables/late-attempts.ts';
 import type { Tables } from '../tables/tables.ts';
 import { finishMessages, type PublishContext, recordAttempts } from './after-settling.ts';
 import type { Extension, RunHandler } from './extension.ts';
-import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
+import { createHandlers, type End, type HandlerOptions, type Refusal } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { judge, probablyHasRow, type Verdicts } from './judge.ts';
 import { LARGEST_READ_AHEAD } from './large-bodies.ts';
@@ -46,6 +46,8 @@ interface Concluded {
   settled: string[];
   /** IDs of the messages that must be judged again, for example because another process updated them first. */
   others: string[];
+  /** The messages whose `store` has thrown `Unavailable`. They are in neither list. */
+  refused: Map<Message, Refusal>;
 }
 
 /**
@@ -66,9 +68,13 @@ export function createAttempts(context: AttemptsContext, features: Features) {
     return onEnd(message, end);
   };
 
-  function settle(attempts: readonly Attempt[], earlier?: Promise<unknown>): Promise<Attempt[]> {
+  function settle(attempts: readonly Attempt[], refused: Concluded['refused'], earlier?: Promise<unknown>) {
+    const onRefusal = ({ message }: Attempt, refusal: Refusal) => {
+      refused.set(message, refusal);
+      for (const extension of extensions) extension.afterInterruption?.(message, refusal);
+    };
     const preparing = extensions.flatMap((extension) => extension.beforeSettling?.(attempts) ?? []);
-    const commit = () => tables.settle(attempts, context, earlier);
+    const commit = () => tables.settle(attempts, { ...context, onRefusal }, earlier);
     return preparing.length === 0 ? commit() : Promise.all(preparing).then(commit);
   }
 
@@ -118,18 +124,20 @@ export function createAttempts(context: AttemptsContext, features: Features) {
     async conclude(
       attempts: readonly Attempt[],
       inTurn: InTurn = (commit) => commit(),
-      onSettled?: (messageIds: string[]) => void,
+      onSettled?: (messageIds: string[], refused: Concluded['refused']) => void,
     ): Promise<Concluded> {
-      const moved = await inTurn((earlier) => settle(attempts, earlier));
+      const refused: Concluded['refused'] = new Map();
+      const moved = await inTurn((earlier) => settle(attempts, refused, earlier));
       events.settled(moved);
       const settled = moved.map(idOf);
-      const others = moved.length === attempts.length ? [] : without(attempts.map(idOf), new Set(settled));
-      const following = extensions.flatMap((extension) => extension.afterSettling?.(moved, others) ?? []);
+      const unsettled = moved.length === attempts.length ? [] : without(attempts.map(idOf), new Set(settled));
+      const others = without(unsettled, new Set([...refused.keys()].map(({ messageId }) => messageId)));
+      const following = extensions.flatMap((extension) => extension.afterSettling?.(moved, unsettled) ?? []);
       if (others.length > 0) following.push(...afterLosing(attempts, new Set(others)));
-      onSettled?.(settled);
+      onSettled?.(settled, refused);
       await Promise.all(following);
       const waiters = moved.filter(({ outcome }) => outcome.wait).map(messageAfter);
-      return after(scheduleAfter(recordAttempts(moved, context), waiters), { settled, others });
+      return after(scheduleAfter(recordAttempts(moved, context), waiters), { settled, others, refused });
     },
 
     /** Repeats what follows a commit, for messages whose previous consumer may have crashed. */

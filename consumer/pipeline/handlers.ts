@@ -32,8 +32,14 @@ import { createDeadlines, type Deadline, grantOvertime } from './deadlines.ts';
 import { createNumberWarnings } from './number-warnings.ts';
 import { afterStep } from './outcome.ts';
 
-/** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
-export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | undefined;
+/** Names an unavailable service, and says what has to wait for it if that is not the whole lane. */
+export interface Refusal {
+  unavailable: string;
+  holds?: 'group' | 'message';
+}
+
+/** The result of a handler, or undefined if it was interrupted. */
+export type End = Attempt | Refusal | undefined;
 
 /** Connects a handler to whoever watches it. */
 export interface Job {
@@ -106,12 +112,9 @@ export function createHandlers(options: HandlerOptions) {
   };
   const failed = ({ message, startedAt, lost }: Run, error: unknown): End => {
     if (cutOff.aborted || lost?.aborted) return undefined;
+    const refusal = refusalOf(message, error);
+    if (refusal) return refusal;
     const hold = holdOf(message, error);
-    const service = unavailableService(error);
-    if (service !== undefined) {
-      const unavailable = maskOfMessage(message, kinds)?.(service) ?? service;
-      return hold ? { unavailable, holdsGroup: true } : { unavailable };
-    }
     const outcome = decide(message, failureOf(error), requestedDelay(error));
     const attempt = attemptOf(message, outcome, performance.now() - startedAt);
     return hold ? { ...attempt, hold } : attempt;
@@ -321,10 +324,15 @@ function leave(run: Run): void {
 }
 
 /** Returns the hold that a handler's error requests for the message's group. Returns undefined if it requests none or the message has no group. */
-export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
-  const hold = placement?.group ? groupHoldOf(error) : undefined;
-  const mask = content && 'kind' in content ? content.mask : undefined;
-  return mask && hold?.service !== undefined ? { service: mask(hold.service) } : hold;
+export const holdOf = ({ placement }: Message, error: unknown): GroupHold | undefined =>
+  placement?.group ? groupHoldOf(error) : undefined;
+
+/** Returns undefined unless the error is an `Unavailable`. */
+export function refusalOf({ placement, content }: Message, error: unknown): Refusal | undefined {
+  const service = unavailableService(error);
+  if (service === undefined) return undefined;
+  const unavailable = (content && 'kind' in content ? content.mask?.(service) : undefined) ?? service;
+  return groupHoldOf(error) ? { unavailable, holds: placement?.group ? 'group' : 'message' } : { unavailable };
 }
 
 export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number, turn?: number): Attempt => ({

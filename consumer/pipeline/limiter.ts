@@ -151,6 +151,22 @@ export function createLimiter<Item>(options: {
     else if (!held && allowed < concurrency) allowed = allowed + 1 < RAMP_UP_LIMIT ? allowed + 1 : concurrency;
     startNext();
   };
+  const holdFor = (item: Item, service: string): void => {
+    refusedHandlers.add(handlerOf(item));
+    if (!held) {
+      held = {
+        since: performance.now(),
+        failures: 0,
+        isDue: false,
+        probe: item,
+        timer: undefined,
+        isForScheduler: false,
+      };
+      options.onHold({ service, since: new Date() });
+    }
+    held.isForScheduler ||= isRationed(item);
+    if (held.probe === item) probeLater(held);
+  };
 
   return {
     /** Queues items. Those leased from the scheduler are interleaved with those from the broker, so that neither can starve the other. */
@@ -180,12 +196,15 @@ export function createLimiter<Item>(options: {
       isPaused || isClosed ? waiting.filter(isRationed) : held ? waiting.filter(isRationed).slice(1) : [],
     /** Call this when a handler has run for so long that its service must be available. Otherwise, a long probe would hold the lane for hours. */
     steady: noteSuccess,
-    /** Call this when a handler finishes without hitting an unavailable service. */
-    ended(item: Item): void {
+    /** Call this when a handler finishes without hitting an unavailable service. If its `store` has yet to run, a probe lasts until `steady` or `holdFor`. */
+    ended(item: Item, awaitsStore = false): void {
       running -= 1;
       refusedItems.delete(item);
-      noteSuccess(item);
+      if (!awaitsStore || held?.probe !== item) noteSuccess(item);
     },
+    probe: (): Item | undefined => held?.probe,
+    /** Call this when the `store` of an item that has ended finds a service unavailable. The caller has to requeue the item. */
+    holdFor,
     /**
      * Call this when an item's service is unavailable. The item moves to the back of the queue, in case only this item is affected. After a second
      * failure, it is released for the caller to requeue, so that failing items can't fill the limiter. However, we keep one failing item to probe the
@@ -200,20 +219,7 @@ export function createLimiter<Item>(options: {
         waiting.push(item);
         refusedItems.add(item);
       }
-      refusedHandlers.add(handlerOf(item));
-      if (!held) {
-        held = {
-          since: performance.now(),
-          failures: 0,
-          isDue: false,
-          probe: item,
-          timer: undefined,
-          isForScheduler: false,
-        };
-        options.onHold({ service, since: new Date() });
-      }
-      held.isForScheduler ||= isRationed(item);
-      if (held.probe === item) probeLater(held);
+      holdFor(item, service);
       return isReleased ? 'released' : 'kept';
     },
     /** Call this when an item ends without producing an attempt or showing whether the service has recovered. */

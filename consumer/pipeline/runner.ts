@@ -1,7 +1,9 @@
+import { postponeMessages } from '../../db/destination/messages/messages.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { nextStep } from '../../messages/saved-steps.ts';
 import type { Needs } from '../context.ts';
+import { createWarningLimit } from '../observers/warnings.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 import { addNeighbor } from '../quarantine/isolation.ts';
 import type { Activities } from './activities.ts';
@@ -9,9 +11,10 @@ import type { Attempts, AttemptsContext, InTurn } from './attempt.ts';
 import { type BatchSize, pacedSize } from './batch-size.ts';
 import { createCommits } from './commits.ts';
 import { idOf } from './feed.ts';
-import type { End } from './handlers.ts';
+import type { End, Refusal } from './handlers.ts';
 import type { InFlight } from './in-flight.ts';
-import { createLimiter, type Hold } from './limiter.ts';
+import { createLimiter, type Hold, PROBES } from './limiter.ts';
+import { needsStore } from './stores.ts';
 import type { NextSteps } from './verdicts.ts';
 
 export interface RunnerContext extends AttemptsContext, Needs<'wakeUps'> {
@@ -39,6 +42,7 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
   context.cutOff.addEventListener('abort', () => limiter.close());
   /** Process one batch at a time during ramp-up, and while nothing can be announced. */
   const isCareful = () => blockage() !== undefined || batchSize.isRising();
+  const mayWarn = createWarningLimit();
   let paced = Infinity;
   const batchLimit = () => Math.min(batchSize.limit(), paced);
   const commits = createCommits({
@@ -84,17 +88,47 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
       limiter.dropped(message);
     } else if ('unavailable' in end) {
       inFlight.noteRunning(message.messageId, undefined);
-      if (end.holdsGroup) drop(message);
-      else if (limiter.unavailable(message, end.unavailable) === 'released') feedOf(message)?.retryLater([message]);
+      if (end.holds) {
+        setAside(message, end);
+        limiter.dropped(message);
+      } else if (limiter.unavailable(message, end.unavailable) === 'released') feedOf(message)?.retryLater([message]);
     } else {
       // Queue this attempt first to preserve order, because `limiter.ended` may run the next handler synchronously.
       commits.add(end);
       limiter.noteSent(sentBytesOf(end));
       const overrun = attempts().overrunOf(end.message);
       if (overrun) void overrun.then(() => limiter.ended(message));
-      else limiter.ended(message);
+      else limiter.ended(message, needsStore(end));
       commits.schedule();
     }
+  }
+
+  /** Lets a message wait for a service while its lane continues. The release of its lease holds its group. */
+  function setAside(message: Message, { unavailable: service, holds }: Refusal): void {
+    const { messageId, kind, settledAt } = message;
+    if (holds === 'group') return done([messageId]);
+    if (mayWarn(kind))
+      context.logger.warn(
+        { kind, message_id: messageId, service },
+        'postponing a message whose service is unavailable',
+      );
+    const waited = settledAt ? Date.now() - settledAt.getTime() : 0;
+    const delay = Math.min(PROBES.longest, Math.max(PROBES.shortest, waited));
+    activities.run(context.hold(() => postponeMessages(context.pool, [message], delay)).then(() => again([messageId])));
+  }
+
+  /** Treats `Unavailable` from a `store` like that from a handler. `probe` is set if the lane's probe was in the batch. */
+  function afterStores(refused: ReadonlyMap<Message, Refusal>, probe: Message | undefined): void {
+    for (const [message, refusal] of refused) {
+      inFlight.noteRunning(message.messageId, undefined);
+      if (refusal.holds) setAside(message, refusal);
+      else {
+        // A message with a large body has run as a copy.
+        limiter.holdFor(probe?.messageId === message.messageId ? probe : message, refusal.unavailable);
+        feedOf(message)?.retryLater([message]);
+      }
+    }
+    if (probe && limiter.probe() === probe) limiter.steady(probe);
   }
 
   function conclude(batch: readonly Attempt[], inTurn: InTurn): Promise<void> {
@@ -104,8 +138,11 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
     const sent = batch.reduce((sum, attempt) => sum + sentBytesOf(attempt), 0);
     const isPaced = batch.some(({ message }) => message.placement && kinds.get(message.kind)?.store !== undefined);
     const [size, began] = [batch.length, performance.now()];
-    const concluding = attempts().conclude(batch, inTurn, (settled) => {
+    const current = limiter.probe();
+    const probe = current && batch.some(({ message }) => message.messageId === current.messageId) ? current : undefined;
+    const concluding = attempts().conclude(batch, inTurn, (settled, refused) => {
       inFlight.forget(settled);
+      afterStores(refused, probe);
       paced = isPaced ? pacedSize(size, performance.now() - began) : paced * 2;
     });
     return concluding.then(async ({ settled, others }) => {

@@ -10,7 +10,7 @@ import { changesCopy } from '../../tables/copy/parts.ts';
 import { ALL_SINKS, rejectsKey } from '../../tables/copy/write.ts';
 import type { Needs } from '../context.ts';
 import type { CopyProgress } from '../tasks/waiting-copies.ts';
-import { needsStore, type Stores } from './stores.ts';
+import { needsStore, type OnRefusal, type Stores } from './stores.ts';
 
 export interface SettleContext extends Needs<'pool' | 'hold' | 'decide'> {
   /** The lane's share of `pool`, for statements that a locked table of its kinds can block. */
@@ -18,6 +18,8 @@ export interface SettleContext extends Needs<'pool' | 'hold' | 'decide'> {
   /** Used to identify copied tables, which foreign key actions must not modify. */
   kinds?: Kinds;
   stores: Stores;
+  /** Gets the attempts whose `store` has thrown `Unavailable`. They are not settled. */
+  onRefusal?: OnRefusal;
   /** If omitted, a copied row gets no extra attempts while it waits for other rows. */
   copies?: CopyProgress;
 }
@@ -44,7 +46,7 @@ export async function settleAttempts(
   // Attempts without `store` go first, because a `store` may refer to their rows.
   const withoutStores = attempts.filter((attempt) => !needsStore(attempt));
   const others = await settleWithoutStores(withoutStores, context, earlier);
-  const { settled, failed } = await context.stores.run(attempts.filter(needsStore));
+  const { settled, failed } = await context.stores.run(attempts.filter(needsStore), context.onRefusal);
   return [...others, ...settled, ...(await settleAttempts(failed, context))];
 }
 

@@ -8,7 +8,7 @@ import { hasStore } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { ALL_SINKS } from '../../tables/copy/write.ts';
 import type { Needs } from '../context.ts';
-import { holdOf } from './handlers.ts';
+import { holdOf, type Refusal, refusalOf } from './handlers.ts';
 import type { Decide } from './outcome.ts';
 
 /** Maximum connections per lane for running `store`. Connections are opened on demand. */
@@ -26,7 +26,11 @@ export const needsStore = ({ message: { content }, outcome, hasStoreDeadFailed }
     'message' in content &&
     content.kind.storeDead !== undefined);
 
-/** Returns what an attempt becomes if one of those functions fails. A dead letter stays one, and gets both errors. */
+/** Checks whether one of those functions has thrown `Unavailable`. A message that crashes consumers dies anyway, because it must not run again. */
+export const refusalOfStore = ({ message, outcome }: Attempt, thrown: unknown): Refusal | undefined =>
+  outcome.error?.kind === 'consumer_crashed' ? undefined : refusalOf(message, thrown);
+
+/** Returns what an attempt becomes if one of those functions fails otherwise. A dead letter stays one, and gets both errors. */
 export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Decide): Attempt {
   const { message, outcome } = attempt;
   const failed = decide(message, failureOf(thrown), requestedDelay(thrown));
@@ -45,6 +49,8 @@ export function afterFailedStore(attempt: Attempt, thrown: unknown, decide: Deci
   return { ...attempt, outcome: { ...outcome, error }, hasStoreDeadFailed: true };
 }
 
+export type OnRefusal = (attempt: Attempt, refusal: Refusal) => void;
+
 /** Runs `store` callbacks on the lane's `share` of the connections, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
 export function openStores(
   url: string,
@@ -59,15 +65,18 @@ export function openStores(
 
   return {
     /**
-     * Resolves with the settled and the failed attempts. The caller must settle the failed ones. Attempts in neither list were interrupted
-     * or already settled by another process. Rejects with a `DestinationOutageError` on an outage.
+     * Resolves with the settled and the failed attempts. The caller must settle the failed ones. Attempts in neither list were interrupted,
+     * passed to `onRefusal`, or already settled by another process. Rejects with a `DestinationOutageError` on an outage.
      */
-    async run(attempts: readonly Attempt[]): Promise<{ settled: Attempt[]; failed: Attempt[] }> {
+    async run(attempts: readonly Attempt[], onRefusal?: OnRefusal): Promise<{ settled: Attempt[]; failed: Attempt[] }> {
       const queue = jobsOf(attempts);
       const settled: Attempt[] = [];
       const failed: Attempt[] = [];
-      const onFailure = (attempt: Attempt, error: unknown) =>
-        void failed.push(afterFailedStore(attempt, error, decide));
+      const onFailure = (attempt: Attempt, error: unknown) => {
+        const refusal = refusalOfStore(attempt, error);
+        if (refusal) onRefusal?.(attempt, refusal);
+        else failed.push(afterFailedStore(attempt, error, decide));
+      };
       const hasWork = () => queue.length > 0 && !cutOff.aborted;
       const options = { ...context, sinks: ALL_SINKS, isLastAttempt: decide.isLastAttempt, onFailure };
       const transact = () => (hasWork() ? hold(() => storeSome(pool, queue, options)) : []);

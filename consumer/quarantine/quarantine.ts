@@ -105,9 +105,14 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
     if ((await hold(() => readPausedLanes(pool))).has(lanes.of(message.kind))) {
       if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;
     } else {
+      const refusalsBefore = refusals;
       const end = await countingCrash(message, context, async (instead) => {
         const end = await run(message, instead);
-        return end && ('unavailable' in end || (await attempts.conclude([end])).settled.length > 0) ? end : undefined;
+        if (!end || 'unavailable' in end) return end;
+        const { settled, refused } = await attempts.conclude([end]);
+        const [refusal] = refused.values();
+        if (refusal) refusals = refusalsBefore + 1;
+        return settled.length > 0 ? end : refusal;
       });
       // If the service is unavailable, the handler did not crash, so the message can wait in its lane.
       if (!end || !('unavailable' in end)) return end !== undefined;

@@ -173,7 +173,8 @@ export function holdGroups(leases: Pick<Leases, 'get'>): Extension {
     if (lease) lease.hold = hold;
   }
   return {
-    afterInterruption: (message, end) => holdGroup(message, end?.holdsGroup ? { service: end.unavailable } : undefined),
+    afterInterruption: (message, end) =>
+      holdGroup(message, end?.holds === 'group' ? { service: end.unavailable } : undefined),
     afterSettling(settled) {
       for (const { message, hold } of settled) holdGroup(message, hold);
       return undefined;

@@ -1,7 +1,8 @@
 // Runs many calls of `store` or `storeMany` in one transaction, each in its own savepoint. Messages are settled last, once we know which calls
 // succeeded. If another process has already settled one of the messages, the transaction is rolled back and the calls run again without it.
 import type pg from 'pg';
-import { failureOf, TransientError } from '../../../../messages/failure.ts';
+import { failureOf, TransientError, unavailableService } from '../../../../messages/failure.ts';
+import { groupHoldOf } from '../../../../messages/group-hold.ts';
 import type { Attempt } from '../../../../messages/message.ts';
 import { cancelStatement } from '../../../cancel.ts';
 import { isDatabaseError, isInFailedTransaction, isTemporary, lacksCharacter } from '../../../errors.ts';
@@ -104,11 +105,11 @@ async function runJobs(
   }
 }
 
-/** Handles a failed call, and returns the jobs that replace it. An attempt only fails if it was alone in its call. */
+/** Handles a failed call, and returns the jobs that replace it. An attempt only fails if it was alone in its call, or if the whole lane has to wait. */
 function failOrSplit(job: Job, error: unknown, hasTimedOut: boolean, { onFailure, logger }: StoreOptions): Job[] {
   const [first, second] = job.attempts;
-  if (!second) {
-    onFailure(first, error);
+  if (!second || (unavailableService(error) !== undefined && !groupHoldOf(error))) {
+    for (const attempt of job.attempts) onFailure(attempt, error);
     return [];
   }
   // The error may quote any message of the batch, so its text is omitted if the kind has hidden fields.
