@@ -1,10 +1,10 @@
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { print } from './output.ts';
 import { openProject } from './project.ts';
 
 export const recovery = new Command('recovery').description(
-  'confirms the steps after a restore, a move or a loss of data',
+  'takes the steps after a restore, a move, a copy or a loss of data',
 );
 
 recovery
@@ -55,6 +55,47 @@ recovery
     if (losses.length === 0) print('No loss is reported.');
   });
 
+recovery
+  .command('pause-copy')
+  .description('pauses all lanes and operations in a copy of the destination, and drops its undelivered notifications')
+  .action(async () => {
+    const { pauseCopy } = await import('../db/destination/recovery/pause-copy.ts');
+    const { pool, actor } = await openDestination();
+    await pauseCopy(pool, actor).finally(() => pool.end());
+    print(
+      'All lanes and operations are paused. Resume only the lanes whose handlers cannot reach real customers or services.',
+    );
+  });
+
+function readDifference(text: string): number {
+  if (/^-?[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be a whole number other than 0, such as 3 or -3.');
+}
+
+recovery
+  .command('write-off')
+  .description('takes lost or surplus messages of a webhook, a queue or an outbox out of the balance')
+  .argument('<source>', 'name of the source, as balance lists it')
+  .argument('<difference>', 'the number of lost messages, or a negative number for a surplus', readDifference)
+  .action(async (source: string, difference: number) => {
+    const { writeOff } = await import('../apis/web/balance/write-off.ts');
+    const destination = await openDestination();
+    await writeOff(source, difference, destination).finally(() => destination.pool.end());
+    print(`A difference of ${difference} was written off for ${source}.`);
+  });
+
+recovery
+  .command('redrive')
+  .description('redrives dead letters without a web process')
+  .argument('<ids...>', 'their message IDs')
+  .action(async (ids: string[]) => {
+    const { redriveDirectly } = await import('../apis/web/dead-letters/direct.ts');
+    const destination = await openDestination();
+    print(
+      `Dead letters that were redriven: ${await redriveDirectly(ids, destination).finally(() => destination.pool.end())}`,
+    );
+  });
+
 async function openDestination() {
   const { env, config } = await openProject();
   const { prepareDestination } = await import('../db/destination/prepare.ts');
@@ -68,9 +109,12 @@ async function openDestination() {
   // A backup may be from an earlier release.
   await prepareDestination(settings.DESTINATION_DATABASE_URL, config.kinds, logger, settings.MIGRATE === 'on');
   return {
-    pool: createPool(settings.DESTINATION_DATABASE_URL, { name: 'recovery', logger, max: 1 }),
+    pool: createPool(settings.DESTINATION_DATABASE_URL, { name: 'recovery', logger, max: 2 }),
     broker: brokerOf(settings),
     logger,
     kinds: config.kinds,
+    sources: config.sources,
+    env,
+    actor: 'system:command',
   };
 }

@@ -1,7 +1,10 @@
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { writeOff } from '../apis/web/balance/write-off.ts';
+import { readReceivedBalance } from '../db/destination/totals.ts';
+import { createPool } from '../db/pool.ts';
 import { complaints, messagesOf } from '../doctor/complaints.fixture.ts';
 import { sendIn } from '../index.ts';
 import { nodeProgram } from '../local/services/node-program.ts';
@@ -19,7 +22,7 @@ type Web = Awaited<ReturnType<Project['web']>>;
 const on = (url: string) => ({ DESTINATION_DATABASE_URL: url, ATTEMPT_LOG_URL: url });
 const recovery = async ({ env }: Project, step: string, more = {}) =>
   (
-    await promisify(execFile)(process.execPath, [...(await nodeProgram('recovery')), step], {
+    await promisify(execFile)(process.execPath, [...(await nodeProgram('recovery')), ...step.split(' ')], {
       env: { ...env, ...more },
     })
   ).stdout;
@@ -69,12 +72,20 @@ test('a dump takes no message from the broker of its original until an operator 
   await project.untilNotes(['a', 'b'], copy);
 });
 
-test("with its own broker, a copy starts, runs no job after the manual's statements, and is still refused by production's", async () => {
+test("with its own broker, a copy starts, runs no job after pause-copy, and is still refused by production's", async () => {
   const { project, consumer } = await inProduction();
+  await expect(recovery(project, 'pause-copy')).rejects.toThrow('has used this database');
   await consumer.stop();
   await sendIn({ query: (text, values) => queryOnce(project.destination, text, values) }, project.note, { text: 'b' });
   const copy = await copyOf(project.destination);
-  await query(copy, /```sql\n([^`]+)```/.exec(readFileSync('docs/recovery.md', 'utf8'))?.[1] ?? '');
+  await query(
+    copy,
+    `insert into ingestion.operations (id, act, actor, total) values (gen_random_uuid(), 'redrive', 'ann', 1);
+     insert into ingestion.notification_channels values ('pager')`,
+  );
+  expect(await recovery(project, 'pause-copy', on(copy))).toContain('are paused');
+  expect(await query(copy, 'select state from ingestion.operations')).toEqual([{ state: 'paused' }]);
+  expect(await query(copy, 'table ingestion.notification_channels')).toEqual([]);
   const staging = await project.consumer({ ...on(copy), RABBITMQ_URL: (await newVhost()).url });
   const production = await project.consumer();
   await project.untilNotes(['a', 'b']);
@@ -91,6 +102,47 @@ test("with its own broker, a copy starts, runs no job after the manual's stateme
   // A dump of an earlier release has no pairing.
   await query(copy, 'delete from ingestion.pairing');
   await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
+});
+
+test('a dead letter is redriven without a web process or a ticket, and its history says so', async () => {
+  const { project } = await inProduction();
+  project.refused.add('b');
+  await project.publish('b');
+  await project.untilRows(`ingestion.jobs where state = 'dead'`, 1);
+  project.refused.clear();
+  const rows = await query(project.destination, 'select id from ingestion.jobs order by state');
+  const [dead = '', stored = ''] = rows.map(({ id }) => String(id));
+  await expect(recovery(project, `redrive ${dead} ${stored} x`)).rejects.toThrow(`dead letters: ${stored}, x`);
+  expect(await recovery(project, `redrive ${dead}`)).toContain('redriven: 1');
+  await project.untilNotes(['a', 'b']);
+  expect(
+    await query(
+      project.destination,
+      `select o.state, actor, lane is not null as is_in_scheduler
+         from ingestion.acts a join ingestion.operations o on o.id = a.operation join ingestion.messages using (message_id)`,
+    ),
+  ).toEqual([{ state: 'done', actor: 'system:command', is_in_scheduler: true }]);
+});
+
+test('a difference is written off in the counter of received messages, or in that of an outbox', async () => {
+  const project = await createProject();
+  await project.startSource();
+  const pool = createPool(project.destination, { name: 'test', logger: pino({}, project.log) });
+  onTestFinished(() => pool.end());
+  await sendIn(pool, project.note, [{ text: 'a' }, { text: 'b' }]);
+  await pool.query(`delete from ingestion.messages where title = 'a'`);
+  await expect(recovery(project, 'write-off ingestion:send-in -1')).rejects.toThrow('ingestion:send-in is 1');
+  expect(await recovery(project, 'write-off ingestion:send-in 1')).toContain('written off');
+  expect(await readReceivedBalance(pool, [])).toMatchObject([{ received: 1, waiting: 1 }]);
+
+  const context = { pool, sources: project.config.sources, logger: pino({}, project.log), actor: 'ann' };
+  await expect(writeOff('ingestion:send-in', 1, context)).rejects.toThrow('is 0');
+  await writeOff('app', -3, context);
+  await writeOff('app', 1, context);
+  await expect(writeOff('app', 3, context)).rejects.toThrow('has sent fewer messages');
+  await expect(writeOff('ap', 1, context)).rejects.toThrow('is not a source');
+  expect(await query(project.source, 'select messages::int from ingestion.outbox_sent')).toEqual([{ messages: 2 }]);
+  await project.untilRows(`ingestion.audit where action = 'write_off'`, 3);
 });
 
 test.each(['an empty destination', 'a copy from before the pairing'])(

@@ -3,7 +3,6 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { blocksOf, documentAt } from '../docs/documents.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
 import { publishByExample } from '../harness/publish-example.ts';
@@ -163,7 +162,7 @@ describe('examples/own-handler', () => {
     expect(service.asked).toEqual([]);
   });
 
-  test('stores a dead letter after a manual redrive with the statement in docs/dead-letters.md', async () => {
+  test('stores a dead letter after a manual redrive with the statements that the manual of 1.5.0 recommended', async () => {
     const service = await startSecurityCheck();
     await start(service.url, { SWEEP_INTERVAL: '100ms' });
     await publish(order(1, 'Found'));
@@ -171,8 +170,16 @@ describe('examples/own-handler', () => {
       (await system.endput<{ message_id: string; state: string }>('select * from messages'))[0];
     await eventually(async () => expect(await message()).toMatchObject({ state: 'dead', cycle: 0, attempt: 1 }));
 
-    const [statement] = blocksOf(documentAt('docs/dead-letters.md')).filter(({ language }) => language === 'sql');
-    await system.endput(statement?.code.replaceAll('...', (await message())?.message_id ?? '') ?? '');
+    const id = (await message())?.message_id ?? '';
+    await system.endput(`
+      begin;
+      update ingestion.messages
+         set state = 'waiting', cycle = cycle + 1, attempt = 0, due_at = now(), changed_at = now(), died_at = null, reason = null,
+             error_kind = null, error_message = null, cause_key = null, error_stack = null, deaths = 0,
+             follows_failure = true, revision = revision + 1
+       where message_id = '${id}' and state = 'dead';
+      select ingestion.look_again(array['${id}']::uuid[]);
+      commit;`);
     // The sweeper finds the message once it is overdue.
     await system.endput(`update messages set due_at = due_at - interval '1 hour'`);
     await eventually(async () => expect(await stored()).toMatchObject([{ product: 'Found', attempt: 1 }]));

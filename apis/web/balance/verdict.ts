@@ -85,10 +85,9 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
 
 /** Explains why a source's counts do not add up and how to fix them. Returns undefined if there is no known difference. */
 export function explainDifference({ source, difference, changed, sent, verified: tables, received }: Source) {
-  const [unaccounted, manual] = [
-    received?.unaccounted ?? 0,
-    'docs/monitoring.md#balance says how to correct the balance.',
-  ];
+  const unaccounted = received?.unaccounted ?? 0;
+  const writeOff = (count: number | string) => `order-ingestion recovery write-off ${source} ${count}`;
+  const manual = `To correct the balance, run: ${writeOff(unaccounted)}`;
   if (unaccounted > 0)
     return `${unaccounted} received messages are unaccounted for. Their rows were deleted from ingestion.messages. ${manual}`;
   if (unaccounted < 0)
@@ -101,8 +100,7 @@ export function explainDifference({ source, difference, changed, sent, verified:
   const ofRows = `GET /v0/balance/${source}/unaccounted lists the missing rows of tables, and POST /v0/process/clear of the source publishes them again.`;
   const ofSent = (count: number | string) =>
     'The outbox keeps no copy once the broker has confirmed a message, so your application has to send them again. ' +
-    `Then correct the count in the source database: update ingestion.outbox_sent set messages = messages - ${count}. ` +
-    'docs/recovery.md says how to find them.';
+    `docs/recovery.md says how to find them. Then run: ${writeOff(count)}`;
   if (!sent) return `${counted(difference, 'row is', 'rows are')} unaccounted for. ${ofRows}`;
   if (!tables) return `${difference} messages of ingestion.send are unaccounted for. ${ofSent(difference)}`;
   return `${difference} rows or messages are unaccounted for. ${ofRows} Any that remain are messages of ingestion.send. ${ofSent('<their number>')}`;

@@ -172,6 +172,17 @@ async function saveBefore(
   return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record }, ttl);
 }
 
+/** Works on one operation until it no longer runs. Unlike the worker, it rejects at the first failure. */
+export async function carryOut(id: string, context: Omit<WorkerContext, 'stop' | 'cutOff'>): Promise<void> {
+  const { signal } = new AbortController();
+  while (await hasWork(context.pool, id)) {
+    await withLock(context.pool, `operation ${id}`, (lock) =>
+      workAt(lock, id, { ...context, stop: signal, cutOff: signal }),
+    );
+    await pause(200, signal);
+  }
+}
+
 export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
   const tasks = createTasks(context.logger);
   const cutOff = new AbortController();

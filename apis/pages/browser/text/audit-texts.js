@@ -27,6 +27,8 @@ export const auditTexts = {
   'audit.action.retry_now': ['Retry now', 'Nova tentativa imediata'],
   'audit.action.run_schedule': ['Additional run', 'Execução adicional'],
   'audit.action.release_group': ['Group released', 'Grupo liberado'],
+  'audit.action.write_off': ['Difference written off', 'Diferença baixada'],
+  'audit.action.pause_copy': ['Copy paused', 'Cópia pausada'],
   'audit.action.rebuild': ['Rebuild', 'Reconstrução'],
   'audit.action.token_created': ['API token created', 'Token de API criado'],
   'audit.action.token_revoked': ['API token revoked', 'Token de API revogado'],
