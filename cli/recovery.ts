@@ -115,6 +115,6 @@ async function openDestination() {
     kinds: config.kinds,
     sources: config.sources,
     env,
-    actor: 'system:command',
+    actor: `command line (${(await import('../apis/web/access/token-command.ts')).userOfMachine()})`,
   };
 }

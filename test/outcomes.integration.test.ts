@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import {
+  type AnyKind,
   countMessages,
   defineKind,
   findMessages,
@@ -92,7 +93,7 @@ test('countMessages counts by state, also under former names', async () => {
 
 test('withData adds the data that the handler gets, unless it is hidden, invalid or not kept', async () => {
   const { pool, storeAll } = await open();
-  const dataOf = async (kind: typeof report | typeof renamed) =>
+  const dataOf = async (kind: AnyKind) =>
     (await findMessages(pool, { kind, withData: true })).messages.map((one) => one.data);
   const id = await sendIn(pool, report, { n: 1 });
   expect(await dataOf(report)).toEqual([{ n: 1 }]);

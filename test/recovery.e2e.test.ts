@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { userOfMachine } from '../apis/web/access/token-command.ts';
 import { writeOff } from '../apis/web/balance/write-off.ts';
 import { readReceivedBalance } from '../db/destination/totals.ts';
 import { createPool } from '../db/pool.ts';
@@ -121,7 +122,7 @@ test('a dead letter is redriven without a web process or a ticket, and its histo
       `select o.state, actor, lane is not null as is_in_scheduler
          from ingestion.acts a join ingestion.operations o on o.id = a.operation join ingestion.messages using (message_id)`,
     ),
-  ).toEqual([{ state: 'done', actor: 'system:command', is_in_scheduler: true }]);
+  ).toEqual([{ state: 'done', actor: `command line (${userOfMachine()})`, is_in_scheduler: true }]);
 });
 
 test('a difference is written off in the counter of received messages, or in that of an outbox', async () => {

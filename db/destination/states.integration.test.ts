@@ -63,7 +63,7 @@ test.each([...JOB_STATES, null])('the pages of state %s have exactly the message
   }
 });
 
-const FILTERS = [
+const FILTERS: unknown[][] = [
   [null, null],
   [['mail', 'email'], null],
   [['mail'], 'g1'],

@@ -116,6 +116,18 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await click('Run now');
     await message.locator('#message-result', { hasText: 'invoices/1027.pdf' }).waitFor();
     expect(await system.column(`select distinct state from ingestion.jobs where kind = 'invoice'`)).toEqual(['stored']);
+
+    // Don't wait for the backoff after an outage.
+    await page.goto(`${proxy.url}/kind?name=webhook&state=retrying`);
+    await click('Retry all now');
+    await page.getByLabel('Maximum rate').fill('5');
+    await expectAccessible(page);
+    await capture(page, 'retry');
+    await click('Retry now');
+    await rows.filter({ hasText: 'attempt 2' }).waitFor();
+    expect(await system.column(`select detail from ingestion.audit where action = 'retry_now'`)).toEqual([
+      { kind: 'webhook', total: 1, rate: 5 },
+    ]);
     expect([...errors(), ...proxy.strays]).toEqual([]);
   });
 });

@@ -10,6 +10,7 @@ import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { countOf, progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { follow, go, here, linkTo, watch } from './address.js';
+import { retryBar } from './retry.js';
 
 /** @import { FoundMessage, FoundPage } from '../../../web/messages/search.ts' */
 /** @import { KindOverview } from '../../../web/status/schema.ts' */
@@ -80,9 +81,10 @@ export function createMessageList(page) {
     page.draw();
   }
 
-  /** Offers commands for the dead letters of the list, including those on its other pages. @param {FoundPage} found */
+  /** Offers commands for the retries or the dead letters of the list, including those on its other pages. @param {FoundPage} found */
   function commands({ messages, next }) {
     const { name: kind, state, q, after } = here();
+    if (kind && state === 'retrying' && !q && messages.length > 0) return retryBar(page, kind);
     const dead = messages.filter((one) => one.state === 'dead').map(keyOf);
     if (dead.length === 0 || (state !== 'dead' && !q)) return nothing;
     const filter = { ...(kind && { kind }), ...(q && { q }) };

@@ -27,6 +27,13 @@ export const kindTexts = {
   'jobs.scope.found': ['{n} dead {letter|letters} on this page', '{n} {mensagem morta|mensagens mortas} nesta página'],
   'jobs.by-cause': ['Group by cause', 'Agrupar por causa'],
 
+  'retry.title': ['Retry all now', 'Tentar todas agora'],
+  'retry.lead': [
+    'All retries of {kind} become due without waiting for their backoff. Each uses one of its remaining attempts.',
+    'Todas as novas tentativas de {kind} são antecipadas, sem esperar o intervalo. Cada uma usa uma das tentativas restantes.',
+  ],
+  'retry.submit': ['Retry now', 'Tentar agora'],
+
   'found.by.id': ['matches the ID', 'corresponde ao ID'],
   'found.by.key': ['matches the key', 'corresponde à chave'],
   'found.by.group': ['matches the group', 'corresponde ao grupo'],
