@@ -6,6 +6,9 @@ import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import demonstration from '../ingestion.config.ts';
+import { start } from '../local/start.ts';
+import { describeConfig } from '../local/watch.ts';
+import { startForTest, tryKind } from '../testing/index.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { copyOf } from '../messages/source-table.ts';
@@ -90,4 +93,28 @@ test('migrations of the same name are reported, unless their kinds share the fol
   expect(warningsOf({ kinds })).toEqual([
     expect.stringContaining('kinds "kind0" and "kind2" both have a migration 0001_init.sql'),
   ]);
+});
+
+test.each([
+  ['timout', 'Did you mean timeout?'],
+  ['tilte', 'Did you mean title?'],
+  ['retry', 'Did you mean retries?'],
+  ['attempts', 'Use retries.attempts'],
+  ['policy', 'Use unique or debounce'],
+  ['transactional', 'Use store'],
+  ['ignoreDependencyOnFailure', "Use waitFor with onDead: 'pass'"],
+])('development and tests refuse the option %s', async (name, advice) => {
+  const kind = note({ [name]: 1 });
+  const config = defineConfig({ kinds: [kind] });
+  const error = `kind "note": ${name} is not an option. ${advice}`;
+  await expect(tryKind(kind, { text: '' })).rejects.toThrow(error);
+  await expect(startForTest(config)).rejects.toThrow(error);
+  await expect(start({ CONSUMERS: 'none' }, config)).rejects.toThrow(error);
+  expect(() => describeConfig(config)).toThrow(error);
+});
+
+test.each(['meta', 'owner', 'tags', 'description'])('the property %s only causes a warning', async (name) => {
+  const kind = note({ [name]: 1 });
+  expect(warningsOf({ kinds: [kind] })).toEqual([expect.stringContaining(`${name} is unknown`)]);
+  expect(await tryKind(kind, { text: '' })).toMatchObject({ state: 'stored' });
 });

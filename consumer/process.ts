@@ -136,7 +136,10 @@ export function consumerService(
     await checkStores(destinationUrl, attemptLog, logger, shares.own);
 
     const leaves = hasBroker(kinds) ? undefined : formerBroker(rabbitmq, configuration.isBrokerPrivate);
-    const join = createJoin({ ...configuration, role: 'consumer', kinds, lanes: setup.lanes, pool, leaves }, host);
+    const join = createJoin(
+      { ...configuration, role: 'consumer', kinds: setup.kinds, lanes: setup.lanes, warnings, pool, leaves },
+      host,
+    );
 
     const parts = await Promise.all(pluginsOf(kinds).flatMap(({ consumer }) => consumer?.() ?? []));
     const partStates = new Map<number, string | undefined>();

@@ -5,6 +5,7 @@ import { hasBroker, KindsByName } from '../messages/message-kind.ts';
 import { parseDuration } from '../runtime/configuration.ts';
 import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
+import { STRICT_VARIABLE } from '../runtime/options.ts';
 import { overriding, withBothNames } from '../runtime/released-names.ts';
 import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
 import { readBrokerHistory } from './broker-history.ts';
@@ -70,6 +71,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     ...env,
     [DATA_FOLDER_VARIABLE]: folder,
     [PRIVATE_BROKER_VARIABLE]: '1',
+    [STRICT_VARIABLE]: '1',
     [ON_TERMINAL_VARIABLE]: screen.isTerminal ? '1' : '',
     DESK_SECRETS_FOLDER: deskFolder(env),
     STOP_TIMEOUT: settings.STOP_TIMEOUT,

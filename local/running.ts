@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ADDRESS_FILE } from '../runtime/data-folder.ts';
+import { STRICT_VARIABLE } from '../runtime/options.ts';
 import { withBothNames } from '../runtime/released-names.ts';
 import type { Config } from '../config/define.ts';
 import { isWeb, launcherPartsOf, type Project, type Running, settingsOf } from './layout.ts';
@@ -99,6 +100,7 @@ export function writeRunning(
     ...(SOURCE_API_TOKEN && { SOURCE_API_TOKEN }),
     ...(apiToken && { INGESTION_TOKEN: apiToken }),
     ...Object.fromEntries(saved),
+    [STRICT_VARIABLE]: '1',
   };
   const lines = Object.entries(withBothNames(settings)).map(
     ([name, value = '']) => `${name}='${value.replaceAll("'", '%27')}'\n`,

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { requireCompiler } from '../config/compile.ts';
 import { type Config, environmentOf } from '../config/define.ts';
 import { checkForWeb } from '../messages/plugin.ts';
-import { readConfiguration, removedSettings } from '../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
 import { dataFolder, DESK_FOLDER } from '../runtime/data-folder.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
+import { refuseMistakes } from '../runtime/options.ts';
 import { composeEnvironment, stopContainers, takeDown } from './docker/compose.ts';
 import { commandLine } from './command-line.ts';
 import { dockerForm } from './docker/docker-form.ts';
@@ -36,6 +37,7 @@ interface StartOptions extends Partial<Pick<Launch, 'onReady' | 'inspect'>> {
  */
 export async function start(given: NodeJS.ProcessEnv, config: Config, options: StartOptions = {}): Promise<number> {
   const { watch = false, inspect, onReady = () => undefined } = options;
+  refuseMistakes(config.warnings, (text) => new ConfigurationError(text));
   const { password, savePassword } = serversPassword(given);
   const env = launcherEnvironment(config, given, password);
   const settings = readLauncherSettings(env, config);

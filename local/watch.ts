@@ -6,8 +6,10 @@ import { fileURLToPath } from 'node:url';
 import { forgetCompiled, listImports } from '../config/compile.ts';
 import type { Config } from '../config/define.ts';
 import { configPaths } from '../config/toolchain.ts';
+import { ConfigurationError } from '../runtime/configuration.ts';
 import { ROOT } from '../runtime/data-folder.ts';
 import { reasonOf } from '../runtime/errors.ts';
+import { refuseMistakes } from '../runtime/options.ts';
 import type { Project } from './layout.ts';
 import { startProgram } from './services/node-program.ts';
 import { UserError } from './user-error.ts';
@@ -32,7 +34,10 @@ function descriptionOf({ kinds, sources, programs, settings }: Config): Descript
 const MARK = 'order-ingestion description: ';
 
 /** The output of the hidden command `describe-config`. */
-export const describeConfig = (config: Config): string => `\n${MARK}${JSON.stringify(descriptionOf(config))}\n`;
+export function describeConfig(config: Config): string {
+  refuseMistakes(config.warnings, (text) => new ConfigurationError(text));
+  return `\n${MARK}${JSON.stringify(descriptionOf(config))}\n`;
+}
 
 /** Loads the current config in a child process. Rejects with a `UserError` if the config is invalid. */
 async function readDescription(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Description> {

@@ -24,6 +24,8 @@ export interface ConfigSummary {
   schema: string;
   /** The names of the notification channels that the process serves. */
   channels: string[];
+  /** The misspelled options of the config and of senders. */
+  mistakes?: string[];
 }
 
 export interface KnownConfig extends ConfigSummary {

@@ -9,6 +9,7 @@ import { type AnyKind, firstNameOf, type Kind, NAMED, needsSendOrder } from '../
 import { laneNameOf } from '../messages/lanes.ts';
 import { timeOf, type When } from '../messages/later.ts';
 import { DEFAULT_SYSTEM, envelopeOf, FOLLOW_UP_SOURCE, idsOfKey } from '../messages/outgoing.ts';
+import { PUBLISHER_OPTIONS } from '../messages/mistakes.ts';
 import { unlessAborted } from '../runtime/abort.ts';
 import { activeTraceparent } from '../runtime/active-span.ts';
 import { ConfigurationError, faultOfPrefix, faultOfUrls } from '../runtime/configuration.ts';
@@ -86,7 +87,6 @@ export interface Publisher {
   close(): Promise<void>;
 }
 
-const SEND_OPTIONS = ['key', 'delay', 'at', 'traceparent'];
 const WITH_KEY = rule('an object like { key }', OBJECT.accepts);
 const ENTRIES = rule('an array of entries like { data, key }', Array.isArray);
 const BACKOFF = { shortest: 100, longest: 2_000 };
@@ -125,7 +125,7 @@ export function createPublisher(
   let isClosed = false;
   let issued = 0;
   let hasSent = false;
-  const checkOptions = warnOfIgnored(SEND_OPTIONS, (warning) => process.emitWarning(`publisher.send: ${warning}`));
+  const checkOptions = warnOfIgnored(PUBLISHER_OPTIONS, (warning) => process.emitWarning(`publisher.send: ${warning}`));
 
   /** Resolves once the broker confirms. For a command such as cancel, also returns a promise of the reply (undefined on disconnect or timeout). */
   async function publish(messages: readonly Unrouted[], route: Route, stop: AbortSignal) {
@@ -216,13 +216,14 @@ export function createPublisher(
   function prepare(kind: AnyKind | string, data: unknown, options: SendOptions, method: string) {
     const { id: messageId, alias } =
       options.key === undefined ? { id: randomUUID() } : idsOfKey(firstNameOf(kind), keyOf(method, options), system);
-    checkOptions(options);
+    const misspelled = checkOptions(options);
     if (system === FOLLOW_UP_SOURCE && !hasSent) process.emitWarning(SHARED_WITH_FOLLOW_UPS);
     hasSent = true;
     const sendAt = sendAtOf(options);
     const body = bodyOf(kind, envelopeOf({ id: messageId, source: system, data, sendAt }), options.key);
     const headers = issue();
     if (alias !== undefined) headers[HEADERS.alias] = alias;
+    if (misspelled !== undefined) headers[HEADERS.misspelled] = misspelled;
     // Consumers would ignore a malformed value. Publishing it could fail, and the rest of the batch with it.
     const traceparent = readTraceparent({ traceparent: options.traceparent ?? activeTraceparent() });
     if (traceparent !== undefined) headers[HEADERS.traceparent] = traceparent;

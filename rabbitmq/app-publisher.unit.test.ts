@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SOURCE_NAME } from '../config/define.ts';
 import { FOLLOW_UP_SOURCE } from '../messages/outgoing.ts';
+import { STRICT_VARIABLE } from '../runtime/options.ts';
 import { createPublisher } from './app-publisher.ts';
 
 test.each([
@@ -21,4 +22,19 @@ test.each([
 
 test('a source in the config cannot have the name of follow-ups', () => {
   expect(FOLLOW_UP_SOURCE).not.toMatch(SOURCE_NAME);
+});
+
+test.each([
+  ['1', 'dealy is not an option. Did you mean delay?'],
+  ['0', 'closed'],
+])('a misspelled delay is only refused in development and tests (%s)', async (strict, error) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  vi.stubEnv(STRICT_VARIABLE, strict);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const publisher = createPublisher('amqp://127.0.0.1:1', { prefix: '' });
+  await publisher.close();
+  for (const dealy of ['1h', '2h'])
+    await expect(publisher.send('mail', {}, { dealy } as object)).rejects.toThrow(error);
+  await expect(publisher.send('mail', {}, { owner: 'Ann' } as object)).rejects.toThrow('closed');
 });

@@ -17,6 +17,8 @@ export const HEADERS = {
   issued: 'issued',
   /** The other ID of the message's key. See `idsOfKey`. */
   alias: 'alias',
+  /** The name of an option that the publisher has ignored, and that `status` reports. */
+  misspelled: 'misspelled',
   /** Marks a ticket or copy that replaces a redelivery, so that the replacement is also treated as redelivered. */
   redelivered: 'redelivered',
   /** Releases up to 1.1.0 set this on deliveries that have to run alone because their consumers crashed. */

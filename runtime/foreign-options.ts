@@ -12,7 +12,7 @@ const OF_KINDS = {
   'lane.concurrency': ['concurrency', 'localConcurrency', 'teamSize', 'teamConcurrency'],
   'lane.total.rate': ['limiter', 'max', 'duration'],
   'lane.perGroup': ['groupConcurrency', 'localGroupConcurrency'],
-  debounce: ['debounce', 'deduplication', 'singletonKey', 'singletonSeconds', 'singletonNextSlot'],
+  debounce: ['debounce', 'singletonSeconds', 'singletonNextSlot'],
   'debounce.wait': ['ttl'],
   priority: ['priority', 'lifo'],
   group: ['group'],
@@ -20,6 +20,7 @@ const OF_KINDS = {
   'keep.stored': ['removeOnComplete', 'deleteAfterSeconds', 'age'],
   'keep.discarded': ['removeOnFail'],
   handle: ['processor'],
+  store: ['transactional'],
   storeMany: ['batchSize'],
   storeDead: ['deadLetter'],
 };
@@ -29,7 +30,9 @@ const OTHERS = {
   'Use the setting LEASE_TIME': ['lockDuration', 'stalledInterval', 'heartbeatSeconds'],
   'Use the settings RABBITMQ_URL and DESTINATION_DATABASE_URL': ['connection', 'connectionString'],
   'Pass the transaction as the first argument of sendIn': ['db'],
+  'Use unique or debounce of the kind. See docs/coming-from.md': ['policy', 'singletonKey', 'deduplication'],
   'Use steps or follow-ups': ['parent', 'children'],
+  "Use waitFor with onDead: 'pass' in a step of the parent": ['ignoreDependencyOnFailure', 'removeDependencyOnFailure'],
 };
 
 /** Says what to use instead of one of their options. `options` are the valid names in the place where it was given. */

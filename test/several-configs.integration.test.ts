@@ -6,7 +6,17 @@ import type { Lane } from '../cli/desk/lanes.ts';
 import { passOf } from '../consumer/tasks/retention.ts';
 import { forgetPages } from '../db/destination/retention/parts.ts';
 import { withClient } from '../db/pool.ts';
-import { cancelIn, defineConfig, defineKind, outcome, sendIn, startConsumer, startWeb, Type } from '../index.ts';
+import {
+  cancelIn,
+  createPublisher,
+  defineConfig,
+  defineKind,
+  outcome,
+  sendIn,
+  startConsumer,
+  startWeb,
+  Type,
+} from '../index.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
 import { createDestination } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
@@ -41,7 +51,7 @@ async function setUp(broker = false) {
   const stateOf = async (id: string) => (await outcome(pool, id)).state;
   const untilStored = (id: string) => eventually(async () => expect(await stateOf(id)).toBe('stored'));
   return {
-    ...{ url, pool, values, stateOf, untilStored },
+    ...{ url, rabbitmqUrl: env.RABBITMQ_URL, pool, values, stateOf, untilStored },
     send: (kind: typeof hooks) => sendIn(pool, kind, {}),
     run: async (kind: typeof hooks) => untilStored(await sendIn(pool, kind, {})),
     paused: () => values('select name from ingestion.lanes where paused_at is not null order by 1'),
@@ -212,6 +222,19 @@ test('configs that keep disagreeing are a problem until one of them stops', asyn
   await eventually(async () => expect(await web.problems()).toMatchObject([about('schedule'), about('limits')]));
   await other.stop();
   await eventually(async () => expect(await web.problems()).toEqual([]));
+});
+
+test('misspelled options of a config and of a publisher are a problem until their consumer stops', async () => {
+  const system = await setUp(true);
+  const consumer = await system.consumer([kindOf('mail', { timout: '1m' })]);
+  const web = await system.web([mail]);
+  const publisher = createPublisher(system.rabbitmqUrl, { prefix: '' });
+  onTestFinished(() => publisher.close());
+  await system.untilStored(await publisher.send(mail, {}, { dealy: '1h' } as object));
+  await runTasks('mistakes');
+  await eventually(async () => expect(await web.read('/v0/overview')).toMatch(/timout is not an.*dealy is not an/));
+  await consumer.stop();
+  await eventually(async () => expect(await web.read('/v0/overview')).not.toContain('ignored_option'));
 });
 
 test('a consumer with another ?schema= is refused, even while the others are down', async () => {

@@ -15,6 +15,7 @@ import type { When } from '../messages/later.ts';
 import { isRecurring, runOf } from '../messages/runs.ts';
 import { adaptConfig } from '../plugins/preset/adapt.ts';
 import { countDown, deadlineSignal } from '../runtime/debugger.ts';
+import { refuseMistakes, STRICT_VARIABLE } from '../runtime/options.ts';
 import type { ServicesContext } from '../messages/services.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { namesOf } from '../runtime/released-names.ts';
@@ -133,6 +134,7 @@ const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|
  */
 export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
   checkArguments('startForTest', { config: [given, CONFIG], options: [options, OPTIONS] });
+  refuseMistakes(given.warnings);
   if (given.services && !options.services)
     throw new TypeError(
       "startForTest: options.services is missing. The config's services would connect to your real servers, so pass test doubles, or a function ({ env, onStop }) => services that uses the addresses in env",
@@ -149,6 +151,8 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
   // No logging is needed, because `stop` rejects with the first error.
   const closers = createClosers(pino({ level: 'silent' }));
   closers.push('servers', servers.stop);
+  countStrict(1);
+  closers.push('strict options', () => countStrict(-1));
   let stopping: Promise<void> | undefined;
   const stop = () => (stopping ??= closers.closeAll());
   try {
@@ -245,6 +249,11 @@ export async function untilWaiting(
     options: [options, WAITING],
   });
   return waitForStep(system.query, messageId, step, options.timeout ?? DEFAULT_TIMEOUT);
+}
+
+/** The count is in the environment, so that it also reaches the application's own publishers, in any copy of the package. */
+function countStrict(change: number): void {
+  process.env[STRICT_VARIABLE] = String((Number(process.env[STRICT_VARIABLE]) || 0) + change);
 }
 
 const servicesOf = ({ services }: TestOptions, env: TestSystem['env']): Config['services'] =>

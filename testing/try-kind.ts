@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
+import { warningsOfKind } from '../config/warnings.ts';
 import { createWrap } from '../consumer/pipeline/around.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { attemptOf, createHandlers, type Refusal } from '../consumer/pipeline/handlers.ts';
@@ -33,7 +34,7 @@ import { SERVICES, type Services } from '../messages/services.ts';
 import type { Query, Row } from '../messages/steps.ts';
 import { SLEEP, type WaitResult, waitResultOf } from '../messages/wait.ts';
 import { refuseHeld } from '../messages/waiting.ts';
-import { faultOfOptions, withoutUndefined } from '../runtime/options.ts';
+import { faultOfOptions, refuseMistakes, withoutUndefined } from '../runtime/options.ts';
 import type { TestServices } from './doubles.ts';
 import { type TestClient, tryStore } from './try-store.ts';
 import { endWait, type TestWait, type TestWaitEnd, testWaitOf } from './try-wait.ts';
@@ -175,6 +176,7 @@ export async function tryKind<Input, Result>(
   options: TryOptions = {},
 ): Promise<Tried<Result>> {
   checkArguments('tryKind', { kind: [kind, KIND], options: [options, OPTIONS] });
+  refuseMistakes(warningsOfKind(kind as AnyKind));
   const fault = faultOfOptions('options.waits', options.waits ?? {}, kind.steps ?? []);
   if (fault !== undefined) throw new TypeError(`tryKind: ${fault}`);
   const logs: LogLine[] = [];

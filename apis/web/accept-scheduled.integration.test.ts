@@ -4,6 +4,7 @@ import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { openEndput } from '../../test/harness/databases.ts';
+import { STRICT_VARIABLE } from '../../runtime/options.ts';
 import { registerIntake } from './accept.ts';
 import { openGuard, serve } from './dead-letters/letters.fixture.ts';
 import type { Services } from './services.ts';
@@ -83,6 +84,17 @@ test('a misspelled parameter is logged once', async () => {
   expect(warnings).toEqual([
     'in the query of POST /mail, dealy is not an option, so it is ignored. Did you mean delay?',
   ]);
+});
+
+test('development and tests refuse a misspelled parameter, but no other one', async () => {
+  vi.stubEnv(STRICT_VARIABLE, '1');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { post } = await openIntake();
+  expect(await post('/mail?dealy=3d', 'f')).toMatchObject({
+    status: 400,
+    message: expect.stringContaining('Did you mean delay?') as string,
+  });
+  expect(await post('/mail?t=1', 'f')).toMatchObject({ status: 202 });
 });
 
 test('with a retention, a repeated body is recognized at any time, and never gets the ID of a deleted message', async () => {

@@ -14,6 +14,7 @@ import {
 } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
+import { noteMistake } from '../../messages/mistakes.ts';
 import { isScheduled, placementOf, placeUnreadable, usesScheduler } from '../../messages/placement.ts';
 import { roundFractions } from '../../messages/numbers.ts';
 import { envelopeOf, HTTP_SOURCE, idOfRequest } from '../../messages/outgoing.ts';
@@ -210,13 +211,12 @@ function registerRoute(
   kind: AnyKind,
   http: HttpRoute,
   accept: Accept,
-  { guard, userSessions, messagePath, logger }: Services & { messagePath: string },
+  { guard, userSessions, messagePath, kinds, logger }: Services & { messagePath: string },
 ): void {
   const { answer = DEFAULT_ANSWER } = http;
   const round = (data: unknown) => (kind.schemaChecker ? roundFractions({ data }, kind.schemaChecker) : data);
-  const checkQuery = warnOfIgnored(['delay', 'at'], (warning) =>
-    logger.warn(`in the query of POST ${http.path}, ${warning}`),
-  );
+  const [place, parameters] = [`in the query of POST ${http.path}`, Object.keys(Later.properties)];
+  const checkQuery = warnOfIgnored(parameters, (warning) => logger.warn(`${place}, ${warning}`), invalidRequest);
   const options = {
     config: { isOpen: true as const },
     // The response is a short JSON text. Helmet's headers are meant for pages, and would take a tenth of the request's time.
@@ -246,7 +246,7 @@ function registerRoute(
     const acceptLanguage = request.headers['accept-language'];
     const fill = (query: Query) => http.complete?.(round(request.body) as object, { query, acceptLanguage });
     const complete = http.complete && (() => onDestination(() => userSessions.use(fill)));
-    checkQuery(request.query);
+    noteMistake(kinds, place, checkQuery(request.query), parameters);
     // Restore the plus sign in a UTC offset. In a query string, an unescaped plus is decoded as a space.
     const when = { delay: request.query.delay, at: request.query.at?.replace(/(:[\d.]+) (?=\d)/, '$1+') };
     const received: Received = { kind, data: request.body, key, when, owner, complete };

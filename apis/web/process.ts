@@ -158,7 +158,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       : { transport: postgresTransport(parts), rabbitmq: undefined, leaves: formerBroker(rabbitmq, isPrivate) };
     const { queues } = transport;
     const join = createJoin(
-      { ...configuration, ...route, role: 'web', kinds, lanes, channels, pool: operatorPool },
+      { ...configuration, ...route, role: 'web', kinds, lanes, channels, warnings, pool: operatorPool },
       host,
     );
     let hasJoined = false;

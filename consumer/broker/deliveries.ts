@@ -20,6 +20,7 @@ import {
   newMessage,
   type Version,
 } from '../../messages/message.ts';
+import { noteMistake, PUBLISHER_OPTIONS } from '../../messages/mistakes.ts';
 import { CHUNK_TYPE, readChunk } from '../../rabbitmq/chunks.ts';
 import { COMMAND_TYPE } from '../../rabbitmq/commands.ts';
 import { descriptionIn, type SentDescription } from '../../rabbitmq/descriptions.ts';
@@ -119,6 +120,8 @@ function readMembers(
   const named = typeof type === 'string' ? storableText(type) : '';
   // Resolve aliases to the kind's current name.
   const kind = named === TICKET_TYPE ? named : ((named ? kinds.get(named) : primaryKindOf(kinds))?.name ?? named);
+  if (headers?.[HEADERS.misspelled] !== undefined && kinds.get(kind))
+    noteMistake(kinds, `in a publisher of kind "${kind}"`, headers[HEADERS.misspelled], PUBLISHER_OPTIONS);
   const isPassedOn = isForOthers?.(kind) === true;
   let parsed: unknown;
   try {

@@ -43,6 +43,7 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
   destination_unwritable: ['problem', 'destination_unwritable', { unwritable: DETAIL }],
   broker_mismatch: ['problem', 'broker_mismatch', { disagreement: 'Finish the deploy.' }],
   config_mismatch: ['problem', 'config_mismatch:people', { configs: [configWith('one'), configWith('other')] }],
+  ignored_option: ['problem', 'ignored_option', { configs: [{ ...configWith('one'), mistakes: [DETAIL] }] }],
   data_lost: ['problem', 'data_lost', { losses: [{ server: 'broker', noticedAt: new Date(EARLIER) }] }],
   crashing: ['problem', 'crashing:consumer', { crashes: crashesAt(3, 2, 1) }],
   not_ready: [

@@ -1,4 +1,4 @@
-// The rules for kinds that configs disagree about, or that none of them has.
+// The rules for kinds that configs disagree about, or that none of them has, and for misspelled options.
 import { findMismatches, isRunning, versionIn } from '../../../messages/config-summary.ts';
 import { counted } from '../../../runtime/progress.ts';
 import type { Facts } from './facts.ts';
@@ -41,4 +41,16 @@ export const configMismatch = rule({
   absence: () => 'over',
   over: ({ kind }) => `all processes agree about kind ${kind}`,
   many: ['Processes disagree about # kinds', 'all processes agree about # kinds'],
+});
+
+export const ignoredOption = rule({
+  severity: 'problem',
+  find({ configs = [] }) {
+    const all = new Set(configs.filter(isRunning).flatMap(({ mistakes = [] }) => mistakes));
+    return all.size > 0 ? [{ kinds: [], detail: [...all].map((one) => one.replace(/(?<!\?)$/, '.')).join(' ') }] : [];
+  },
+  summary: () => 'An option has a wrong name',
+  text: ({ detail }) => `An option has a wrong name: ${detail}`,
+  absence: () => 'over',
+  over: () => 'no option has a wrong name',
 });

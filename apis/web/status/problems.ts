@@ -6,7 +6,7 @@ import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
 import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
 import { explainDifference } from '../balance/verdict.ts';
 import { groupedBy } from '../by-kind.ts';
-import { configMismatch, notConfigured } from './configs.ts';
+import { configMismatch, ignoredOption, notConfigured } from './configs.ts';
 import { crashing } from './crashing.ts';
 import type { Facts } from './facts.ts';
 import { failing } from './failing.ts';
@@ -102,6 +102,7 @@ export const RULES: Record<ProblemType, Rule> = {
     over: () => 'all processes agree about the broker',
   }),
   config_mismatch: configMismatch,
+  ignored_option: ignoredOption,
   data_lost: rule({
     severity: 'problem',
     find({ losses }) {

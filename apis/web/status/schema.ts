@@ -42,6 +42,7 @@ export const Problem = named('Problem', {
     'stalled',
     'data_lost',
     'config_mismatch',
+    'ignored_option',
     'broker_mismatch',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),

@@ -72,6 +72,7 @@ export const overviewTexts = {
   'problem.destination_unwritable': ['The destination takes no writes.', 'O destino não aceita gravações.'],
   'problem.broker_mismatch': ['Processes disagree about the broker.', 'Os processos divergem quanto ao broker.'],
   'problem.config_mismatch': ['Processes have different configs.', 'Os processos têm configurações diferentes.'],
+  'problem.ignored_option': ['An option has a wrong name.', 'Uma opção tem um nome errado.'],
   'problem.data_lost': ['A server has lost data.', 'Um servidor perdeu dados.'],
   'problem.not_ready': ['Process {name} is not ready.', 'O processo {name} não está pronto.'],
   'problem.stalled': ['No progress for {age}: {name}', 'Sem progresso há {age}: {name}'],
