@@ -14,6 +14,7 @@ import type { StartServices } from '../messages/services.ts';
 import type { ConfiguredSource, Decisions, SourceTables } from '../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.ts';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
+import { useBreakpoints } from '../runtime/debugger.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
 import { overriding } from '../runtime/released-names.ts';
 import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
@@ -309,7 +310,7 @@ export function faultsIn(check: () => unknown): string[] {
 const textsOf = (settings: Settings): Record<string, string> =>
   Object.fromEntries(Object.entries(settings).map(([name, value]) => [name, String(value)]));
 
-/** Builds a process's environment, and registers the password function. Variables override the config, and empty ones count as unset. */
+/** Builds a process's environment, and applies the password function and `BREAKPOINTS`. Variables override the config, and empty ones count as unset. */
 export function environmentOf(
   { settings, sources, databasePassword }: Pick<Config, 'settings' | 'sources' | 'databasePassword'>,
   env: NodeJS.ProcessEnv,
@@ -318,6 +319,7 @@ export function environmentOf(
   const given = Object.fromEntries(Object.entries(env).filter(([, text]) => text));
   // If the config names a database, its token must not go to another one that the environment names.
   bindPassword(databasePassword, destinationIn(settings) ? settings : given);
+  useBreakpoints(given.BREAKPOINTS ?? settings.BREAKPOINTS);
   return overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given);
 }
 

@@ -25,11 +25,11 @@ test.each([
   await query(RESULTS);
   const pool = new pg.Pool({ connectionString: urls.endput });
   onTestFinished(() => pool.end());
-  const child = spawn(process.execPath, PROGRAM, { env: { ...process.env, ...env, ...CLOCKS } });
+  const child = spawn(process.execPath, PROGRAM, { env: { ...process.env, ...env, ...CLOCKS, BREAKPOINTS: 'on' } });
   onTestFinished(() => void child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()));
-  await eventually(() => expect(output).toMatch(/the inspector is open.*"consuming"/s));
+  await eventually(() => expect(output).toMatch(/a debugger can pause this process.*"consuming"/s));
 
   const elsewhere: string[] = [];
   const job = defineKind({ name: 'job', data, handle: (message) => void elsewhere.push(message.name) });

@@ -12,7 +12,7 @@ import {
 } from '../db/destination/messages/claims.ts';
 import type { Message } from '../messages/message.ts';
 import { inTime, shareReading } from '../runtime/abort.ts';
-import { isInspectorOpen } from '../runtime/debugger.ts';
+import { isDebugged } from '../runtime/debugger.ts';
 import type { Task } from '../runtime/tasks.ts';
 import type { Needs } from './context.ts';
 
@@ -57,7 +57,7 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
     const claimed = running.filter((message) => returnedAt === Infinity || runningBefore.has(message));
     runningBefore = new WeakSet(running);
     const lanes = performance.now() < returnedAt ? [...disconnected] : [];
-    const mayPause = isInspectorOpen() && !isClosed;
+    const mayPause = isDebugged() && !isClosed;
     if (mayPause) lanes.push(nextDebuggerState());
     if (claimed.length + lanes.length > 0) {
       hasRow = true;

@@ -15,7 +15,7 @@ import type { AttachedTable } from '../messages/source-table.ts';
 import { formerBroker } from '../rabbitmq/former-broker.ts';
 import { startReporting } from '../rabbitmq/reports.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { INSPECTOR_WARNING, isInspectorOpen } from '../runtime/debugger.ts';
+import { DEBUGGER_WARNING, isDebugged } from '../runtime/debugger.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
 import {
   type Address,
@@ -99,7 +99,7 @@ export function consumerService(
 
   const open = async (host: Host): Promise<ConsumerHandle> => {
     const { logger, closers, isEmbedded } = host;
-    if (isInspectorOpen()) logger.warn(INSPECTOR_WARNING);
+    if (isDebugged()) logger.warn(DEBUGGER_WARNING);
     const owner = findOwner(kinds);
     if (owner) {
       logger.warn(

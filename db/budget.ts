@@ -1,5 +1,5 @@
 // Decides who may use a connection next. All pools of a process draw on one budget, each through a share that keeps it from taking everything.
-import { isInspectorOpen } from '../runtime/debugger.ts';
+import { isDebugged } from '../runtime/debugger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { createConnections } from './connections.ts';
 
@@ -92,7 +92,7 @@ export function createBudget(wanted: Size): Budget {
   }
 
   function onTick(): void {
-    if (!isInspectorOpen()) tick += 1;
+    if (!isDebugged()) tick += 1;
     const oldest = tick - responseTimeout(SILENCE) / TICK;
     rejectWhere(
       ({ since }, { failsFast = false }) => since < oldest && (failsFast || respondedAt < oldest),

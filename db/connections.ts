@@ -1,7 +1,7 @@
 // Keeps the open connections of a budget. If there is no room for one with the settings that are needed, an idle one gets them.
 import type pg from 'pg';
 import { inTime } from '../runtime/abort.ts';
-import { isInspectorOpen } from '../runtime/debugger.ts';
+import { isDebugged } from '../runtime/debugger.ts';
 import type { Client } from './client.ts';
 import { closeClient, findPoolMode, type PoolMode } from './pooler.ts';
 import { openSession } from './session.ts';
@@ -144,7 +144,7 @@ export function createConnections(sizeFor: (allowed: number) => number) {
     },
     release(connection: Connection, isReusable: boolean): void {
       if (isReusable && connection.isReusable) {
-        if (!isInspectorOpen()) connection.idleTimer = setTimeout(close, IDLE_TIMEOUT, connection);
+        if (!isDebugged()) connection.idleTimer = setTimeout(close, IDLE_TIMEOUT, connection);
         idle.push(connection);
         serve();
       } else close(connection);

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { isInspectorOpen } from '../runtime/debugger.ts';
+import { isDebugged } from '../runtime/debugger.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { type Share, soleShare } from './budget.ts';
@@ -54,16 +54,16 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
       connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
       query_timeout: queryTimeout,
       keepAlive: true,
-      ...(isInspectorOpen() && FOR_BREAKPOINTS.driver),
+      ...(isDebugged() && FOR_BREAKPOINTS.driver),
     });
   const isInUrl = (parameter: string) => new RegExp(`[?&]${parameter}=`).test(url);
   const adopt = async (client: Client) => {
     if (options.isForSource && isShared(client)) throw sourceNeedsSession();
     const { connectionParameters: driver } = client as unknown as { connectionParameters: pg.ClientConfig };
-    if (!isInUrl('query_timeout')) driver.query_timeout = isInspectorOpen() ? 0 : queryTimeout;
+    if (!isInUrl('query_timeout')) driver.query_timeout = isDebugged() ? 0 : queryTimeout;
     const renamed = driver.application_name !== name && !isInUrl('application_name') && { application_name: name };
     const timeout = statementTimeout !== undefined && { statement_timeout: `${statementTimeout}` };
-    const forBreakpoints = isInspectorOpen() && FOR_BREAKPOINTS.server;
+    const forBreakpoints = isDebugged() && FOR_BREAKPOINTS.server;
     await applySettings(client, { ...settings, ...renamed, ...timeout, ...forBreakpoints }, isForUsers);
   };
   const onIdleError = (error: Error) => logger.warn({ reason: error.message }, 'an idle database connection broke');

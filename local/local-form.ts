@@ -143,6 +143,8 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
       async start(started) {
         const all = withBothNames(overriding(shared, own));
         const nodeOptions = inspector && program.main === 'consumer' ? [`--inspect=${inspector}`] : [];
+        // The debugger attaches later, when the connections already exist.
+        if (nodeOptions.length > 0 && all.BREAKPOINTS !== 'off') all.BREAKPOINTS = 'on';
         const server = await startServer({ ...program, name, nodeOptions, env: all, onLine: screen.ours(name) });
         started(server);
         if (!isOptional) await server.ready(Infinity, (reason) => screen.waitsFor(name, reason));

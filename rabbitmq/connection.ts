@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream';
 import { type Channel, type ChannelModel, connect, credentials } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
-import { isInspectorOpen } from '../runtime/debugger.ts';
+import { isDebugged } from '../runtime/debugger.ts';
 import { isError, reasonOf } from '../runtime/errors.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
@@ -101,7 +101,7 @@ function explainRefusal(error: unknown): string {
 
 async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
   const target = new URL(url);
-  target.searchParams.set('heartbeat', String(isInspectorOpen() ? 0 : options.heartbeat));
+  target.searchParams.set('heartbeat', String(isDebugged() ? 0 : options.heartbeat));
   const login = loginIn(target);
   const model = await connect(target.toString(), {
     // Pass the credentials explicitly, because amqplib would decode them from the URL as Latin-1.

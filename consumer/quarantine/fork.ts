@@ -4,7 +4,7 @@ import pLimit from 'p-limit';
 import type { AttemptOutcome } from '../../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { inTime } from '../../runtime/abort.ts';
-import { isInspectorOpen } from '../../runtime/debugger.ts';
+import { isDebugged, isInspectorOpen } from '../../runtime/debugger.ts';
 import type { Needs } from '../context.ts';
 import type { StartWorker } from './watch.ts';
 import { QUARANTINE } from '../../runtime/budgets.ts';
@@ -50,7 +50,7 @@ export const forkedWorker =
       const execArgv = [...process.execArgv, ...(isInspectorOpen() ? ['--inspect-port=0'] : [])];
       const env = { ...process.env, [QUARANTINE_VARIABLE]: lane, [LEASES_VARIABLE]: leased && JSON.stringify(leased) };
       child = fork(program, args, { execArgv, env });
-      const hung = setTimeout(() => isInspectorOpen() || child?.kill('SIGKILL'), HEARTBEAT_TIMEOUT).unref();
+      const hung = setTimeout(() => isDebugged() || child?.kill('SIGKILL'), HEARTBEAT_TIMEOUT).unref();
       const seen = { end: false, handler: false };
       child.on('message', ({ outcome, reason, isHandling, isFinished }: Report) => {
         hung.refresh();

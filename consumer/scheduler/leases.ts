@@ -2,7 +2,7 @@ import pLimit from 'p-limit';
 import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
 import type { Message } from '../../messages/message.ts';
-import { isInspectorOpen } from '../../runtime/debugger.ts';
+import { isDebugged } from '../../runtime/debugger.ts';
 import type { Needs } from '../context.ts';
 import type { Extension } from '../pipeline/extension.ts';
 
@@ -55,7 +55,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   function onTick(): void {
     tick += 1;
     // Under a debugger, a lease is only lost when its renewal is refused.
-    for (const lease of isInspectorOpen() ? [] : all()) {
+    for (const lease of isDebugged() ? [] : all()) {
       if (tick - lease.confirmed.tick >= TICKS.untilLost) lease.lost.abort();
       if (performance.now() > lease.endsAt) giveBack(lease);
     }

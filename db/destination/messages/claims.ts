@@ -18,7 +18,7 @@ const CURRENT = `
 /** SQL that selects the IDs of messages with a running attempt. */
 export const CLAIMED_IDS = `select left(unnest(attempts), 36)::uuid from (${CURRENT}) c`;
 
-/** A consumer with an open inspector always has a row, and lists one of these among its `disconnected` lanes. No lane can have such a name. */
+/** A consumer under a debugger always has a row, and lists one of these among its `disconnected` lanes. No lane can have such a name. */
 export const DEBUGGED = { running: '(debugged)', resuming: '(resuming)' };
 /** Such a consumer is at a breakpoint if it is connected, but has not renewed its row for this many milliseconds. */
 export const SHORTEST_PAUSE = 2_000;
