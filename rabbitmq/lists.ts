@@ -21,7 +21,7 @@ export function inLists(messages: readonly Unrouted[], consumers: number): Unrou
     const [first] = members;
     if (!first || members.length === 1) return members;
     const body = Buffer.from(`[${members.map(withOwnHeaders).join()}]`);
-    const misspelled = members.map(({ headers }) => fieldsOf(headers)[HEADERS.misspelled]).find(Boolean);
+    const misspelled = members.map(({ headers }) => headers[HEADERS.misspelled]).find(Boolean);
     const headers = {
       [HEADERS.members]: members.length,
       ...(misspelled !== undefined && { [HEADERS.misspelled]: misspelled }),

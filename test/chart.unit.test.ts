@@ -334,6 +334,9 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
       ],
     });
     expect(named(withKeda, 'HorizontalPodAutoscaler').size).toBe(0);
+    expect(JSON.stringify(scaled)).toContain(`unnest(array['*'])`);
+    const someLanes = await render({ 'consumer.autoscaling.by': 'queue', 'consumer.settings.LANES': 'primary' });
+    expect(JSON.stringify(named(someLanes, 'ScaledObject').get('orders-consumer'))).toContain(`array['primary']`);
     const lanes = { 'consumer.autoscaling.by': 'queue', 'consumer.autoscaling.lanes': ['primary', 'payments'] };
     const triggers = named(await render(lanes), 'ScaledObject').get('orders-consumer')?.spec.triggers;
     expect(triggers).toMatchObject([

@@ -25,7 +25,7 @@ import { deskSettings } from './harness/processes.ts';
 import { createServiceLog } from './harness/service-logs.ts';
 import { call } from './harness/system.ts';
 import { runTasks } from './harness/tasks.ts';
-import { installedBroker } from './harness/vhosts.ts';
+import { installedBroker, withChannel } from './harness/vhosts.ts';
 import { newDatabase, newVhost } from './surroundings.fixture.ts';
 
 const kindOf = (name: string, more: object = {}) => defineKind({ name, data: Type.Object({}), handle() {}, ...more });
@@ -222,6 +222,25 @@ test('configs that keep disagreeing are a problem until one of them stops', asyn
   await eventually(async () => expect(await web.problems()).toMatchObject([about('schedule'), about('limits')]));
   await other.stop();
   await eventually(async () => expect(await web.problems()).toEqual([]));
+});
+
+test('autoscalers see the busiest lane, in the scheduler or in the broker, unless it is paused', async () => {
+  const system = await setUp(true);
+  await (await system.consumer([hooks, mail])).stop();
+  const web = await system.web([hooks, mail]);
+  const busiest = () => system.values(`select ingestion.runnable_messages('*')`);
+  await system.send(hooks);
+  expect(await busiest()).toEqual([1]);
+  await withChannel(system.rabbitmqUrl, async (channel) => {
+    for (const body of ['a', 'b', 'c']) channel.sendToQueue('lane_mail', Buffer.from(body));
+    await channel.waitForConfirms();
+  });
+  await eventually(async () => {
+    await runTasks('standstills');
+    expect(await busiest()).toEqual([3]);
+  });
+  await web.change('mail/pause');
+  expect(await busiest()).toEqual([1]);
 });
 
 test('misspelled options of a config and of a publisher are a problem until their consumer stops', async () => {

@@ -176,7 +176,7 @@ export async function tryKind<Input, Result>(
   options: TryOptions = {},
 ): Promise<Tried<Result>> {
   checkArguments('tryKind', { kind: [kind, KIND], options: [options, OPTIONS] });
-  refuseMistakes(warningsOfKind(kind as AnyKind));
+  refuseMistakes(warningsOfKind(kind));
   const fault = faultOfOptions('options.waits', options.waits ?? {}, kind.steps ?? []);
   if (fault !== undefined) throw new TypeError(`tryKind: ${fault}`);
   const logs: LogLine[] = [];

@@ -50,15 +50,15 @@ consumer:
     enabled: true # With false, `replicas` consumers run.
     minReplicas: 1
     maxReplicas: 5
-    # `queue` scales by the length of the queues of `lanes` and requires KEDA. `cpu` uses the autoscaler of Kubernetes. `auto` selects `queue`
+    # `queue` scales by the backlog of the busiest lane and requires KEDA. `cpu` uses the autoscaler of Kubernetes. `auto` selects `queue`
     # if KEDA is installed and `cpu` otherwise. `helm template` cannot see this, so select one of them if you use it.
     by: auto
     # For `queue`: waiting deliveries per consumer. A delivery contains up to 50 messages. Each message that is ready to run in the
     # scheduler counts as one delivery.
     queueLength: 100
-    # For `queue`: the longest queue of these lanes counts. Add those of your other kinds, for example [primary, payments]. If the
-    # consumers only process some lanes (setting LANES), name the same ones.
-    lanes: [primary]
+    # For `queue`: the lanes that count, such as [primary, payments]. An empty list means all. If the consumers only process some lanes
+    # (setting LANES), name the same ones.
+    lanes: []
     cpu: 80 # For `cpu`: average use, in percent of the CPU request.
     # KEDA's triggers. They connect from KEDA's own pod, by default with the consumer's RABBITMQ_URL and DESTINATION_DATABASE_URL. If KEDA
     # cannot use one of these, turn that trigger off or give it its own connection, because a failing trigger can stop all scaling:

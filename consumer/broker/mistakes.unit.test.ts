@@ -12,7 +12,7 @@ test('a consumer remembers the first option that a publisher has misspelled, als
   const kinds = kindsOf(defineKind({ name: 'mail', data: Type.Object({}), handle() {} }));
   const deliver = (...names: unknown[]) => {
     const messages = names.map((misspelled) => ({
-      ...{ exchange: 'orders', type: 'mail', headers: { misspelled } },
+      ...{ exchange: 'orders', mandatory: true, type: 'mail', headers: { misspelled: misspelled as string } },
       body: Buffer.from(JSON.stringify({ message_id: randomUUID(), data: {} })),
     }));
     for (const { body, ...properties } of inLists(messages, 1))

@@ -15,6 +15,8 @@ import type { Services } from '../services.ts';
 
 /** In milliseconds. It is longer than the sweeper and an expiring lease need by default, and short enough to report within a minute. */
 const ALLOWED = 44_000;
+/** A century. Web processes of release 1.5.0 report any sighting that is older than it allows. */
+const NEVER = 100 * 365 * 86_400_000;
 
 export interface WorkReads extends DueWork {
   activity: readonly Activity[];
@@ -69,6 +71,7 @@ function inLane(lane: DueWork['lanes'][number], reads: WorkReads, lanes: Lanes):
     const progress = [lastAttempt, sumOf(kinds, 'waiting'), intake.acknowledged];
     found.push(sighting('intake', realName(reads, intakeQueue(name)), progress, { queued: intake.ready }));
   }
+  if (own?.ready) found.push(sighting('depth', name, '', { queued: own.ready, allowed: NEVER }));
   if (lane.mustWait) return found;
 
   const allowed = ALLOWED + (lanes.all.get(name)?.rate?.milliseconds ?? 0);

@@ -4,7 +4,7 @@ import { sightingsOf } from './standstills.ts';
 
 const lanes = { namesIn: () => [], unknownAmong: () => [], all: new Map() } as unknown as Lanes;
 
-function sightingsAfter(acknowledged: number, isRunnable: boolean) {
+function sightingsAfter(acknowledged: number, isRunnable: boolean, place = 'lane') {
   const lane = { name: 'mail', kinds: [], mustWait: false, hasLeases: false, isRunnable, firstPending: null };
   const queues = new Map([['lane_mail', { ready: 9 - acknowledged, consumers: 1, unacknowledged: 0, acknowledged }]]);
   return sightingsOf(
@@ -19,11 +19,16 @@ function sightingsAfter(acknowledged: number, isRunnable: boolean) {
       prefix: '',
     },
     lanes,
-  );
+  ).filter((one) => one.place === place);
 }
 
 test('acknowledged deliveries count as movement, but not while messages stand still in the scheduler', () => {
   expect(sightingsAfter(2, false)).not.toEqual(sightingsAfter(1, false));
   expect(sightingsAfter(2, true)).toEqual(sightingsAfter(1, true));
   expect(sightingsAfter(2, true)).toMatchObject([{ place: 'lane', name: 'mail' }]);
+});
+
+test('the length of the queue of a lane is noted for autoscalers', () => {
+  expect(sightingsAfter(2, true, 'depth')).toMatchObject([{ name: 'mail', queued: 7 }]);
+  expect(sightingsAfter(9, true, 'depth')).toEqual([]);
 });

@@ -54,7 +54,8 @@ spec:
         {{- if or $postgresql.urlFromEnv (not $postgresql.authenticationRef) }}
         connectionFromEnv: {{ $postgresql.urlFromEnv | default (hasKey $settings "DESTINATION_DATABASE_URL" | ternary "DESTINATION_DATABASE_URL" "ENDPUT_DATABASE_URL") | quote }}
         {{- end }}
-        query: {{ $scaling.lanes | default (list "primary") | join "', '" | printf "select max(ingestion.runnable_messages(lane)) from unnest(array['%s']) lane" | quote }}
+        {{- /* `*` stands for all lanes, including their queues in the broker. Consumers with LANES could not help the others. */}}
+        query: {{ $scaling.lanes | default (list (empty $settings.LANES | ternary "*" "primary")) | join "', '" | printf "select max(ingestion.runnable_messages(lane)) from unnest(array['%s']) lane" | quote }}
         targetQueryValue: {{ int $scaling.queueLength | quote }}
     {{- end }}
 {{- else }}

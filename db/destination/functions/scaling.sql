@@ -2,17 +2,24 @@
 
 -- Counts the messages of a lane that more consumers could start, up to 100,000. It leaves out those that wait for their time, their group, a
 -- shared limit or the end of a pause. Due pending entries and expired leases always count, because they need a consumer to poll.
+-- The name `*` asks for the busiest lane, and includes the deliveries that a web process has recently counted in the broker.
 -- Runs as the owner, so that an autoscaler needs no access to messages.
 create or replace function ingestion.runnable_messages(lane_name text) returns integer language plpgsql security definer
   set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
 declare
-  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+  c ingestion.cursors;
   l ingestion.lanes;
   expired integer;
 begin
+  if lane_name = '*' then
+    return (select coalesce(max(greatest(ingestion.runnable_messages(a.name), w.queued)), 0) from ingestion.lanes a
+              left join ingestion.waiting_work w on w.place = 'depth' and w.name = a.name and w.seen_at > now() - interval '1 minute'
+             where a.paused_at is null);
+  end if;
+  c := ingestion.cursor_of(lane_name);
   select * into l from ingestion.lanes where name = lane_name;
-  -- Autoscalers ask for `primary` by default, which has no kinds in a system that began without a broker. They get its busiest lane.
+  -- Earlier charts ask for `primary`, which has no kinds in a system that began without a broker. They get its busiest lane.
   if lane_name = 'primary' and coalesce(l.kinds, '{}') = '{}' and exists (table ingestion.ran_alone) then
     return (select coalesce(max(ingestion.runnable_messages(name)), 0) from ingestion.lanes where name <> lane_name);
   end if;

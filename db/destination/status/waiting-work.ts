@@ -8,14 +8,15 @@ import { WITHOUT_STANDBY } from './reports.ts';
 
 /** Work that waits in one place. It has moved if `progress` has changed, or if `queued` has fallen. */
 export interface Sighting {
-  place: 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'operation' | 'waits';
+  /** `depth` is the length of a lane's queue, for autoscalers. It never counts as a standstill. */
+  place: 'depth' | 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'operation' | 'waits';
   name: string;
   progress: string;
   queued: number;
   /** How long it may stand still, in milliseconds. */
   allowed: number;
 }
-export type Standstill = Pick<Sighting, 'place' | 'name'> & { since: Date };
+export type Standstill = { place: Exclude<Sighting['place'], 'depth'>; name: string; since: Date };
 
 export interface DueWork {
   lanes: {
