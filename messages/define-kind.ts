@@ -31,7 +31,7 @@ import {
 } from './message-kind.ts';
 import type { When } from './later.ts';
 import { roundFractions } from './numbers.ts';
-import type { ResultOfSteps, Returning } from './outcome.ts';
+import type { Hiding, ResultOfSteps, Returning } from './outcome.ts';
 import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
@@ -59,7 +59,6 @@ type Passed =
   | 'retries'
   | 'timeout'
   | 'keep'
-  | 'hide'
   | 'sample'
   | 'table'
   | 'hasNoMessageId'
@@ -82,8 +81,11 @@ export interface KindDefinition<
   StepName extends string,
   Results = unknown,
   Steps = unknown,
+  Hidden extends string = never,
 > extends Pick<KindOptions, Passed> {
   name: string;
+  /** Fields to redact from the desk, the feed, notifications, logs and kept results, such as `email` or `card.number`. Names match at any depth. */
+  hide?: readonly Hidden[] | readonly string[];
   /**
    * The schema that validates each message's data and applies defaults and transforms. Must be synchronous. Kinds that receive webhooks or
    * read from a queue may omit the schema to accept any JSON.
@@ -184,12 +186,14 @@ export function defineKind<
   Result = [StepName] extends [never] ? OutputOf<Schema> : unknown,
   Results = unknown,
   Steps = unknown,
+  const Hidden extends string = never,
 >(
-  definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps>,
+  definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps, Hidden>,
 ): ([Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>) &
   ([Column | StepName] extends [never]
     ? unknown
-    : Returning<[keyof Steps] extends [never] ? ResultOf<Result, Results> : ResultOfSteps<Steps>>);
+    : Returning<[keyof Steps] extends [never] ? ResultOf<Result, Results> : ResultOfSteps<Steps>>) &
+  ([Hidden] extends [never] ? unknown : Hiding<Hidden>);
 export function defineKind(given: object): AnyKind {
   const definition = given as AnyDefinition;
   const { name, title, check, http, on, steps, store, table, columns, hasNoMessageId, key, schema } = definition;

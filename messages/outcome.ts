@@ -31,8 +31,41 @@ export type ResultOfSteps<Steps> = Steps[keyof Steps] extends (...given: never[]
   : unknown;
 type OfStep<Result> = Result extends symbol | Wait ? never : Result extends Ended ? Row : Result;
 
-/** The type of a kind's result after a round trip through JSON. */
-export type ResultOfKind<Of> = AsJson<
+/** Carries the names in a kind's `hide`, as `Returning` carries its result. */
+export interface Hiding<Name extends string> {
+  /** Not present at runtime. */
+  readonly '~hidden'?: Hiding<Name>;
+}
+
+/** The type of a kind's kept result: after a round trip through JSON, and with `[hidden]` wherever `hide` may have put it. */
+export type ResultOfKind<Of> = '~hidden' extends keyof Of
+  ? Masked<JsonOfKind<Of>, Of['~hidden'] extends Hiding<infer Name> | undefined ? Lowercase<Name> : never>
+  : JsonOfKind<Of>;
+
+/** A hidden field is replaced as a whole. Any other number or string may repeat a hidden value. */
+export type Masked<Value, Name extends string> = Value extends number
+  ? Value | '[hidden]'
+  : Value extends string
+    ? Value | (string extends Value ? never : `${string}[hidden]${string}`)
+    : Value extends readonly (infer Item)[]
+      ? Masked<Item, Name>[]
+      : Value extends object
+        ? {
+            [Key in keyof Value]:
+              Masked<Value[Key], Name> | (MayBeHidden<Key, Name> extends false ? never : '[hidden]');
+          }
+        : Value;
+
+/** Of a path such as `card.number`, only the last part is compared. */
+type MayBeHidden<Key, Name extends string> = Name extends `${string}.${infer Rest}`
+  ? MayBeHidden<Key, Rest>
+  : string extends Key
+    ? true
+    : Lowercase<Key & string> extends Name
+      ? true
+      : false;
+
+type JsonOfKind<Of> = AsJson<
   '~result' extends keyof Of
     ? Of['~result'] extends Returning<infer Result> | undefined
       ? Result

@@ -62,7 +62,7 @@ export type {
   SinkName,
   TableKind,
 } from '../../../messages/message-kind.ts';
-export type { AsJson, ResultOfSteps, Returning } from '../../../messages/outcome.ts';
+export type { AsJson, Hiding, Masked, ResultOfSteps, Returning } from '../../../messages/outcome.ts';
 export type { Metadata } from '../../../messages/received.ts';
 export type { RowKey } from '../../../messages/row-key.ts';
 export type { FollowUpOptions, KindWith, Send } from '../../../messages/send.ts';
