@@ -28,6 +28,7 @@ import { faultOfLogin } from '../runtime/url-login.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { checkSource } from './attached.ts';
 import { checkCopies } from './copies.ts';
+import { checkDefaults } from './defaults.ts';
 import { checkDesk } from './desk.ts';
 import { createReport, type Finding, type Report } from './finding.ts';
 import { checkChannelSettings, checkDeliveries } from './notifications.ts';
@@ -212,6 +213,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
     run: async (report) => (await import('./collector.ts')).checkCollector(report, env, collector),
   };
   const desk: Check = { subject: 'desk', run: (report) => checkDesk(report, web) };
+  const defaults: Check = { subject: 'config', run: (report) => checkDefaults(report, given, kinds) };
   const notifications: Check = {
     subject: 'notifications',
     run: (report) => checkChannelSettings(report, notify, web.deskUrl),
@@ -254,6 +256,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
           ...[destination, attemptLog, desk],
           ...runningAt('consumer', 'CONSUMER_HTTP_PORT', consumer.http.port, 'CONSUMER_PORT'),
           ...ofWeb,
+          ...(hasConfig ? [defaults] : []),
           ...(notify.length > 0 ? [notifications] : []),
           ...(webUrl
             ? running('web', 'WEB_HTTP_PORT', [webUrl])

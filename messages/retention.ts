@@ -50,6 +50,10 @@ export const shortestRetentionOf = (kinds: Kinds): number =>
     ...[undefined, ...kinds.values()].flatMap((kind) => Object.values(retentionOf(kinds, kind))),
   );
 
+/** Returns the kinds whose successes are kept forever only because no `keep` says anything about them. */
+export const kindsWithoutKeep = (kinds: Kinds): AnyKind[] =>
+  [...kinds.values()].filter((kind) => (textOf(kind.keep, 'stored') ?? textOf(kinds.keep, 'stored')) === undefined);
+
 export const hasRetention = (kinds: Kinds): boolean => shortestRetentionOf(kinds) < Infinity;
 
 /** How often sources and consumers check which messages could still be redelivered, in milliseconds. */

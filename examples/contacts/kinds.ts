@@ -3,6 +3,7 @@ import { defineKind, Ended, sleepFor, Type, waitFor, type WaitResult } from 'ord
 export const contact = defineKind({
   name: 'contact',
   data: Type.Object({ email: Type.String() }),
+  lane: { concurrency: 10 },
   handle: ({ email }) => ({ email: email.toLowerCase() }),
   table: 'contacts',
   columns: ['email'],
@@ -14,6 +15,7 @@ export const approval = defineKind({
   name: 'approval',
   data: Type.Object({ by: Type.String() }),
   keep: { result: '7d' },
+  lane: { concurrency: 10 },
   handle: ({ by }) => by,
 });
 // #endregion
@@ -23,6 +25,7 @@ export const upload = defineKind({
   name: 'upload',
   data: Type.Object({ id: Type.String(), emails: Type.Array(Type.String()) }),
   keep: { result: '7d' },
+  lane: { concurrency: 10 },
   steps: {
     review: ({ id }) => waitFor([{ kind: approval, key: id }], { timeout: '3d' }),
     rest: (_, { results }) => {

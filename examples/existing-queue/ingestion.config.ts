@@ -5,6 +5,7 @@ const billing = defineKind({
   name: 'billing',
   data: Type.Object({ id: Type.String(), invoice: Type.String(), cents: Type.Integer() }),
   from: { queue: 'billing.events', key: ({ properties, data }) => properties.messageId ?? data.id },
+  lane: { concurrency: 10 },
   handle: ({ invoice, cents }, { headers }) => {
     const tenant = typeof headers?.tenant === 'string' ? headers.tenant : null;
     return { invoice, cents, tenant };

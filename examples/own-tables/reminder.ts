@@ -5,6 +5,7 @@ export const reminder = defineKind({
   name: 'reminder',
   data: Type.Object({ invoice: Type.Integer(), email: Type.String(), amount: Type.String() }),
   title: ({ invoice }) => `invoice ${invoice}`,
+  lane: { concurrency: 10 },
   handle: ({ invoice, email, amount }) => {
     if (!email.includes('@')) throw new InvalidMessageError(`"${email}" is not an email address`);
     return { invoice, email, amount };

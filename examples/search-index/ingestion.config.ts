@@ -13,6 +13,7 @@ async function send(id: number, request: RequestInit): Promise<void> {
 export const searchIndex = defineKind({
   name: 'search-index',
   data: Type.Object({ id: Type.Integer(), title: Type.String() }),
+  lane: { concurrency: 10 },
   handle: ({ id, title }, { signal }) => send(id, { method: 'PUT', body: JSON.stringify({ title }), signal }),
   onDelete: ({ id }, { signal }) => send(id, { method: 'DELETE', signal }),
 });

@@ -15,6 +15,7 @@ export const account = defineKind({
   // The events of one account take effect one at a time, in the order in which they were accepted.
   group: (event) => event.accountId,
   ordered: true,
+  lane: { concurrency: 10 },
   store: async ({ accountId, event, email, plan = 'free' }, { client, send }) => {
     await client.query(
       'insert into account_plans values ($1, $2) on conflict (account) do update set plan = excluded.plan',

@@ -5,6 +5,7 @@ import { z } from 'zod';
 export const booking = defineKind({
   name: 'booking',
   data: z.object({ seat: z.string() }),
+  lane: { concurrency: 10 },
   steps: {
     reserve: async ({ seat }, { messageId }) => {
       const { status } = await call('/reservations', messageId, { seat });

@@ -6,6 +6,7 @@ const Line = z.object({ item: z.string(), cents: z.int().positive(), quantity: z
 export const checkout = defineKind({
   name: 'checkout',
   data: z.object({ customer: z.email(), lines: z.array(Line).min(1) }),
+  lane: { concurrency: 10 },
   // Runs outside the transaction, and may run twice.
   handle: (cart) => ({ ...cart, total: cart.lines.reduce((sum, line) => sum + line.cents * line.quantity, 0) }),
   // Runs inside the transaction that settles the message. Its writes take effect exactly once.

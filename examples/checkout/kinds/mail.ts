@@ -4,6 +4,7 @@ import { z } from 'zod';
 export const mail = defineKind({
   name: 'mail',
   data: z.object({ to: z.email(), subject: z.string().default('Hello') }),
+  lane: { concurrency: 10 },
   handle: async (data, { messageId, signal, log }) => {
     const { ok, status, headers } = await fetch(process.env.MAIL_URL ?? 'http://127.0.0.1:8025/send', {
       method: 'POST',

@@ -10,5 +10,6 @@ export const reminder = defineKind({
   }),
   // Earlier messages had one address, in the field `to`.
   upgrade: ({ to, ...rest }) => (to === undefined ? undefined : { ...rest, recipients: [to] }),
+  lane: { concurrency: 10 },
   handle: ({ recipients, language }, { log }) => log.info({ recipients, language }, 'reminded'),
 });

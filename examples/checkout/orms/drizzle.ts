@@ -9,6 +9,7 @@ const accounts = pgTable('accounts', { customer: text().primaryKey(), owes: inte
 export const payment = defineKind({
   name: 'payment',
   data: z.object({ customer: z.email(), cents: z.int().positive() }),
+  lane: { concurrency: 10 },
   store: async ({ customer, cents }, { client }) => {
     await drizzle(client)
       .update(accounts)

@@ -9,6 +9,7 @@ interface Database {
 export const fee = defineKind({
   name: 'fee',
   data: z.object({ customer: z.email(), cents: z.int().positive() }),
+  lane: { concurrency: 10 },
   store: async ({ customer, cents }, { client }) => {
     await new Kysely<Database>({ dialect: new PostgresDialect({ pool: client }) })
       .updateTable('accounts')

@@ -9,6 +9,8 @@ export const reading = defineKind({
     at: Type.String({ format: 'date-time' }),
   }),
   title: ({ sensor }) => sensor,
+  // How many handlers each consumer runs at the same time.
+  lane: { concurrency: 10 },
   handle: ({ sensor, celsius, at }) => {
     // Another attempt would not help, so the message becomes a dead letter immediately. Any other error is one failed attempt.
     if (celsius < -273.15) {

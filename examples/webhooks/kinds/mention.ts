@@ -22,5 +22,6 @@ export const mention = defineKind({
   name: 'mention',
   data: Type.Object({ event: Type.Object({ channel: Type.String() }) }),
   http: { path: '/hooks/slack', webhook: slack },
+  lane: { concurrency: 10 },
   on: { app_mention: ({ event }, { log }) => log.info(`mentioned in channel ${event.channel}`) },
 });

@@ -13,6 +13,7 @@ export const payment = defineKind({
     path: '/hooks/stripe',
     webhook: stripe({ secret: [process.env.STRIPE_WEBHOOK_SECRET, process.env.STRIPE_PREVIOUS_WEBHOOK_SECRET] }),
   },
+  lane: { concurrency: 10 },
   on: {
     'invoice.paid': ({ data: { object } }) => ({ invoice: object.id, cents: object.amount_due, is_paid: true }),
     'invoice.voided': ({ data: { object } }) => ({ invoice: object.id, cents: object.amount_due, is_paid: false }),

@@ -10,5 +10,6 @@ declare module 'order-ingestion/client' {
 export const welcome = defineKind({
   name: 'welcome',
   data: Type.Object({ to: Type.String({ format: 'email' }) }),
+  lane: { concurrency: 10 },
   handle: ({ to }, { services }) => services.mailer.send(to),
 });
