@@ -7,5 +7,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '03a26ea64837f0c6',
   'b96647b8855fbcfd',
   '612221577e4f36ea',
-  '04cdd8c78c51a16d',
+  'a3a5573da1822da0',
 ];
