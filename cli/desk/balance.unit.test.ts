@@ -40,7 +40,7 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
     'lost messages of an outbox',
     { ...balanced, balanced: false, sources: [{ ...source, difference: 3, sent: 1200 }] },
     'wrong',
-    /3 messages of ingestion.send (?!.*GET).*send them again.*messages - 3/,
+    /3 messages of ingestion.send (?!.*GET).*send them again.*write-off system_1 3/,
   ],
   [
     'a loss in a source with a table and an outbox',

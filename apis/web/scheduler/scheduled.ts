@@ -102,7 +102,7 @@ const retrySchema = {
   tags,
   summary: 'Make all retrying messages of a kind due',
   description:
-    'They keep their order and the number of their attempts, and none is postponed. The limits of their lane still apply. Held groups are probed at once.',
+    'They keep their sequence and their remaining attempts, and none is postponed. The limits of their lane still apply. Held groups are probed at once.',
   body: strict('RetryNow', {
     kind: Type.String({ minLength: 1, maxLength: 255, description: 'The name of the kind.' }),
     rate: Type.Optional(
