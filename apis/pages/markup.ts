@@ -3,6 +3,7 @@ import { deskTexts } from './browser/text/desk-texts.js';
 import { kindTexts } from './browser/text/kind-texts.js';
 import { createText } from './browser/text/language.js';
 import { liveTexts } from './browser/text/live-texts.js';
+import type { Feature } from './browser/text/project.js';
 import type { Texts } from './browser/text/texts.js';
 
 /**
@@ -58,6 +59,8 @@ interface Parts {
   name: string;
   /** Values passed to the page's script as `data-*` attributes on `<body>`. */
   data?: Record<string, string>;
+  /** The features that the project does not have, and that the page must not mention. */
+  lacks?: readonly Feature[];
   texts: Texts;
   /** The URLs of the stylesheets and scripts. The scripts run in this order. */
   styles: string[];
@@ -69,10 +72,12 @@ interface Parts {
   end?: string;
 }
 
-export function pageOf({ name, data = {}, texts, styles, scripts, links, tools, main, end = '' }: Parts): string {
-  const { known } = createText(texts, 'en');
+export function pageOf({ name, data, lacks = [], texts, styles, scripts, links, tools, main, end = '' }: Parts) {
+  const { known } = createText(texts, 'en', lacks);
   const english = (key: string) => known(key, key);
-  const given = Object.entries(data).map(([key, value]) => `data-${key}="${escaped(value)}"`);
+  const given = Object.entries({ ...data, ...(lacks.length > 0 && { lacks: lacks.join(' ') }) }).map(
+    ([key, value]) => `data-${key}="${escaped(value)}"`,
+  );
   const sheets = [...STYLES, ...styles].map((sheet) => html`<link rel="stylesheet" href="${sheet}" />`);
   const sections = Object.entries(links).map(([href, text]) => html`<a href="${href}" data-text="${text}"></a>`);
   const markup = html`<!doctype html>
@@ -165,7 +170,8 @@ const OVERVIEW = html`<section id="overview" data-label="overview.title" hidden>
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
   additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts, ...kindTexts });
 
-function livePage(sample: string | undefined, additions: readonly PageAdditions[]): string {
+function livePage(sample: string | undefined, additions: readonly PageAdditions[], lacks: readonly Feature[]): string {
+  const hasDiagram = !lacks.includes('broker');
   const added = (place: 'column' | 'listHead' | 'listEnd' | 'tools' | 'end') =>
     additions.map(({ live }) => live[place] ?? '').join('');
   const links = additions.flatMap(({ live }) => Object.entries(live.links));
@@ -173,6 +179,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
   const isWide = added('column') === '';
   return pageOf({
     name: 'live',
+    lacks,
     ...(isWide && { data: { layout: 'wide' } }),
     texts: textsOf(additions),
     styles: [...additions.flatMap(({ live }) => live.styles ?? []), '/styles/live.css', '/styles/overview.css'],
@@ -228,10 +235,10 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
 
       ${isWide ? '' : OVERVIEW}
 
-      <section class="surface" id="flow" aria-labelledby="flow-title" aria-busy="true">
+      <section class="surface" id="flow" aria-labelledby="flow-title" aria-busy="${hasDiagram}">
         <div class="panel-head cluster">
           <h2 id="flow-title" data-text="flow.title"></h2>
-          <p class="note" id="flow-note" data-text="flow.note"></p>
+          ${hasDiagram ? '<p class="note" id="flow-note" data-text="flow.note"></p>' : ''}
         </div>
         <div id="flow-picture"></div>
         <div class="charts">
@@ -254,15 +261,17 @@ const panel = (id: string, content: string) => html`
 `;
 export const BLOCK = html`<p class="bone bone-block"></p>`;
 
-const deskPage = (additions: readonly PageAdditions[]) =>
+const deskPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]) =>
   pageOf({
     name: 'desk',
+    lacks,
     texts: textsOf(additions),
     styles: ['/styles/desk.css'],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/desk/main.js'],
     links: {
       '/': 'nav.messages',
-      '#balance': 'balance.title',
+      '/kind': 'nav.kinds',
+      ...(!lacks.includes('sources') && { '#balance': 'balance.title' }),
       '#groups': 'groups.title',
       '#letters': 'letters.title',
       '#operations': 'operations.title',
@@ -270,20 +279,22 @@ const deskPage = (additions: readonly PageAdditions[]) =>
     },
     tools: CONNECTION + WHO,
     main: html`
-      ${panel('balance', html`<div class="books">${'<p class="bone"></p>'.repeat(2)}</div>`)}
+      ${lacks.includes('sources') ? '' : panel('balance', html`<div class="books">${'<p class="bone"></p>'.repeat(2)}</div>`)}
       <div class="columns">
         <div class="column stack">
+          ${panel('groups', BLOCK)}
           <p class="bone"></p>
-          ${panel('groups', BLOCK)} ${panel('letters', BLOCK)}
+          ${panel('letters', BLOCK)}
         </div>
         <div class="column stack">${panel('operations', BLOCK)}</div>
       </div>
     `,
   });
 
-const kindPage = (additions: readonly PageAdditions[]) =>
+const kindPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]) =>
   pageOf({
     name: 'jobs',
+    lacks,
     texts: textsOf(additions),
     styles: ['/styles/desk.css', '/styles/kind.css'],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/kind/main.js'],
@@ -293,11 +304,15 @@ const kindPage = (additions: readonly PageAdditions[]) =>
   });
 
 /** Builds the web process's pages. `sample` is an example shell command for sending a message, with `{origin}` as the server URL placeholder. */
-export const webPages = (sample: string | undefined, additions: readonly PageAdditions[]): Pages => ({
+export const webPages = (
+  sample: string | undefined,
+  additions: readonly PageAdditions[],
+  lacks: readonly Feature[] = [],
+): Pages => ({
   html: {
-    '/': livePage(sample, additions),
-    '/kind': kindPage(additions),
-    '/desk': deskPage(additions),
+    '/': livePage(sample, additions, lacks),
+    '/kind': kindPage(additions, lacks),
+    '/desk': deskPage(additions, lacks),
     ...Object.fromEntries(additions.flatMap((one) => Object.entries(one.html))),
   },
   folders: Object.fromEntries(additions.flatMap(({ folders }) => Object.entries(folders))),

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
-import type { Kinds } from '../../messages/message-kind.ts';
-import { pluginsOf } from '../../messages/plugin.ts';
+import { hasBroker, type Kinds } from '../../messages/message-kind.ts';
+import { pluginSourceOf, pluginsOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
 import { createHttpServer } from '../http/http-server.ts';
 import { registerIntake } from './accept.ts';
@@ -79,7 +79,7 @@ export async function createApp(
     if (method === 'GET' && SHOWS_CONTENT.test(routeOptions.url ?? '')) await services.learnHidden?.();
   });
   // Must come first, because compression only applies to routes registered afterward.
-  await registerPages(app, withLoginNoted(await pagesOf(kinds), login, services.isMounted));
+  await registerPages(app, withLoginNoted(await pagesOf(kinds, services.sourceApis), login, services.isMounted));
   const { guard, signUp } = await registerLogin(app, services);
   await registerFeedSocket(app, services, login.reading === 'private' ? guard : undefined);
   const desk = { ...services, guard };
@@ -108,9 +108,13 @@ export async function createApp(
   return app;
 }
 
-export async function pagesOf(kinds: Kinds): Promise<Pages> {
+export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] = []): Promise<Pages> {
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
-  return webPages(sampleOf(kinds), additions);
+  // A source that only SOURCE_API_URLS names belongs to another config, and may have tables.
+  const hasTables = pluginSourceOf(kinds) !== undefined || (kinds.ofTables ?? sourceApis).length > 0;
+  const has = { broker: hasBroker(kinds), sources: hasTables || kinds.ofTables !== undefined, tables: hasTables };
+  const lacks = (['broker', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
+  return webPages(sampleOf(kinds), additions, lacks);
 }
 
 /** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy or host handles logins. */

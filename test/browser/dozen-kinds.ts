@@ -10,9 +10,9 @@ const dataOf = (number: number) => ({ number, customer: `cus_${number * 7}`, iba
 const titled = (noun: string) => ({ data, title: ({ number }: { number: number }) => `${noun} ${number}` });
 const QUIET = ['crm_sync', 'geocode', 'password_reset', 'payout', 'search_index', 'sms', 'thumbnail', 'usage_rollup'];
 
-/** Starts the jobs of a small application. Three invoices die until `fix` is called, and the exports run until the test ends. */
+/** Starts the jobs of a small application without a broker. Three invoices die until `fix` is called, and the exports run until the test ends. */
 export async function startDozenKinds() {
-  const stage = await createStage();
+  const stage = await createStage({ broker: false });
   let isFixed = false;
   const ended = new AbortController();
   onTestFinished(() => ended.abort());
@@ -56,7 +56,7 @@ export async function startDozenKinds() {
   for (let n = 1001; n <= 1023; n += 1) await sendIn(pool, invoice, dataOf(n));
   await sendIn(pool, invoice, dataOf(1027), { delay: '3d' });
   await sendIn(pool, webhook, dataOf(1));
-  for (const kind of quiet) await sendIn(pool, kind, dataOf(1));
+  for (const kind of quiet.slice(1)) await sendIn(pool, kind, dataOf(1));
   await addSampleHistory(pool);
   for (let n = 1024; n <= 1026; n += 1) await sendIn(pool, invoice, dataOf(n));
   return { ...stage, url, fix: () => (isFixed = true) };

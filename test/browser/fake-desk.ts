@@ -10,6 +10,7 @@ import { registerMadeUpLetters } from './fake-letters.ts';
 import { registerMadeUpLine } from './fake-line.ts';
 import { registerMadeUpAudit, registerMadeUpLogin } from './fake-login.ts';
 import { registerMadeUpOperations } from './fake-operations.ts';
+import { registerMadeUpOverview } from './fake-overview.ts';
 import type { MadeUpDesk, MadeUpLetter } from './fake-state.ts';
 
 /**
@@ -60,6 +61,7 @@ export async function startMadeUpDesk(letters: MadeUpLetter[] = []) {
   registerMadeUpLanes(app, state, login);
   registerMadeUpLine(app, state, login);
   registerMadeUpBooks(app, state);
+  registerMadeUpOverview(app);
   registerMadeUpAudit(app, state, login);
 
   await app.listen({ host: '127.0.0.1', port: 0 });

@@ -14,7 +14,14 @@ async function capture(page: Page, name: string, fullPage = false) {
   if (folder) await page.screenshot({ path: `${folder}/${name}.png`, fullPage });
 }
 
-describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
+/** Expects no word of a feature that needs a broker. */
+async function expectOnlyJobs(page: Page) {
+  expect(await page.locator('body').innerText()).not.toMatch(
+    /\b(messages?|stored|destination|scheduler|broker|publish\w*|sources?|balanced?|tables|transactions)\b/i,
+  );
+}
+
+describeInChromium('the pages of a project with a dozen kinds of jobs', (chromium) => {
   test('answer each question of an operator within three clicks, also under a path', async () => {
     const system = await startDozenKinds();
     const proxy = await startPathProxy(system.url, '/ops');
@@ -29,7 +36,7 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     const rows = page.locator('#found .row');
     const message = page.locator('#message-dialog');
     async function find(words: string) {
-      await page.getByRole('searchbox', { name: 'Find any message' }).fill(words);
+      await page.getByRole('searchbox', { name: 'Find any job' }).fill(words);
       await page.keyboard.press('Enter');
     }
     await logIn(page, OPERATOR.name, OPERATOR.password);
@@ -37,6 +44,7 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     for (const figure of ['invoice, Dead: 3', 'export, Running: 2', 'export, Waiting: 3', 'export, Retrying: 0'])
       await link(figure).waitFor();
     expect(await page.locator('#toasts').count()).toBe(0);
+    await expectOnlyJobs(page);
     await capture(page, 'overview');
 
     // Why did this customer's job fail?
@@ -45,6 +53,7 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await message.locator('.letter-why', { hasText: /TypeError\s+Cannot read properties/ }).waitFor();
     await message.locator('#message-data', { hasText: 'cus_7056' }).waitFor();
     expect(await message.textContent()).not.toContain('DE0212');
+    await expectOnlyJobs(page);
     await capture(page, 'dead');
 
     // What did this job get and return?
@@ -70,9 +79,21 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await rows.filter({ hasText: 'Waiting' }).nth(2).waitFor();
     await page.goBack();
     await rows.filter({ hasText: 'running for' }).first().click();
-    await click('Cancel message');
-    await page.locator('.dialog-foot').getByRole('button', { name: 'Cancel message' }).click();
+    await click('Cancel job');
+    await page.locator('.dialog-foot').getByRole('button', { name: 'Cancel job' }).click();
     await message.locator('.message-state', { hasText: 'Canceled' }).waitFor();
+
+    // How do I pause a kind while its service is down?
+    await home();
+    await link(/^webhook$/).click();
+    await page.locator('#lanes').getByText('0 waiting · 0 running · 1 retrying').waitFor();
+    await click('Pause webhook');
+    await link(/paused lane webhook/).waitFor();
+    await expectOnlyJobs(page);
+    await home();
+    await link(/paused lane webhook/).click();
+    await click('Resume webhook');
+    await page.getByRole('button', { name: 'Pause webhook' }).waitFor();
 
     // Is this kind slower than yesterday?
     await home();
@@ -100,7 +121,18 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await phone.goto(`${proxy.url}/desk`);
     expect((await phone.locator('.group').first().boundingBox())?.y).toBeLessThan(400);
     await capture(phone, 'phone-desk', true);
+    await phone.goto(`${proxy.url}/`);
+    const idle = phone.locator('.kinds tr', { hasText: 'crm_sync' });
+    expect((await idle.boundingBox())?.height).toBeLessThan(50);
     await close();
+
+    await page.goto(`${proxy.url}/desk`);
+    await page.locator('.letter').nth(2).waitFor();
+    await page.getByText('No missing jobs found').waitFor();
+    await expectOnlyJobs(page);
+    await expectAccessible(page);
+    await page.getByText('No missing jobs found').click();
+    await page.locator('.book [data-progress=dead] dd', { hasText: '3' }).waitFor();
 
     // Retry these after a fix.
     system.fix();
@@ -108,7 +140,7 @@ describeInChromium('the pages of a project with a dozen kinds', (chromium) => {
     await link('invoice, Dead: 3').click();
     await click('Redrive');
     await click('Redrive 3');
-    await link('Stored 26').waitFor();
+    await link('Succeeded 26').waitFor();
     await capture(page, 'redriven');
 
     await link('Scheduled 1').click();

@@ -4,11 +4,14 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { webPages } from '../../apis/pages/markup.ts';
+import { pagesOf } from '../../apis/web/app.ts';
+import { defineConfig, defineKind, Type } from '../../index.ts';
 import { LIBRARY_TEXTS } from './all-texts.ts';
 import { importTexts } from '../../plugins/orders/pages/browser/text/import-texts.js';
 import { chooseLocale, createFormats, createText } from '../../apis/pages/browser/text/language.js';
 import { orderTexts, replacedTexts } from '../../plugins/orders/pages/browser/text/order-texts.js';
 import { shopTexts } from '../../plugins/orders/pages/browser/text/shop-texts.js';
+import { WITHOUT } from '../../apis/pages/browser/text/project.js';
 import { texts } from '../../apis/pages/browser/text/texts.js';
 import { RequestFailed, whyItFailed } from '../../apis/pages/browser/view/request.js';
 import { ALL_PAGES } from './all-pages.ts';
@@ -40,6 +43,46 @@ test('the texts about orders replace texts about messages, with the same placeho
     for (const text of [english, portuguese])
       expect([key, placeholdersOf(text)]).toEqual([key, placeholdersOf(replaced?.[0] ?? '')]);
   }
+});
+
+/** These texts only appear in a project that has sources, reads the queues of other programs, or has a broker in some process. */
+const NEEDS_BROKER =
+  /^(table\.|unaccounted\.|queue\.|received\.queue|overview\.(tables|unpublished)|flow\.table|error\.code\.(SOURCE_|ORDER_|MESSAGE_OF_TABLE)|problem\.(broker_|source_|table_|differences|drift|column_|not_watched|lagging)|balance\.(stopped|verified|walk|drift|changed|different|filtered|unpublished|away|none|missing|too-many)|(message\.)?state\.deleted|message\.version|event\.updated|connection\.away\.broker|operation\.waits|dry-run\.unchecked|jobs\.(in-broker|at-least))/;
+
+test.each([
+  [
+    'en',
+    /(?<!error )\bmessage|destination|scheduler|web process|broker|publish|\bsource|balance|\btable|endput|ticket/i,
+  ],
+  ['pt-BR', /mensage(?!m de erro)|destino(?! conhecido)|processo web|broker|publica|orige[mn]|balanço|tabela/i],
+])('a project without a broker has only the words of jobs (%s)', (locale, absent) => {
+  const { known } = createText(LIBRARY_TEXTS, locale, ['broker', 'sources', 'tables']);
+  const shown = Object.keys(LIBRARY_TEXTS).flatMap((key) => (NEEDS_BROKER.test(key) ? [] : known(key, '')));
+  expect(shown.filter((text) => absent.test(text))).toEqual([]);
+});
+
+test('the words of jobs keep capitals, plurals and values, and replace only texts that exist', () => {
+  const { text, count } = createText(LIBRARY_TEXTS, 'en', ['broker']);
+  expect([text('jobs.title'), text('totals.stored'), count('missed.stored', 2)]).toEqual([
+    'Jobs',
+    'Succeeded',
+    '2 jobs succeeded',
+  ]);
+  expect(text('letters.choose', { title: 'a stored message' })).toBe('Select a stored message');
+  for (const [key, [english, portuguese]] of Object.values(WITHOUT).flatMap((some) => Object.entries(some))) {
+    const [usual = 'no such text {key}'] = all.get(key) ?? [];
+    for (const own of [english, portuguese]) expect([key, placeholdersOf(own)]).toEqual([key, placeholdersOf(usual)]);
+  }
+});
+
+test.each([
+  ['broker sources tables', { broker: false }],
+  ['sources tables', {}],
+  ['tables', { sources: { shop: { tables: {} } } }],
+])('the pages know that a project lacks: %s', async (lacks, more) => {
+  const kinds = [defineKind({ name: 'mail', data: Type.Object({}), handle: () => undefined })];
+  const { html } = await pagesOf(defineConfig({ kinds, ...more }).kinds);
+  for (const markup of Object.values(html)) expect(markup).toContain(`data-lacks="${lacks}"`);
 });
 
 test.each(pages)('every text key in the markup of %s exists', (_path, markup) => {

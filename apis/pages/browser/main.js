@@ -8,6 +8,7 @@ import { createFeedState } from './live/state.js';
 import { startTotals } from './live/totals.js';
 import { followMessageLinks } from './message/links.js';
 import { liveTexts } from './text/live-texts.js';
+import { has } from './text/project.js';
 import { messageLink, openedMessage } from './view/hash-link.js';
 import { draw } from './view/html.js';
 import { startPage } from './view/page.js';
@@ -40,7 +41,7 @@ const kinds = startOverview(page);
 startTotals(page);
 const listeners = [startLiveMessages(page, kinds), ...extension.parts.map((start) => start(page))];
 const refreshMessage = followMessageLinks(page);
-startFlow(page);
+if (has('broker')) startFlow(page);
 startCharts(page);
 startConnection(page, (frame) => {
   if (frame.type === 'resumed') return;

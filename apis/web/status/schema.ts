@@ -53,7 +53,7 @@ export const Problem = named('Problem', {
   detail: Type.Optional(
     Type.String({ description: 'The service, the operator, the latest error, or the reason and its remedy.' }),
   ),
-  section: Type.Optional(Type.String({ description: 'The part of the desk that shows more, as in /desk#lanes.' })),
+  section: Type.Optional(Type.String({ description: 'The part of the desk that shows more, as in /desk#blocked.' })),
 });
 export type Problem = Static<typeof Problem>;
 

@@ -7,32 +7,18 @@ import { describeDesk } from './describe-desk.ts';
 import { fillLogin, loggedIn } from './parts-of-the-desk.ts';
 
 describeDesk((desk) => {
-  test('shows a single lane only while it has a backlog, is paused or waits for a service', async () => {
-    const { page, allErrors } = await desk.open();
-    const lanes = page.locator('#lanes');
-    await page.locator('#operations[aria-busy=false]').waitFor();
-    expect(await lanes.count()).toBe(0);
-    const [primary] = desk.state.lanes;
-    for (const unusual of [{ ready: 5_000 }, { waits_for: 'the tax office', waits_since: '2026-01-01T10:00:00Z' }]) {
-      Object.assign(primary ?? {}, unusual);
-      await lanes.waitFor();
-      Object.assign(primary ?? {}, calmLane('primary', ['order']));
-      await lanes.waitFor({ state: 'detached' });
-    }
-    expect(allErrors()).toEqual([]);
-  });
-
   test('says which lane waits for what, and lets an operator pause and resume a lane', async () => {
     const purchase = calmLane('purchase');
     Object.assign(purchase, { waits_for: 'the payment provider', waits_since: '2026-01-01T10:00:00Z', ready: 12_000 });
     desk.state.lanes.push(purchase, { ...calmLane('retired', []), ready: null, unacknowledged: null });
-    const { page, allErrors } = await desk.open();
+    // Notifications link to the desk.
+    const { page, allErrors } = await desk.visit({}, '/desk#lanes');
     const lane = (name: string) => page.locator('.lane', { hasText: name });
     await lane('purchase')
       .getByText(/^Waiting for the payment provider since Jan 1, 2026, .* No attempts are used up\.$/)
       .waitFor();
-    await lane('purchase').getByText('in the queue: 12,000, at consumers: 0').waitFor();
-    await lane('retired').getByText('no kind of message uses it').waitFor();
+    await lane('purchase').getByText('RabbitMQ: 12,000 ready, 0 unacknowledged').waitFor();
+    await lane('retired').getByText('no kind uses it').waitFor();
     expect(await lane('primary').locator('.pill').count()).toBe(0);
     const pause = page.getByRole('button', { name: 'Pause purchase' });
     expect(await pause.getAttribute('aria-disabled')).toBe('true');
@@ -51,6 +37,7 @@ describeDesk((desk) => {
     expect(purchase.paused_at).toBeNull();
     desk.state.lanes.pop();
     await page.getByRole('button', { name: 'Pause retired' }).waitFor({ state: 'detached' });
+    await page.getByRole('link', { name: 'Dead-letter desk' }).click();
     await page.locator('#audit').getByRole('button', { name: 'Show' }).click();
     await page.getByRole('row', { name: /ana Lane paused lane: purchase/ }).waitFor();
     expect(allErrors()).toEqual([]);
@@ -81,7 +68,6 @@ describeDesk((desk) => {
     };
     desk.state.lanes.push({ ...calmLane('accounts'), line });
     const { page, allErrors } = await desk.open({ viewport: { width: 390, height: 900 } });
-    await page.getByText('ordered groups · all consumers: 50 at a time, 100/s').waitFor();
     await page.locator('#blocked').getByRole('heading', { name: group }).waitFor();
     expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390);
     await page.getByRole('button', { name: '1 message waits behind it' }).click();
@@ -91,9 +77,9 @@ describeDesk((desk) => {
     await loggedIn(page);
     await page.getByRole('button', { name: 'Release group acme' }).click();
     await page.locator('#held').waitFor({ state: 'detached' });
-    for (const state of ['running', 'scheduled'])
-      expect(await page.locator(`#${state} a`).getAttribute('href')).toBe(`kind?state=${state}`);
     await expectAccessible(page);
+    await page.getByRole('link', { name: 'Messages', exact: true }).click();
+    await page.getByText('ordered groups · all consumers: 50 at a time, 100/s').waitFor();
     expect(allErrors()).toEqual([]);
   });
 
@@ -111,7 +97,7 @@ describeDesk((desk) => {
       calmLane('parado', []),
     );
     for (const width of WIDTHS) {
-      const { page } = await desk.open({ locale: 'pt-BR', viewport: { width, height: 900 } });
+      const { page } = await desk.visit({ locale: 'pt-BR', viewport: { width, height: 900 } }, '/kind');
       await page.locator('.lane').nth(2).waitFor();
       await expectAccessible(page);
       expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
@@ -123,7 +109,7 @@ describeDesk((desk) => {
 
   test('asks for a login if the session has ended, and says why a lane was not changed', async () => {
     desk.state.lanes.push(calmLane('purchase'));
-    const { page } = await desk.open();
+    const { page } = await desk.visit({}, '/kind');
     await loggedIn(page);
     desk.login.endAllSessions();
     await page.getByRole('button', { name: 'Pause purchase' }).click();

@@ -1,4 +1,5 @@
 import { html, nothing } from 'lit-html';
+import { has } from '../text/project.js';
 import { bones, foreignText, icon, panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
@@ -23,6 +24,7 @@ const ICONS = {
   stopped: 'alert',
   different: 'alert',
 };
+const isWrong = (/** @type {SourceBalance} */ { verdict = 'moving' }) => ICONS[verdict] === 'alert';
 /** The reasons for a stopped table that have their own translation. Any other reason is shown as a generic failure. */
 const PROBLEMS = /** @type {const} */ ([
   'unusable',
@@ -61,7 +63,9 @@ const allDifferencesOf = ({ verified = [] }) => verified.reduce((sum, one) => su
 export const partsOf = (source) =>
   PARTS.flatMap((name) => {
     const count = source[name];
-    return count === undefined ? [] : { name, count: count && Math.max(0, count) };
+    return count === undefined || (name === 'unpublished' && !has('sources'))
+      ? []
+      : { name, count: count && Math.max(0, count) };
   });
 
 /** Returns the message counts by state for a webhook or queue source. @param {SourceBalance} source @param {Received} received */
@@ -76,7 +80,7 @@ const receivedPartsOf = (source, { waiting, queues }) => [
       ]
     : []),
   /** @type {const} */ ({ name: 'in_flight', label: 'received.waiting', count: waiting }),
-  ...partsOf(source).slice(2),
+  ...partsOf(source).filter(({ name }) => name !== 'unpublished' && name !== 'in_flight'),
 ];
 
 /** @param {Desk} page */
@@ -233,12 +237,24 @@ export function startBalance(page) {
 
   return {
     load: poll.now,
-    /** @param {unknown} tools shown next to the title */
+    /** @param {unknown} [tools] shown next to the title */
     view(tools) {
       const failure = whyStale(page, poll);
       const isBusy = !balance && failure === '';
       const note = failure || (balance ? noteOf(balance) : '');
       const unknown = balance ? balance.unknown.dead + balance.unknown.discarded : 0;
+      const books = html`
+        <ul class="books">
+          ${isBusy ? bones('bone', 2) : balance?.sources.map(sourceCard)}
+        </ul>
+        <p class="panel-state note">${unknown > 0 ? count('balance.unknown', unknown) : ''}</p>
+      `;
+      // The card of a source also shows how far it has published. Without sources, the cards only matter if something is wrong.
+      if (!has('sources') && failure === '' && !balance?.sources.some(isWrong))
+        return html`<details id="balance" class="small" aria-busy=${isBusy} ?hidden=${isBusy}>
+          <summary class="quiet">${text('balance.right')}</summary>
+          ${books}
+        </details>`;
       return panel(
         'balance',
         text('balance.title'),
@@ -248,12 +264,7 @@ export function startBalance(page) {
           head: html`<p class="note">${note}</p>
             ${tools}`,
         },
-        html`
-          <ul class="books">
-            ${isBusy ? bones('bone', 2) : balance?.sources.map(sourceCard)}
-          </ul>
-          <p class="panel-state note">${unknown > 0 ? count('balance.unknown', unknown) : ''}</p>
-        `,
+        books,
       );
     },
   };

@@ -1,5 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { live } from 'lit-html/directives/live.js';
+import { has } from '../text/project.js';
 import { isMessageId } from '../view/hash-link.js';
 import { button, icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
@@ -243,7 +244,7 @@ export function createFilter(page, onChange) {
               />
             </div>
             ${choice('kind', text('filter.kind'), kindNames, withCount)}
-            ${choice('source', text('message.source'), sourceNames, page.text.source)}
+            ${has('sources') || sources.length > 1 ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
             ${choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason))}
             ${time('died_from', text('filter.died-from'))} ${time('died_before', text('filter.died-before'))}
           </div>

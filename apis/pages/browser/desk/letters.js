@@ -102,7 +102,7 @@ export function createLetters(page, filter, sum) {
           <span class="letter-error clamp small">${foreignText(letter.error_message.slice(0, 400))}</span>
           <span class="row-line line note">
             <span class="row-label toned firm">${known(`reason.${reason}`, reason)}</span>
-            ${foreignText(`${letter.kind} · ${page.text.source(letter.source)}`, 'row-source')}
+            ${foreignText([letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · '), 'row-source')}
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
             <span>${cycle > 0 ? text('messages.cycle', { cycle }) : ''}</span>
           </span>
@@ -240,7 +240,8 @@ export function createGroups(page, filter) {
   function row({ cause_key: key, cause, count: n, first_died_at: first, last_died_at: last, ...group }) {
     const { state, cause_key: chosen } = filter.current();
     const choose = () => filter.change({ cause_key: chosen === key ? undefined : key, message_id: undefined });
-    const { reason, kinds, sources, example } = group;
+    const { reason, kinds, example } = group;
+    const sources = group.sources.filter(({ source }) => page.text.notableSource(source));
     const fits = { ...others(), cause_key: key };
     const command = {
       selection: { filter: commandFilter(fits) },

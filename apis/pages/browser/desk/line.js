@@ -1,9 +1,9 @@
-// The desk's UI for groups and scheduled messages. Lazy-loaded when a lane uses the scheduler.
+// The desk's UI for blocked and held groups. Lazy-loaded when a lane uses the scheduler.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { behindButton, releaseButton } from '../message/actions.js';
 import { groupKey, schedulerText } from '../message/standing.js';
-import { kindLink, letterLink, messageLink } from '../view/hash-link.js';
+import { letterLink, messageLink } from '../view/hash-link.js';
 import { foreignText, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
@@ -11,19 +11,18 @@ import { reloads } from './commands.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
 
 /** @import { Desk } from './components.js' */
-/** @import { Lane } from './lanes.js' */
+/** @import { Lane } from '../kind/lanes.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedGroupPage>} BlockedGroupPage */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').HeldGroupPage>} HeldGroupPage */
-/** @typedef {NonNullable<Lane['line']>} Line */
 
 const { text, count } = schedulerText;
 /** The maximum number of groups shown in a panel. The full list opens in a dialog. */
 const SHOWN = 5;
 
 /** @param {Desk} page @param {() => readonly Lane[]} lanes */
-export function createSchedulerLists(page, lanes) {
+export function createGroupPanels(page, lanes) {
   const { formats } = page;
-  const sumOf = (/** @type {'blocked_groups' | 'held_groups' | 'running' | 'scheduled'} */ field) =>
+  const sumOf = (/** @type {'blocked_groups' | 'held_groups'} */ field) =>
     lanes().reduce((sum, { line }) => sum + (line?.[field] ?? 0), 0);
   const timeOf = (/** @type {string} */ at) => html`<time datetime=${at}>${formats.dateTime(at)}</time>`;
 
@@ -133,34 +132,5 @@ export function createSchedulerLists(page, lanes) {
     cell: (one) => html`<a href=${messageLink.hashOf(one.message_id)}>${whyHeld(one)}</a>`,
   });
 
-  /** @param {'running' | 'scheduled'} state */
-  function linkPanel(state) {
-    if (sumOf(state) === 0) return nothing;
-    const link = html`<a class="surface entry small" href=${kindLink({ state })}>${text(`${state}.show`)}</a>`;
-    return panel(state, text(`${state}.title`), {}, link);
-  }
-
-  /** @param {Line} line @param {'total' | 'per_group'} scope */
-  function limitsOf(line, scope) {
-    const { concurrency, rate } = line[scope];
-    const limits = [concurrency && count('line.limits.concurrency', concurrency), rate].filter(Boolean).join(', ');
-    return limits && text(`line.limits.${scope}`, { limits });
-  }
-
-  return {
-    groups: () => [blocked(), held()],
-    links: () => [linkPanel('running'), linkPanel('scheduled')],
-    /** Renders a lane's backlog and shared limits. @param {Line} line */
-    laneNotes(line) {
-      const depths = [
-        text('line.depth', { backlog: formats.number(line.backlog), running: formats.number(line.running) }),
-        line.scheduled > 0 && count('line.depth.scheduled', line.scheduled),
-        line.blocked > 0 && count('line.depth.blocked', line.blocked),
-      ];
-      const rules = [line.ordered && text('line.ordered'), limitsOf(line, 'total'), limitsOf(line, 'per_group')];
-      return [depths.filter(Boolean).join(', '), rules.filter(Boolean).join(' · ')].map((said) =>
-        said === '' ? nothing : html`<p class="note">${said}</p>`,
-      );
-    },
-  };
+  return () => [blocked(), held()];
 }

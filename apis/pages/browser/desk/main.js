@@ -1,19 +1,28 @@
-import { html } from 'lit-html';
+import { html, nothing } from 'lit-html';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
+import { has } from '../text/project.js';
 import { whenLoaded } from '../view/dialog.js';
-import { startPage } from '../view/page.js';
+import { kindLink } from '../view/hash-link.js';
+import { scrollToSection, startPage } from '../view/page.js';
+import { createPoll } from '../view/poll.js';
+import { ask } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
 import { withCommands } from './commands.js';
+import { EVERY } from './components.js';
 import { createFilter } from './filter.js';
-import { createLanes } from './lanes.js';
 import { createGroups, createLetters } from './letters.js';
 import { createOperations } from './operations.js';
 import { startQueue } from './queue.js';
 
 /** @import { DeskTexts } from '../text/desk-texts.js' */
+/** @import { LaneList } from '../kind/lanes.js' */
+
+// Notifications and the API's problems link to `/desk#lanes`.
+if (location.hash === '#lanes')
+  location.replace(`${kindLink({ name: new URLSearchParams(location.search).get('kind') ?? undefined })}#lanes`);
 
 const base = startPage(/** @type {DeskTexts} */ (deskTexts));
 /** @type {import('./components.js').Desk} */
@@ -22,11 +31,15 @@ const page = withCommands(withSession(base, { why: base.text.text('login.why') }
   letters.refresh();
 });
 
-/** @type {() => ReturnType<typeof import('./line.js').createSchedulerLists> | undefined} */
-const loadSchedulerLists = whenLoaded(page, async () =>
-  (await import('./line.js')).createSchedulerLists(page, lanes.all),
-);
-const line = () => (lanes.all().some((lane) => lane.line) ? loadSchedulerLists() : undefined);
+/** @type {LaneList['lanes']} */
+let lanes = [];
+const lanePoll = createPoll(page, {
+  read: async (signal) => /** @type {LaneList} */ (await ask('/v0/lanes', {}, signal)),
+  every: () => EVERY,
+  onAnswer: (answer) => (lanes = answer.lanes),
+});
+const loadPanels = whenLoaded(page, async () => (await import('./line.js')).createGroupPanels(page, () => lanes));
+const groupPanels = () => (lanes.some((lane) => lane.line) ? loadPanels()?.() : undefined);
 
 const filter = createFilter(page, () => {
   letters.load();
@@ -37,7 +50,6 @@ const groups = createGroups(page, filter);
 const letters = createLetters(page, filter, groups.sum);
 const balance = startBalance(page);
 const operations = createOperations(page, filter);
-const lanes = createLanes(page, loadSchedulerLists);
 const queue = startQueue(page, (summary, hasChanged) => {
   filter.onSummary(summary);
   if (hasChanged) {
@@ -54,34 +66,23 @@ const oneColumn = matchMedia('(max-width: 1080px)');
 oneColumn.addEventListener('change', page.draw);
 
 startDrawing(page, () => {
-  const aside = [lanes.view(), line()?.links(), operations.view(), queue.view()];
-  // On a narrow screen, the balance and the filters would push the causes out of sight.
-  if (oneColumn.matches)
-    return [groups.view(), filter.view(), line()?.groups(), letters.view(), balance.view(searchBox), aside];
+  const first = [groups.view(), filter.view(), groupPanels(), letters.view()];
+  const totals = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
+  const aside = [operations.view(), queue.view()];
+  if (oneColumn.matches) return [first, totals, aside];
   return html`
-    ${balance.view(searchBox)}
+    ${has('sources') ? totals : nothing}
     <div class="columns">
-      <div class="column stack">${line()?.groups()} ${filter.view()} ${groups.view()} ${letters.view()}</div>
-      <div class="column stack">${aside}</div>
+      <div class="column stack">${first}</div>
+      <div class="column stack">${has('sources') ? nothing : totals} ${aside}</div>
     </div>
   `;
 });
-
-/** Give up scrolling to a linked section after this many milliseconds, since the user will have started reading. */
-const SCROLLS_WITHIN = 15_000;
-
-/** Scrolls to an anchor such as `#lanes`. The browser cannot do this itself, because sections render only after their data loads. */
-function scrollToSection() {
-  const section = document.getElementById(location.hash.slice(1));
-  const isReady = section !== null && document.querySelector('main [aria-busy=true]') === null;
-  const isLate = location.hash === '' || performance.now() > SCROLLS_WITHIN;
-  if (isReady && !isLate) section.scrollIntoView({ behavior: 'instant' });
-  if (isReady || isLate) page.drawings.delete(scrollToSection);
-}
-page.drawings.add(scrollToSection);
+scrollToSection(page);
 
 function load() {
-  for (const part of [balance, lanes, operations, queue, letters, groups]) part.load();
+  for (const part of [balance, operations, queue, letters, groups]) part.load();
+  lanePoll.now();
 }
 page.session.onChange(load);
 load();

@@ -1,5 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { commandTexts } from '../text/command-texts.js';
+import { has } from '../text/project.js';
 import { field, openForm } from '../view/forms.js';
 import { button, foreignText, icon, table } from '../view/html.js';
 import { parseJson } from '../view/json.js';
@@ -69,7 +70,8 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
       ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>
-        ${table([text('dry-run.sources'), number], sources)} ${table([text('dry-run.causes'), number], causes)}
+        ${has('sources') || sources.length > 1 ? table([text('dry-run.sources'), number], sources) : nothing}
+        ${table([text('dry-run.causes'), number], causes)}
         ${kinds.length > 1 ? table([text('dry-run.kinds'), number], kinds) : nothing}
       </div>
       <p class="note">${text('dry-run.frozen')}</p>

@@ -10,13 +10,14 @@ import { deskTexts } from '../text/desk-texts.js';
 import { kindTexts } from '../text/kind-texts.js';
 import { liveTexts } from '../text/live-texts.js';
 import { foreignText, icon, withValue } from '../view/html.js';
-import { startPage } from '../view/page.js';
+import { scrollToSection, startPage } from '../view/page.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { countOf, shownCount, STATE_LOOKS, STATES } from '../view/states.js';
 import { follow, go, here, linkTo, watch } from './address.js';
 import { createHistory } from './history.js';
+import { createLanes } from './lanes.js';
 import { createMessageList } from './list.js';
 
 /** @import { JobState } from '../../../../messages/job-state.ts' */
@@ -37,6 +38,7 @@ const page = {
 // The panel appears after the user has started an operation, and tells them if its canary stops it.
 const operations = createOperations(page, createFilter(page, page.draw));
 const list = createMessageList(page);
+const lanes = createLanes(page);
 const charts = createHistory(page);
 
 /** @type {Overview | undefined} */
@@ -111,18 +113,21 @@ startDrawing(page, () => {
     <nav class="states" aria-label=${text('filter.states')}>
       ${tab(kinds)}${STATES.map((state) => tab(kinds, state))}
     </nav>
-    <div class=${layout}>
+    <div class="columns">
       <div class="column stack">${list(kinds)} ${hasStarted ? operations.view() : nothing}</div>
-      ${name && charts.view()}
+      <div class="column stack">${lanes.view(overview?.kinds ?? [], name)} ${name && charts.view()}</div>
     </div>
   `;
 });
+scrollToSection(page);
 
 watch(['name'], () => (document.title = `${here().name ?? text('message.every-kind')} · ${text('jobs.title')}`));
 window.addEventListener('popstate', page.draw);
 page.everySecond(page.draw);
 page.session.onChange(poll.now);
+page.session.onChange(lanes.load);
 reloads.add(poll.now);
 poll.now();
+lanes.load();
 followMessageLinks(page);
 await page.session.look();

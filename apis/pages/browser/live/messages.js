@@ -81,7 +81,7 @@ export function startLiveMessages(page, kinds) {
       const shown = {
         outcome,
         label,
-        source: [event.kind, page.text.source(source)].filter(Boolean).join(' · '),
+        source: [event.kind, page.text.notableSource(source)].filter(Boolean).join(' · '),
         time: formats.time(at),
         title: formats.preciseTime(at),
       };

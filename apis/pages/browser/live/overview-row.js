@@ -26,8 +26,8 @@ export const LOOKS = {
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 
-/** Renders a localized description of a problem. @param {Pick<LivePage, 'text' | 'formats'>} page @param {Problem} problem @param {string} now */
-export function problemNote({ text: { count, known }, formats }, problem, now) {
+/** Renders a localized description of a problem. @param {Pick<LivePage, 'text' | 'formats'>} page @param {Problem} problem @param {string} now @param {string} [kind] */
+export function problemNote({ text: { count, known }, formats }, problem, now, kind) {
   const { code, name = '', detail = '', since, section } = problem;
   const n = problem.count ?? 0;
   const age = formats
@@ -38,12 +38,13 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
   const said = foreignText(template ? count(`problem.${code}`, n, { name, detail, age }) : problem.text);
   const addsDetail = detail && template && !template.includes('{detail}');
   const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;
-  return html`<p>${section ? html`<a href="desk#${section}">${said}</a>` : said} ${reason}</p>`;
+  const place = section === 'lanes' ? kindLink({ name: kind }) : 'desk';
+  return html`<p>${section ? html`<a href="${place}#${section}">${said}</a>` : said} ${reason}</p>`;
 }
 
 /** Like `problemNote`, but names the main cause of dead letters. @param {Pick<LivePage, 'text' | 'formats'>} page @param {KindOverview | undefined} kind @param {Problem} problem @param {string} now */
 export function kindProblemNote(page, kind, problem, now) {
-  if (problem.code !== 'dead_letters' || !kind?.top_cause) return problemNote(page, problem, now);
+  if (problem.code !== 'dead_letters' || !kind?.top_cause) return problemNote(page, problem, now, kind?.kind);
   const { cause, cause_key, count: n } = kind.top_cause;
   return html`<p>
     ${page.text.count('problem.cause', n)}
@@ -99,10 +100,11 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
     link('stored', count('overview.stored', kind.stored)),
     kind.in_waits > 0 && link('waiting', count('overview.in-waits', kind.in_waits)),
     kind.scheduled > 0 && link('scheduled', count('overview.scheduled', kind.scheduled)),
-    kind.last_active_at &&
-      !kind.rate &&
-      text('overview.active', { when: formats.fromNow(-ageOf(kind.last_active_at) - 1) }),
   ];
+  const active = kind?.last_active_at && !kind.rate && formats.fromNow(-ageOf(kind.last_active_at) - 1);
+  const lastAttempt = active
+    ? html`<span class="last-attempt"> · ${text('overview.active', { when: active })}</span>`
+    : '';
   const none = html`<span class="quiet">–</span>`;
   /** @param {JobState} state */
   function amount(state) {
@@ -135,6 +137,10 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
     retrying: amount('retrying'),
     dead: amount('dead'),
   };
+  const isZero = (/** @type {(typeof COLUMNS)[number]} */ column) =>
+    column === 'oldest'
+      ? waits.length === 0
+      : !kind?.[column] && (column !== 'waiting' || (unpublished === 0 && kind?.waiting_is_exact !== false));
   const title = foreignText(name, 'kind-name');
   return html`<tr data-tone=${LOOKS[verdict].tone}>
     <th scope="row">
@@ -144,12 +150,12 @@ export function overviewRow(page, { name, verdict, problems, kind, tables }, now
         >
         <p class="headline">
           ${kind ? html`<a href=${kindLink({ name })}>${title}</a>` : title}
-          ${facts ? note(join(facts.filter(Boolean), ' · ')) : nothing}
+          ${facts ? note([join(facts.filter(Boolean), ' · '), lastAttempt]) : nothing}
         </p>
         ${problems.map((problem) => kindProblemNote(page, kind, problem, now))} ${tables.map(tableNote)}
         ${kind?.schedule && scheduleNote(page, name, kind.schedule, now)}
       </div>
     </th>
-    ${COLUMNS.map((column) => html`<td data-column=${text(`overview.column.${column}`)}>${cells[column]}</td>`)}
+    ${COLUMNS.map((column) => html`<td data-column=${text(`overview.column.${column}`)} ?data-zero=${isZero(column)}>${cells[column]}</td>`)}
   </tr>`;
 }

@@ -39,6 +39,7 @@ function rowsOf({ kinds, tables }) {
   ];
   /** @param {Row} row */
   const activity = ({ kind }) => {
+    if (kind?.retrying) return 3;
     const lately = Object.values(kind?.last_minute ?? {}).some((n) => n > 0);
     return kind && (lately || kind.waiting + kind.running + kind.retrying > 0) ? 2 : Number(Boolean(kind?.stored));
   };

@@ -79,12 +79,11 @@ function positionOf(page, message) {
 function factsOf(page, message) {
   const { text } = page.text;
   const { kind, source, job, letter } = message;
+  const sender = source && page.text.notableSource(source);
   const time = (/** @type {string | null | undefined} */ at) => at && page.formats.dateTime(at);
   return factList([
     [text('message.kind'), kind && html`<a href=${kindLink({ name: kind })}>${foreignText(kind)}</a>`],
-    ...(extension.factsOf?.(page, message) ?? [
-      [text('message.source'), source && foreignText(page.text.source(source))],
-    ]),
+    ...(extension.factsOf?.(page, message) ?? [[text('message.source'), sender && foreignText(sender)]]),
     ...SENT.map((name) => {
       const value = letter?.received?.[name];
       return /** @type {[string, unknown]} */ ([text(`letter.${name}`), value && foreignText(value)]);

@@ -88,6 +88,7 @@ export const balanceTexts = {
   'balance.verified.unfinished': ['Not all rows were compared:', 'Nem todas as linhas foram comparadas:'],
   'balance.announce.off': ['The balance has a difference.', 'O balanço tem uma diferença.'],
   'balance.none': ['No sources yet.', 'Nenhuma origem ainda.'],
+  'balance.right': ['No missing messages found', 'Nenhuma mensagem faltando'],
   'balance.note.waiting': ['Waiting or running: {waiting}.', 'Em espera ou em execução: {waiting}.'],
   'balance.note.quiet': [
     'Idle. Queue: {primary}, waiting or running: {retries}, dead-letter queue: {dlq}.',

@@ -168,24 +168,6 @@ export const deskTexts = {
   'scope.every': ['All dead letters', 'Todas as mensagens mortas'],
   'scope.selected': ['{n} selected', '{n} {selecionada|selecionadas}'],
 
-  'lanes.title': ['Lanes', 'Filas de processamento'],
-  'lane.state.running': ['Running', 'Em andamento'],
-  'lane.state.paused': ['Paused', 'Pausada'],
-  'lane.state.waiting': ['Waiting', 'Em espera'],
-  'lane.paused': ['Paused by {actor} on {time}.', 'Pausada por {actor} em {time}.'],
-  'lane.waiting': [
-    'Waiting for {service} since {time}. No attempts are used up.',
-    'À espera de {service} desde {time}. Nenhuma tentativa é gasta.',
-  ],
-  'lane.depth': [
-    'in the queue: {ready}, at consumers: {unacknowledged}',
-    'na fila: {ready}, com consumidores: {unacknowledged}',
-  ],
-  'lane.kinds': ['{n} {kind|kinds}', '{n} {tipo|tipos}'],
-  'lanes.all': ['Show all {n} lanes', 'Mostrar todas as {n} filas'],
-  'lane.no-kind': ['no kind of message uses it', 'nenhum tipo de mensagem a usa'],
-  'lane.failed': ['The lane was not changed: {why}', 'A fila não foi alterada: {why}'],
-
   'queue.title': ['Dead-letter queue', 'Fila de mensagens mortas'],
   'queue.lead': [
     'Other systems can read every dead letter from this queue. Rebuild it to keep only the current dead letters.',

@@ -1,3 +1,5 @@
+import { LACKING, reword } from './project.js';
+
 /** @import { Texts } from './texts.js' */
 /** @typedef {keyof typeof import('./texts.js').texts} TextKey */
 
@@ -18,11 +20,14 @@ function once(make) {
 }
 
 /** @template {Texts} T @param {T} texts @param {string} locale */
-export function createText(texts, locale) {
+export function createText(texts, locale, lacking = LACKING) {
+  const language = locale === 'pt-BR' ? 1 : 0;
   const numbers = once(() => new Intl.NumberFormat(locale));
   /** Looks up a translation, and returns the fallback text if there is none. @param {string} key @param {string} otherwise */
-  const known = (key, otherwise) =>
-    (Object.hasOwn(texts, key) && texts[key]?.[locale === 'pt-BR' ? 1 : 0]) || otherwise;
+  function known(key, otherwise) {
+    const usual = Object.hasOwn(texts, key) && texts[key]?.[language];
+    return usual ? reword(key, usual, language, lacking) : otherwise;
+  }
   /** @param {string} template @param {Record<string, string | number>} values */
   const fill = (template, values) =>
     template.replace(/\{(\w+)\}/g, (whole, /** @type {string} */ name) => String(values[name] ?? whole));
@@ -30,6 +35,8 @@ export function createText(texts, locale) {
     known,
     /** Returns a source's display name. @param {string} name */
     source: (name) => known(`source.${name}`, name),
+    /** Like `source`, but empty for `sendIn`, which is the usual way to send and would only be noise. @param {string} name */
+    notableSource: (name) => (name === 'ingestion:send-in' ? '' : known(`source.${name}`, name)),
     /** @param {keyof T & string} key @param {Record<string, string | number>} [values] */
     text: (key, values = {}) => fill(known(key, key), values),
     /**

@@ -36,17 +36,6 @@ export const schedulerTexts = {
   'line.first': ['Show that message', 'Mostrar essa mensagem'],
   'line.service': ['Waiting for {service}.', 'Aguardando {service}.'],
 
-  'line.depth': [
-    'in the scheduler: {backlog}, running: {running}',
-    'aguardando a vez: {backlog}, em execução: {running}',
-  ],
-  'line.depth.scheduled': ['scheduled: {n}', 'agendadas: {n}'],
-  'line.depth.blocked': ['blocked: {n}', 'bloqueadas: {n}'],
-  'line.ordered': ['ordered groups', 'grupos ordenados'],
-  'line.limits.total': ['all consumers: {limits}', 'todos os consumidores: {limits}'],
-  'line.limits.per_group': ['each group: {limits}', 'cada grupo: {limits}'],
-  'line.limits.concurrency': ['{n} at a time', '{n} por vez'],
-
   'blocked.title': ['Blocked groups', 'Grupos bloqueados'],
   'blocked.lead': [
     'A redrive runs the dead letter first. A discard releases its group.',
@@ -97,15 +86,11 @@ export const schedulerTexts = {
     'Ela não continuará e não poderá ser restaurada. As mensagens que ela aguarda não são canceladas.',
   ],
 
-  'running.title': ['Running jobs', 'Tarefas em execução'],
-  'running.show': ['Show what is running', 'Mostrar o que está em execução'],
   'running.cancel.lead': [
     'Its handler is aborted, and its result is not stored. It cannot be restored.',
     'O handler é interrompido, e o resultado não é gravado. Ela não poderá ser restaurada.',
   ],
 
-  'scheduled.title': ['Scheduled messages', 'Mensagens agendadas'],
-  'scheduled.show': ['Show what is not due yet', 'Mostrar o que aguarda a hora marcada'],
   'scheduled.run': ['Run now', 'Executar agora'],
   'scheduled.cancel.title': ['Cancel this message?', 'Cancelar esta mensagem?'],
   'scheduled.cancel.lead': [

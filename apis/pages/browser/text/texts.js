@@ -16,6 +16,7 @@ export const texts = {
   close: ['Close', 'Fechar'],
   'nav.sections': ['Sections', 'Seções'],
   'nav.messages': ['Overview', 'Visão geral'],
+  'nav.kinds': ['Messages', 'Mensagens'],
   'nav.desk': ['Dead-letter desk', 'Mensagens mortas'],
   'nav.api': ['API', 'API'],
 

@@ -46,6 +46,23 @@ export function startPage(texts) {
   };
 }
 
+/** Give up scrolling to a linked section after this many milliseconds, since the user will have started reading. */
+const SCROLLS_WITHIN = 15_000;
+
+/**
+ * Scrolls to an anchor such as `#lanes`. The browser cannot do this itself, because sections render only after their data loads.
+ * @param {Pick<Page, 'drawings'>} page
+ */
+export function scrollToSection({ drawings }) {
+  drawings.add(function scroll() {
+    const section = document.getElementById(location.hash.slice(1));
+    const isReady = section !== null && document.querySelector('main [aria-busy=true]') === null;
+    const isLate = location.hash === '' || performance.now() > SCROLLS_WITHIN;
+    if (isReady && !isLate) section.scrollIntoView({ behavior: 'instant' });
+    if (isReady || isLate) drawings.delete(scroll);
+  });
+}
+
 /** Maps each `data-*` translation attribute to the DOM property that it sets. */
 const PLACES = { text: 'textContent', label: 'ariaLabel', placeholder: 'placeholder', content: 'content' };
 

@@ -1,18 +1,19 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
+import { EVERY, operatorButton, whyStale } from '../desk/components.js';
 import { foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask, post } from '../view/request.js';
-import { EVERY, operatorButton, whyStale } from './components.js';
+import { countOf, shownCount } from '../view/states.js';
 
-/** @import { Desk } from './components.js' */
+/** @import { KindOverview } from '../../../web/status/schema.ts' */
+/** @import { KindPage } from './address.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/lanes/lanes.ts').Lane>} Lane */
 /** @typedef {import('typebox').Static<typeof import('../../../web/lanes/lanes.ts').LaneList>} LaneList */
 
-/** The queue depth at which a lane counts as backlogged. */
-const BACKLOG = 100;
-/** Limits two lists: the healthy lanes that are shown initially, and the kind names that are shown per lane. */
+/** Limits two lists: the idle lanes that are shown initially, and the kind names that are shown per lane. */
 const FEW = 5;
+const COUNTED = /** @type {const} */ (['running', 'retrying']);
 
 /** Returns 'paused', 'waiting' (for an unavailable service), or undefined if the lane is running. @param {Lane} lane */
 function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
@@ -20,16 +21,8 @@ function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
   return service === null ? undefined : 'waiting';
 }
 
-/** The panel is hidden if there is only one lane and it is running normally. @param {readonly Lane[]} lanes */
-const isWorthShowing = (lanes) =>
-  lanes.length > 1 ||
-  lanes.some((lane) => laneStateOf(lane) !== undefined || (lane.ready ?? 0) >= BACKLOG || lane.line !== undefined);
-
-/**
- * Creates the lanes panel. `loadSchedulerLists` lazy-loads the scheduler's UI, and returns undefined until it is ready.
- * @param {Desk} page @param {() => { laneNotes: (line: NonNullable<Lane['line']>) => unknown } | undefined} loadSchedulerLists
- */
-export function createLanes(page, loadSchedulerLists) {
+/** Creates the panel in which an operator pauses and resumes lanes. @param {KindPage} page */
+export function createLanes(page) {
   const { formats } = page;
   const { text, count } = page.text;
   /** @type {readonly Lane[]} */
@@ -51,9 +44,8 @@ export function createLanes(page, loadSchedulerLists) {
     onAnswer(answer) {
       const before = new Map(lanes.map((lane) => [lane.name, laneStateOf(lane)]));
       lanes = answer.lanes;
-      for (const [index, lane] of lanes.entries()) {
+      for (const lane of lanes) {
         const state = laneStateOf(lane);
-        if (index < FEW || state !== undefined || (lane.ready ?? 0) >= BACKLOG) listed.add(lane.name);
         if (!before.has(lane.name) || before.get(lane.name) === state) continue;
         page.announce(`${lane.name}: ${text(`lane.state.${state ?? 'running'}`)}. ${reasonsOf(lane).join(' ')}`);
       }
@@ -67,13 +59,33 @@ export function createLanes(page, loadSchedulerLists) {
     poll.now();
   }
 
-  /** @param {Lane} lane */
-  function row(lane) {
-    const { name, kinds, ready, unacknowledged } = lane;
+  /** @param {NonNullable<Lane['line']>} line @param {'total' | 'per_group'} scope */
+  function limitsOf(line, scope) {
+    const { concurrency, rate } = line[scope];
+    const limits = [concurrency && count('lane.limits.concurrency', concurrency), rate].filter(Boolean).join(', ');
+    return limits && text(`lane.limits.${scope}`, { limits });
+  }
+
+  /** @param {Lane} lane @param {KindOverview[]} own its kinds, whose counts include retries and agree with the tabs */
+  function row(lane, own) {
+    const { name, kinds, ready, unacknowledged, line } = lane;
     const state = laneStateOf(lane);
     const number = (/** @type {number | null} */ n) => (n === null ? '–' : formats.number(n));
-    const depth =
-      lane.broker === false ? '' : text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) });
+    const notes = [
+      [
+        kinds.join() !== name &&
+          (kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind')),
+      ],
+      own.length === 0
+        ? []
+        : [
+            text('lane.waiting-count', { n: shownCount(page, own, 'waiting') }),
+            ...COUNTED.map((one) => count(`overview.${one}`, countOf(own, one))),
+            line?.blocked && count('lane.blocked', line.blocked),
+          ],
+      [lane.broker !== false && text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) })],
+      line ? [line.ordered && text('lane.ordered'), limitsOf(line, 'total'), limitsOf(line, 'per_group')] : [],
+    ].map((parts) => parts.filter(Boolean).join(' · '));
     const what = lane.paused_at === null ? 'pause' : 'resume';
     const run = () => void control(lane, what);
     const button = operatorButton(page, what, run, { className: 'is-small to-end', of: name, isDirect: true });
@@ -84,11 +96,7 @@ export function createLanes(page, loadSchedulerLists) {
           ${state === undefined ? nothing : html`<span class="pill">${icon(state === 'paused' ? 'pause' : 'waiting')}${text(`lane.state.${state}`)}</span>`}
           ${button}
         </div>
-        <p class="note">
-          ${depth}
-          ${kinds.join() === name ? nothing : html`${depth && '· '}${foreignText(kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind'))}`}
-        </p>
-        ${lane.line && loadSchedulerLists()?.laneNotes(lane.line)}
+        ${notes.filter(Boolean).map((said) => html`<p class="note">${foreignText(said)}</p>`)}
         ${reasonsOf(lane).map((reason) => html`<p class="small">${foreignText(reason)}</p>`)}
       </li>
     `;
@@ -101,20 +109,29 @@ export function createLanes(page, loadSchedulerLists) {
 
   return {
     load: poll.now,
-    all: () => lanes,
-    view() {
-      if (!isWorthShowing(lanes)) return nothing;
+    /** Shows the lane of a kind, or all lanes. @param {KindOverview[]} kinds all kinds @param {string} [kind] */
+    view(kinds, kind) {
+      const kindsIn = (/** @type {Lane} */ lane) => kinds.filter((one) => lane.kinds.includes(one.kind));
+      for (const [index, lane] of lanes.entries()) {
+        const hasWork = kindsIn(lane).some(({ waiting, running, retrying }) => waiting + running + retrying > 0);
+        if (index < FEW || hasWork || lane.ready || laneStateOf(lane)) listed.add(lane.name);
+      }
       const failure = whyStale(page, poll);
-      const shown = lanes.filter(({ name }) => listed.has(name));
+      const shown = lanes.filter((lane) => (kind ? lane.kinds.includes(kind) : listed.has(lane.name)));
+      if (shown.length === 0 && failure === '') return nothing;
       return panel(
         'lanes',
-        text('lanes.title'),
+        text(kind ? 'lane.title' : 'lanes.title'),
         { isStale: failure !== '' },
         html`
           <ul class="list">
-            ${repeat(shown, ({ name }) => name, row)}
+            ${repeat(
+              shown,
+              ({ name }) => name,
+              (lane) => row(lane, kindsIn(lane)),
+            )}
           </ul>
-          ${shown.length < lanes.length ? wideButton(count('lanes.all', lanes.length), showAll) : nothing}
+          ${!kind && shown.length < lanes.length ? wideButton(count('lanes.all', lanes.length), showAll) : nothing}
           ${stateOf('lanes-state', failure)}
         `,
       );
