@@ -22,7 +22,7 @@ type ShownKind = Omit<KindOverview, Newer> & Partial<Pick<KindOverview, Newer>>;
 const waitingOf = ({ backlog, waiting = backlog, waiting_is_exact: isExact = true }: ShownKind): string =>
   `${number(waiting)}${isExact ? '' : '+'}`;
 
-const kindColumns = (now: number): Column<ShownKind>[] => [
+const kindColumns = (now: number, hasBroker: boolean): Column<ShownKind>[] => [
   { title: 'kind', of: ({ kind }) => kind },
   { title: 'rate/s', of: ({ rate }) => rate && Number(rate.toFixed(rate < 10 ? 1 : 0)), isRight: true },
   { title: 'waiting', of: waitingOf, isRight: true },
@@ -32,7 +32,7 @@ const kindColumns = (now: number): Column<ShownKind>[] => [
   { title: 'retrying', of: ({ retries, retrying = retries }) => retrying },
   { title: 'scheduled', of: ({ scheduled }) => scheduled, isOptional: true },
   { title: 'blocked', of: ({ blocked }) => blocked, isOptional: true },
-  { title: 'stored', of: ({ stored }) => stored },
+  { title: hasBroker ? 'stored' : 'succeeded', of: ({ stored }) => stored },
   { title: 'dead', of: ({ dead }) => dead },
 ];
 
@@ -118,8 +118,15 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
 
   const rest = ({ more }: { more: boolean }, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
   const [largest] = causes.rows;
+  // Without a broker, the kinds have all the numbers. Lanes and the balance only matter if something is wrong.
+  const hasBroker = balance.balance?.broker !== false;
+  const shownLanes = lanes.filter((lane) => hasBroker || lane.paused_at !== null || lane.waits_for !== null);
+  const books = [
+    ...table(BALANCE_COLUMNS, balance.balance?.sources ?? [], width),
+    ...balance.text.split('\n').flatMap((line) => wrap(line, width)),
+  ];
   terminal.print({ ...answer, operations, days, books: { text: balance.text, balance: balance.balance } }, () => [
-    ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
+    ...section('KINDS', table(kindColumns(Date.parse(as_of), hasBroker), kinds, width)),
     ...section('ATTEMPTS', table(DAY_COLUMNS, days ?? [], width)),
     ...section('SCHEDULES', table(SCHEDULE_COLUMNS, schedules, width)),
     ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
@@ -127,11 +134,8 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
       ...table(additionColumns(Date.parse(as_of)), additions.slice(0, MAX.additions), width),
       ...rest({ more: additions.length > MAX.additions }, 'status --json'),
     ]),
-    ...section('LANES', table(LANE_COLUMNS, lanes, width)),
-    ...section('BALANCE', [
-      ...table(BALANCE_COLUMNS, balance.balance?.sources ?? [], width),
-      ...balance.text.split('\n').flatMap((line) => wrap(line, width)),
-    ]),
+    ...section('LANES', table(LANE_COLUMNS, shownLanes, width)),
+    ...section('BALANCE', hasBroker || ofBalance !== 'ok' ? books : []),
     ...section('OPEN OPERATIONS', table(OPERATION_COLUMNS, operations, width)),
     ...section('BLOCKED GROUPS', [...table(BLOCKED_COLUMNS, groups, width), ...rest(blocked, 'groups blocked')]),
     ...section('DEAD LETTERS BY CAUSE', [

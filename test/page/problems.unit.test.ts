@@ -210,6 +210,14 @@ test('the terminal reports missing rows to which a web process of release 1.3.0 
   expect([code, text]).toEqual([1, expect.stringMatching(/3 rows are unaccounted for.*SOMETHING IS WRONG/s)]);
 });
 
+test('without a broker, the terminal counts what has succeeded, and shows the balance only if it is wrong', async () => {
+  const right = await status({}, { ...balanceWith(), broker: false });
+  expect(right.text).toMatch(/^KINDS\n.* succeeded /i);
+  expect(right.text).not.toMatch(/stored|balance/i);
+  const wrong = await status({}, { ...balanceWith({ missing: 3 }), broker: false });
+  expect([wrong.code, wrong.text]).toEqual([1, expect.stringContaining('NOT BALANCED')]);
+});
+
 test('the terminal lists ten new columns, and waiting ones first', async () => {
   const added = Array.from({ length: 500 }, (_, n) => ({
     ...column,
