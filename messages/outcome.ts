@@ -38,23 +38,27 @@ export interface Hiding<Name extends string> {
 }
 
 /** The type of a kind's kept result: after a round trip through JSON, and with `[hidden]` wherever `hide` may have put it. */
-export type ResultOfKind<Of> = '~hidden' extends keyof Of
-  ? Masked<JsonOfKind<Of>, Of['~hidden'] extends Hiding<infer Name> | undefined ? Lowercase<Name> : never>
-  : JsonOfKind<Of>;
+export type ResultOfKind<Of> = MaskedFor<Of, JsonOfKind<Of>>;
+
+type MaskedFor<Of, Value> = '~hidden' extends keyof Of
+  ? Masked<Value, Of['~hidden'] extends Hiding<infer Name> | undefined ? Lowercase<Name> : never>
+  : Value;
 
 /** A hidden field is replaced as a whole. Any other number or string may repeat a hidden value. */
 export type Masked<Value, Name extends string> = Value extends number
   ? Value | '[hidden]'
   : Value extends string
     ? Value | (string extends Value ? never : `${string}[hidden]${string}`)
-    : Value extends readonly (infer Item)[]
-      ? Masked<Item, Name>[]
-      : Value extends object
-        ? {
-            [Key in keyof Value]:
-              Masked<Value[Key], Name> | (MayBeHidden<Key, Name> extends false ? never : '[hidden]');
-          }
-        : Value;
+    : Value extends Date
+      ? Value
+      : Value extends readonly (infer Item)[]
+        ? Masked<Item, Name>[]
+        : Value extends object
+          ? {
+              [Key in keyof Value]:
+                Masked<Value[Key], Name> | (MayBeHidden<Key, Name> extends false ? never : '[hidden]');
+            }
+          : Value;
 
 /** Of a path such as `card.number`, only the last part is compared. */
 type MayBeHidden<Key, Name extends string> = Name extends `${string}.${infer Rest}`
@@ -75,9 +79,11 @@ type JsonOfKind<Of> = AsJson<
       : unknown
 >;
 
-/** The type of the data that a kind's handler gets. */
-export type DataOfKind<Of extends AnyKind> =
-  ReturnType<Of['read']> extends { data: infer Data } ? Data : ReturnType<Of['read']>;
+/** The type of the data that a kind's handler gets, with `[hidden]` wherever `hide` may have put it. */
+export type DataOfKind<Of extends AnyKind> = MaskedFor<
+  Of,
+  ReturnType<Of['read']> extends { data: infer Data } ? Data : ReturnType<Of['read']>
+>;
 
 // oxlint-disable-next-line typescript/no-invalid-void-type -- a handler may return nothing
 type Omitted = void | symbol | ((...given: never[]) => unknown);

@@ -115,6 +115,9 @@ test('withData adds the data that the handler gets, unless it is hidden, invalid
   await sendIn(pool, login, { pin: 'sésame', at: '2030-01-01' });
   const { messages } = await findMessages(pool, { kind: login, withData: true });
   expect(messages.map((one) => one.data)).toEqual([{ code: '[hidden]', at: new Date('2030-01-01') }, null]);
+  const hidden = (await findMessages(pool, { kind: renamed, withData: true })).messages.map((one) => one.data);
+  expectTypeOf(hidden).toEqualTypeOf<({ n: number | '[hidden]' } | null)[]>();
+  expectTypeOf(messages[0]?.data?.at).toEqualTypeOf<Date | undefined>();
   const page = await findMessages(pool, { kind: report, withData: true });
   expectTypeOf(page.messages.map((one) => one.data)).toEqualTypeOf<({ n: number } | null)[]>();
 });

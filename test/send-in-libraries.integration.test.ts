@@ -3,7 +3,16 @@ import { MikroORM, RequestContext } from '@mikro-orm/postgresql';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knex from 'knex';
 import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect } from 'kysely';
-import { cancelIn, defineKind, findMessages, outcome, sendIn, type SqlClient, Type } from 'order-ingestion';
+import {
+  cancelIn,
+  countMessages,
+  defineKind,
+  findMessages,
+  outcome,
+  sendIn,
+  type SqlClient,
+  Type,
+} from 'order-ingestion';
 import pg from 'pg';
 import { Sequelize } from 'sequelize';
 import { expect, onTestFinished, test } from 'vitest';
@@ -117,6 +126,9 @@ test('libraries that transform results cancel, find and wait, each in its own tr
       expect((await findMessages(client, { kind: note, state: 'waiting' })).messages).toEqual([
         await outcome(client, id),
       ]);
+      const { messages } = await findMessages(client, { kind: note, state: 'waiting', withData: true });
+      expect(messages[0]?.data).toHaveProperty('text');
+      expect(await countMessages(client, { kind: note })).toMatchObject({ waiting: 1 });
       await cancelIn(client, { kind: note, id });
     });
     for (const ended of await Promise.all(waiting)) expect(ended.reason, way).toBe('canceled');

@@ -105,14 +105,14 @@ export interface MessagesPageWithData<Result = unknown, Data = unknown> extends 
   messages: (MessageOutcome<Result> & { data: Data | null })[];
 }
 
-const GROUP = `ingestion.storable(nullif($2::text, ''))`;
-const filterOf = ({ kind, group = '' }: CountMessagesOptions) => [
+const groupIn = (parameter: string) => `ingestion.storable(nullif(${parameter}::text, ''))`;
+const filterOf = ({ kind, group = '' }: CountMessagesOptions): [names: string, group: string] => [
   JSON.stringify(kind ? namesOf(kind) : []),
   quoted(String(group)) ?? '',
 ];
 
 const FOUND = `
-  ingestion.find_jobs(${textsIn('$1')}, nullif($3::text, ''), ${GROUP}, $4::text::integer,
+  ingestion.find_jobs(${textsIn('$1')}, nullif($2::text, ''), ${groupIn('$3')}, $4::text::integer,
                       nullif($5::text, '')::bigint, nullif($6::text, '')::uuid) with ordinality as i (id, at, n) ${JOIN_JOBS}`;
 const FIND = `select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text from ${FOUND}`;
 /** A page ends early once its bodies have this many bytes. */
@@ -142,7 +142,8 @@ export async function findThrough(client: SqlClient, options: FindMessagesOption
   await requireView(query, 'findMessages');
   if (withData && (await query(MAY_READ_DATA, [])) !== 'true')
     throw new ConfigurationError(`findMessages lacks the permission to read data. ${grantsAdvice('reader')}`);
-  const values = [...filterOf(options), state, String(limit + 1), at, id];
+  const [names, group] = filterOf(options);
+  const values = [names, state, group, String(limit + 1), at, id];
   type Found = [job: JobRow, place: string, body?: string | null, fits?: boolean];
   const rows = await readJson<Found[]>(query, withData ? FIND_WITH_DATA : FIND, values);
   const page = rows.slice(0, limit).filter(([, , , fits]) => fits !== false);
@@ -176,6 +177,6 @@ export async function countThrough(client: SqlClient, options: CountMessagesOpti
   const query = bindClient(client, 'countMessages');
   if ((await requireView(query, 'countMessages')) !== STORED_ID)
     throw new ConfigurationError(`countMessages ${ADVICE.unprepared ?? ''}`);
-  const text = `select to_json(c)::text from ingestion.count_jobs(${textsIn('$1')}, ${GROUP}) c`;
+  const text = `select to_json(c)::text from ingestion.count_jobs(${textsIn('$1')}, ${groupIn('$2')}) c`;
   return readJson(query, text, filterOf(options));
 }
