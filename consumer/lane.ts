@@ -24,6 +24,8 @@ import { type Pipeline, runPipeline } from './pipeline/pipeline.ts';
 import { openQueries } from './pipeline/queries.ts';
 import { openStores } from './pipeline/stores.ts';
 import { createTraces } from './pipeline/traces.ts';
+import { screenRows } from './quarantine/reading.ts';
+import { isSuspect } from './quarantine/suspicion.ts';
 import { createAccept, isForScheduler } from './scheduler/accept.ts';
 import { skipAliasedMessages } from './scheduler/aliases.ts';
 import { replaceCanceledMessages } from './scheduler/canceled.ts';
@@ -66,7 +68,8 @@ export interface SharedContext extends ConsumerSetup, Outlet, State, Needs<'pool
 }
 
 /** What the attempts of a lane or of its quarantine need. */
-export type LaneContext = AttemptsContext & Pick<SharedContext, 'keeper' | 'wakeUps' | 'trust' | 'shortRun'>;
+export type LaneContext = AttemptsContext &
+  Pick<SharedContext, 'keeper' | 'wakeUps' | 'trust' | 'shortRun'> & { isQuarantine?: boolean };
 export interface PipelineContext extends LaneContext, PumpContext {
   lane: PumpContext['lane'];
   /** Receives the lane's limiter, so that the caller can pause the lane. */
@@ -98,6 +101,7 @@ export function assembleAttempts(
   const overruns = createOverruns(context, leases);
   return createAttempts(context, {
     extensions: [
+      screenRows(context, (id) => context.isQuarantine === true || isSuspect(leases.get(id)?.expiries ?? 0)),
       context.traces?.extension ?? {},
       skipAliasedMessages(context),
       jobs.extension,

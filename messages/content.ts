@@ -18,7 +18,7 @@ import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
 import { groupOf, groupOfRuns, textOfKey, timingOf } from './placement.ts';
-import type { Content, Deletion, Message } from './message.ts';
+import type { Content, Dead, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
 import { hideOf, learnKind } from './table-patterns.ts';
@@ -26,6 +26,25 @@ import { hideOf, learnKind } from './table-patterns.ts';
 const UNTRUSTED =
   'it brings a change of a table, but only the RabbitMQ users in SOURCE_USERS, and that of the consumer, can change what is stored. ' +
   'If it came through RabbitMQ federation, set trust-user-id on the upstream, which otherwise clears the user_id';
+
+/** Why a message is unreadable if reading it crashes the process. It is also how dead letters are recognized, so it must not change. */
+export const CRASHED_READING =
+  'the consumer crashed repeatedly while reading this message. Check the schema of its kind, and functions such as upgrade, title and group';
+
+export const DEAD_OF_READING: Dead = {
+  reason: 'consumer_crashed',
+  error: { kind: 'consumer_crashed', message: CRASHED_READING },
+  title: undefined,
+};
+
+export const crashesReaders = (content: Content | undefined): boolean =>
+  content !== undefined && 'unreadable' in content && content.unreadable === CRASHED_READING;
+
+/** The functions of its kind must not be called for such a dead letter. */
+export const diedReading = ({ reason, error }: Message): boolean =>
+  reason !== undefined && error.message === CRASHED_READING;
+
+export type Read = typeof readContent;
 
 /** Interprets a parsed body as a message of the named kind. `isVersion` is true if it carries a version of a source row. Never throws. */
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
@@ -112,7 +131,7 @@ export const mayNeedOtherKind = (content: Content): boolean =>
 /** Parses a message's body and caches the result on the message. Never throws. */
 export function contentOf(message: Message, kinds: Kinds): Content {
   if (message.content) return message.content;
-  message.content = readKept(message, kinds);
+  message.content = diedReading(message) ? { unreadable: CRASHED_READING } : readKept(message, kinds);
   if (message.progress) maskAlso(message, Object.values(message.progress.results));
   return message.content;
 }

@@ -1,9 +1,11 @@
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
+import { type Read, readContent } from '../../messages/content.ts';
 import type { Message } from '../../messages/message.ts';
 import { forgetChunks, joinChunks, keepChunk } from '../../tables/copy/chunks.ts';
 import type { LaneContext } from '../lane.ts';
 import { isSameVersion } from '../pipeline/judge.ts';
+import { screenBodies } from '../quarantine/reading.ts';
 import { supersede } from '../tables/supersede.ts';
 import { type Delivery, readJoined } from './deliveries.ts';
 
@@ -22,7 +24,8 @@ export async function receiveChunk(delivery: Delivery, context: LaneContext): Pr
     return;
   }
   const body = await hold(() => joinChunks(pool, chunk));
-  const message = body && readJoined(raw, chunk, body, kinds, trust.sources);
+  const parse = (read: Read) => body && readJoined(raw, chunk, body, kinds, trust.sources, read);
+  const message = parse(context.isQuarantine ? await screenBodies(parse, context) : readContent);
   if (!message) return;
   delivery.members.push({ ...member, messageId: message.messageId, cycle: await keepVersion(message, context) });
   await hold(() => forgetChunks(pool));

@@ -4,6 +4,7 @@ import pLimit from 'p-limit';
 import { findExisting, resolveAliases } from '../../db/destination/messages/keys.ts';
 import { cancelMessage, findCanceled, type LaterContext, runMessageNow } from '../../db/destination/scheduler/later.ts';
 import { claimedMessageId } from '../../messages/body.ts';
+import type { Read } from '../../messages/content.ts';
 import { storableText } from '../../messages/failure.ts';
 import { idsOfKey } from '../../messages/outgoing.ts';
 import { type Command, COMMAND_TYPE, readCommand } from '../../rabbitmq/commands.ts';
@@ -13,9 +14,10 @@ import { createPublisher, type Publication } from '../../rabbitmq/publisher.ts';
 import { reconnecting } from '../../rabbitmq/reconnect.ts';
 import { DIRECT_REPLY } from '../../rabbitmq/replies.ts';
 import { inTime } from '../../runtime/abort.ts';
+import { screenBodies } from '../quarantine/reading.ts';
 import { replaceIfNewer } from '../scheduler/canceled.ts';
 import { readDelivery } from './deliveries.ts';
-import { acceptDeliveries, type IntakeContext } from './intake-batch.ts';
+import { acceptDeliveries, type IntakeContext, partsOf } from './intake-batch.ts';
 
 export type CommandsContext = IntakeContext & Omit<LaterContext, 'lanes'> & { reply: (reply: Publication) => void };
 
@@ -36,6 +38,10 @@ export async function acceptWithCommands(raws: readonly ConsumeMessage[], contex
 /** Accepts messages in queue order, including messages that replace canceled ones. */
 async function acceptMessages(raws: readonly ConsumeMessage[], context: CommandsContext): Promise<void> {
   const { pool, hold, kinds, trust, otherKinds } = context;
+  // Order forbids moving suspects to the quarantine, so they are tried here.
+  const again = raws.filter(({ fields }) => fields.redelivered).flatMap(partsOf);
+  const parse = (read: Read) => again.map((raw) => readDelivery(raw, kinds, trust.sources, otherKinds.has, read));
+  const read = await screenBodies(parse, context);
   // Only a message with an `issued` timestamp can replace a canceled message.
   const ids = raws.map(({ properties }) =>
     readCount(properties.headers, HEADERS.issued) > 0
@@ -48,13 +54,13 @@ async function acceptMessages(raws: readonly ConsumeMessage[], context: Commands
   let next = 0;
   for (const [n, raw] of raws.entries()) {
     if (!canceled?.has(ids[n]) && !canceled?.has(aliases[n])) continue;
-    if (n > next) await acceptDeliveries(raws.slice(next, n), context);
-    const { members } = readDelivery(raw, kinds, trust.sources, otherKinds.has);
+    if (n > next) await acceptDeliveries(raws.slice(next, n), context, read);
+    const { members } = readDelivery(raw, kinds, trust.sources, otherKinds.has, read);
     const successors = members.filter(({ messageId }) => messageId === ids[n] && canceled.has(messageId));
     await replaceIfNewer(successors, context);
     next = n;
   }
-  if (next < raws.length) await acceptDeliveries(raws.slice(next), context);
+  if (next < raws.length) await acceptDeliveries(raws.slice(next), context, read);
 }
 
 /** Resolves with the IDs that a command acts on. Release 1.5.0 may have stored a message under each ID of a key. */

@@ -8,7 +8,14 @@ import {
   MAX_IN_LIST,
   parseBody,
 } from '../../messages/body.ts';
-import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../../messages/content.ts';
+import {
+  crashesReaders,
+  digestOf,
+  FILTERED,
+  mayNeedOtherKind,
+  type Read,
+  readContent,
+} from '../../messages/content.ts';
 import { storableText, textOf } from '../../messages/failure.ts';
 import { writeJson } from '../../messages/json.ts';
 import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
@@ -63,11 +70,12 @@ export function readDelivery(
   kinds: Kinds,
   sources: ReadonlySet<unknown> = NOBODY,
   isForOthers?: (kind: string) => boolean,
+  read = readContent,
 ): Delivery {
   const redelivered = raw.fields.redelivered || replacesRedelivery(raw, sources);
   const chunk = chunkIn(raw, sources);
   if (chunk) return { raw, redelivered, members: [], chunk };
-  const members = readMembers(raw, kinds, sources, isForOthers);
+  const members = readMembers(raw, kinds, sources, read, isForOthers);
   if (!Array.isArray(members)) return { raw, redelivered, members: [], description: members };
   // Anyone can set the `redelivered` header on a ticket, so only honor it for trusted users.
   if (redelivered) for (const member of members) member.mayHaveRun = raw.fields.redelivered || !member.isForeign;
@@ -88,9 +96,10 @@ export function readJoined(
   body: Buffer,
   kinds: Kinds,
   sources: ReadonlySet<unknown>,
+  read: Read,
 ): Message | undefined {
   const whole = { ...raw, content: body, properties: { ...raw.properties, messageId, type: kind } };
-  const members = readMembers(whole, kinds, sources, undefined, limitOfKept(messageId, body));
+  const members = readMembers(whole, kinds, sources, read, undefined, limitOfKept(messageId, body));
   return Array.isArray(members) ? members[0]?.message : undefined;
 }
 
@@ -107,6 +116,7 @@ function readMembers(
   { content: body, properties }: ConsumeMessage,
   kinds: Kinds,
   sources: ReadonlySet<unknown>,
+  read: Read,
   isForOthers?: (kind: string) => boolean,
   limit?: number,
 ): Member[] | SentDescription {
@@ -123,6 +133,7 @@ function readMembers(
   if (headers?.[HEADERS.misspelled] !== undefined && kinds.get(kind))
     noteMistake(kinds, `in a publisher of kind "${kind}"`, headers[HEADERS.misspelled], PUBLISHER_OPTIONS);
   const isPassedOn = isForOthers?.(kind) === true;
+  const contentOf = (one: unknown) => read(kind, one, kinds, version.number > 0);
   let parsed: unknown;
   try {
     parsed = parseBody(body, limit);
@@ -146,7 +157,7 @@ function readMembers(
         const own = takeOwnHeaders(one);
         const bytes = () => bodyOf(n);
         const trace = readTraceparent(own) ?? traceparent;
-        const member = readMember(ids[n], kind, one, bytes, trace, kinds, version, isPassedOn);
+        const member = readMember(ids[n], kind, one, bytes, trace, contentOf, version, isPassedOn);
         return withHeaders(member, own);
       });
     }
@@ -155,7 +166,7 @@ function readMembers(
   const claimed = claimedMessageId(parsed);
   if (claimed !== undefined && messageId !== undefined && messageId !== claimed)
     return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
-  const member = readMember(claimed, kind, parsed, () => body, traceparent, kinds, version, isPassedOn);
+  const member = readMember(claimed, kind, parsed, () => body, traceparent, contentOf, version, isPassedOn);
   return [withHeaders(member, headers ?? {})];
 }
 
@@ -187,16 +198,16 @@ function readMember(
   parsed: unknown,
   body: () => Buffer,
   traceparent: string | undefined,
-  kinds: Kinds,
+  contentOf: (parsed: unknown) => Content,
   version: ReadVersion,
   isPassedOn: boolean,
 ): Member {
   if (messageId === undefined)
     return unreadable(kind, parsed, body(), 'message_id is missing or not a UUID in lower case');
   const isVersion = version.number > 0;
-  const content = readContent(kind, parsed, kinds, isVersion);
-  // Versioned messages keep their ID even when unreadable, so that a corrected row can replace them.
-  if ('unreadable' in content && !isVersion && !(isPassedOn && mayNeedOtherKind(content)))
+  const content = contentOf(parsed);
+  // Versioned messages keep their ID even when unreadable, so that a corrected row can replace them. One that crashes may be valid.
+  if ('unreadable' in content && !isVersion && !crashesReaders(content) && !(isPassedOn && mayNeedOtherKind(content)))
     return unreadable(kind, parsed, body(), content.unreadable);
   const isDeletion = 'deletion' in content || (isPassedOn && typeof fieldsOf(parsed).deleted === 'string');
   const known = isVersion ? versionOf(version, parsed, isDeletion) : undefined;

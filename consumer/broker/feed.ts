@@ -1,11 +1,13 @@
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
+import { type Read, readContent } from '../../messages/content.ts';
 import type { Message } from '../../messages/message.ts';
 import type { Subscription } from '../../rabbitmq/subscription.ts';
 import type { LaneContext, OpenFeed } from '../lane.ts';
 import type { OtherKinds } from '../other-kinds.ts';
 import { dueOf } from '../pipeline/after-settling.ts';
 import { type Feed, idOf } from '../pipeline/feed.ts';
+import { screenBodies } from '../quarantine/reading.ts';
 import { receiveChunk } from './chunks.ts';
 import { type Delivery, readDelivery } from './deliveries.ts';
 import type { Link } from './link.ts';
@@ -86,7 +88,8 @@ export async function openDeliveries(
 ): Promise<Delivery[]> {
   const { kinds, trust, otherKinds, hold, tables } = context;
   await otherKinds.refreshFor(raw);
-  const deliveries = raw.map((delivery) => readDelivery(delivery, kinds, trust.sources, otherKinds.has));
+  const parse = (read: Read) => raw.map((one) => readDelivery(one, kinds, trust.sources, otherKinds.has, read));
+  const deliveries = parse(context.isQuarantine ? await screenBodies(parse, context) : readContent);
   for (const one of deliveries) if (lacksTrust(one.raw, trust)) one.members = await setAsideUntrusted(one, context);
   const descriptions = deliveries.flatMap(({ description }) => description ?? []);
   if (descriptions.length > 0) await hold(() => tables.receive(descriptions));

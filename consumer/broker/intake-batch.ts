@@ -5,7 +5,7 @@ import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import { refusalOf } from '../../db/errors.ts';
 import { isolateRefused } from '../../db/pool.ts';
 import { MAX_IN_LIST, parsedOf } from '../../messages/body.ts';
-import { contentOf } from '../../messages/content.ts';
+import { contentOf, crashesReaders, type Read } from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
 import { laneOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import type { Message } from '../../messages/message.ts';
@@ -36,7 +36,11 @@ export interface IntakeContext
  * Resolves once the deliveries are safe to acknowledge. If a message cannot enter the scheduler, its whole delivery is copied to the lane's
  * queue, where invalid messages are dead-lettered as usual. Messages in the copy that were already accepted do not run twice.
  */
-export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
+export async function acceptDeliveries(
+  raws: readonly ConsumeMessage[],
+  context: IntakeContext,
+  read: Read,
+): Promise<void> {
   const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
   for (const { properties, content } of raws) {
     const heartbeat = properties.type === TICKET_TYPE && heartbeatIn(content);
@@ -51,7 +55,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
   }
   const untrusted = new Set(raws.filter((raw) => lacksTrust(raw, trust) && isFromSource(raw)));
   for (const raw of untrusted) {
-    const members = await setAsideUntrusted(readDelivery(raw, kinds), context);
+    const members = await setAsideUntrusted(readDelivery(raw, kinds, undefined, undefined, read), context);
     const unreadable = members.flatMap(({ message }) => message ?? []);
     if (unreadable.length > 0) await insertInOrder(unreadable, context);
     const due = members.map(({ messageId: id, cycle = 0, attempt = 0 }) => ({
@@ -63,15 +67,15 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     await context.announce(due);
   }
   // Skip tickets. Apart from heartbeats, they are just probes that senders use to check whether a kind is ordered.
-  const read = raws
+  const parts = raws
     .filter((raw) => raw.properties.type !== TICKET_TYPE && !untrusted.has(raw))
     .flatMap(partsOf)
-    .map((raw) => readDelivery(raw, kinds, trust.sources, otherKinds.has));
+    .map((raw) => readDelivery(raw, kinds, trust.sources, otherKinds.has, read));
   const absorbed = await absorbAliased(
-    read.flatMap(({ members }) => members),
+    parts.flatMap(({ members }) => members),
     context,
   );
-  const deliveries = read.map(({ raw, members }) => ({
+  const deliveries = parts.map(({ raw, members }) => ({
     raw,
     messages: members.flatMap(({ message }) => message ?? []),
   }));
@@ -88,7 +92,11 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
   await publish(
     deliveries.flatMap(({ raw, messages }) => {
       const left = messages.find((message) => !accepted.has(message) && !absorbed.has(message.messageId));
-      return left ? copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust }) : [];
+      if (!left) return [];
+      const copy = copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust });
+      // The lane passes a suspect on to its quarantine without reading it.
+      const isSuspect = messages.some(({ content }) => crashesReaders(content));
+      return isSuspect ? { ...copy, headers: { ...copy.headers, [HEADERS.suspect]: 1 } } : copy;
     }),
   );
   const wakeUps = wakeUpsFor([...accepted].filter(({ kind }) => !otherKinds.has(kind)));

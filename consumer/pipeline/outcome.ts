@@ -1,5 +1,5 @@
 import { parsedOfKept } from '../../messages/body.ts';
-import { maskOfMessage, titleOf } from '../../messages/content.ts';
+import { crashesReaders, DEAD_OF_READING, maskOfMessage, titleOf } from '../../messages/content.ts';
 import type { Failure } from '../../messages/failure.ts';
 import type { Sending } from '../../messages/follow-ups.ts';
 import { maskFailure } from '../../messages/hide.ts';
@@ -23,6 +23,7 @@ export function createDecide(kinds: Kinds, policyOf: (kind: string) => RetryPoli
   const isLastAttempt = (message: Message) =>
     nextAttempt(message, message.progress) >= policyOf(message.kind).maxAttempts;
   const decide: DecideFailure = (message, failure, delay, idleFor = Infinity) => {
+    if (crashesReaders(message.content)) return { state: 'dead', ...DEAD_OF_READING };
     const mask = maskOfMessage(message, kinds);
     const error = mask ? maskFailure(failure, mask) : failure;
     const attempt = nextAttempt(message, message.progress);

@@ -22,7 +22,7 @@ const TIME_FOR_BATCH = 2_000;
 export interface QuarantineHooks {
   /** Once this is aborted, the quarantine takes no more suspects. */
   stop: AbortSignal;
-  /** Called before each handler starts. */
+  /** Called before each handler starts, and before other code of a kind that may crash. */
   onHandler?: () => void;
   /** Wraps the processing of each batch inside an application. A result of false means: leave the batch, and stop. */
   guard?: (work: () => Promise<boolean>, mayHaveCrashed: boolean) => Promise<boolean>;
@@ -36,7 +36,8 @@ export type OpenSuspects = (
 export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open: OpenSuspects): Promise<void> {
   const { pool, hold, lanes, events, cutOff, stop, guard } = given;
   const leases = createSuspectLeases(given);
-  const context = { ...given, leases, otherKinds: createOtherKinds(given, given.lane.name) };
+  const otherKinds = createOtherKinds(given, given.lane.name);
+  const context = { ...given, leases, otherKinds, isQuarantine: true, onRisk: given.onHandler };
   const attempts = assembleAttempts(context, leases);
   /** The number of consecutive handlers that hit an unavailable service. */
   let refusals = 0;

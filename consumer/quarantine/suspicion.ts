@@ -11,7 +11,7 @@ import { attemptOf, type End, type HandlerOptions } from '../pipeline/handlers.t
 import { afterFailedStore } from '../pipeline/stores.ts';
 
 /** A message is dead-lettered once it has crashed the process this many times while running alone. */
-const CRASHES_ALLOWED = 3;
+export const CRASHES_ALLOWED = 3;
 
 /**
  * Decides whether a message may be crashing its consumers. `losses` counts its redeliveries or expired leases. That is only a hint, because a

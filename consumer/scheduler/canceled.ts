@@ -1,7 +1,7 @@
 // A publisher reschedules a message by canceling it and sending another one with the same key, and therefore with the same ID.
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { findCanceled, replaceCanceled } from '../../db/destination/scheduler/later.ts';
-import { contentOf } from '../../messages/content.ts';
+import { contentOf, crashesReaders } from '../../messages/content.ts';
 import { placeInScheduler } from '../../messages/placement.ts';
 import type { Needs } from '../context.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
@@ -32,9 +32,11 @@ export async function replaceIfNewer(members: readonly Member[], context: Cancel
   const { kinds, lanes, pool, hold, logger, otherKinds: others } = context;
   for (const { message, issued = 0, mayHaveRun } of members) {
     const content = message && !message.version ? contentOf(message, kinds) : undefined;
-    if (!message || !content || !('message' in content || others.has(message.kind))) continue;
-    const placement =
-      'message' in content ? placeInScheduler(message.kind, content, lanes, content.sendAt) : placeUnread(message);
+    if (!message || !content || !('message' in content || crashesReaders(content) || others.has(message.kind)))
+      continue;
+    const at = 'message' in content ? content.sendAt : undefined;
+    const isOwn = 'message' in content || crashesReaders(content);
+    const placement = isOwn ? placeInScheduler(message.kind, content, lanes, at) : placeUnread(message);
     const isReplaced = await hold(() => replaceCanceled(pool, message, issued, placement));
     if (isReplaced && others.has(message.kind)) {
       // Reread the row: the replacement may have started a new cycle, and the ticket must carry the current one.

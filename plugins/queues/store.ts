@@ -1,6 +1,9 @@
 import type { ConsumeMessage } from 'amqplib';
+import { findCrashers } from '../../consumer/quarantine/reading.ts';
 import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
+import { idOfBytes, idOfName } from '../../messages/body.ts';
+import { DEAD_OF_READING } from '../../messages/content.ts';
 import { type ReceivedMessage, type Incoming, placedMessageOf } from '../../messages/incoming.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
@@ -38,6 +41,11 @@ export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: S
 
 export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
+  const idOf = ({ bytes }: Incoming) => idOfName(`reading ${options.kind.name} ${idOfBytes(bytes)}`);
+  const again = incoming.filter(({ redelivered }) => redelivered);
+  const trials = again.map((one) => ({ id: idOf(one), read: () => placedMessageOf(one, options.lanes) }));
+  const crashers = await findCrashers(trials, { pool: options.pool, hold: options.retry });
+  for (const one of again) if (crashers.has(idOf(one))) one.dead = { ...DEAD_OF_READING, title: options.kind.name };
   // Assign IDs to keyless messages up front, so that retrying the statement does not store them twice.
   const messages = incoming.map((one) => placedMessageOf(one, options.lanes));
   const isRepeatable = incoming.every(({ key }) => key !== undefined);

@@ -1,6 +1,6 @@
 // Recomputes a dead letter's lane and group for a redrive, because its body or the config may have changed since it was accepted.
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
-import { contentOf } from '../../../messages/content.ts';
+import { contentOf, diedReading } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import {
@@ -11,7 +11,7 @@ import {
   placeUnreadable,
   usesScheduler,
 } from '../../../messages/placement.ts';
-import type { KeptMessage, Placement } from '../../../messages/message.ts';
+import { type KeptMessage, newMessage, type Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
 /** Returns the group and the timing that the dead letter would have with this `body`. */
@@ -23,10 +23,7 @@ export function placementOfLetter(
   const kind = kinds.get(letter.kind);
   if (kind && letter.source === SCHEDULE_SOURCE) return { group: groupOfRuns(kind) };
   if (!isPlacedByData(kind)) return { group: NO_GROUP };
-  const content = contentOf(
-    { ...letter, body: () => body, asciiBody: undefined, largeBytes: undefined, content: undefined },
-    kinds,
-  );
+  const content = contentOf(newMessage({ ...letter, body: () => body }), kinds);
   const group = groupOfContent(content, letter.version && letter.placement?.group);
   return { group, ...('message' in content && content.timing) };
 }
@@ -47,6 +44,8 @@ export async function placementsOf(
     const ofUnknown = !kind && !placement && placeUnreadable(letter.kind, lanes);
     if (ofUnknown) placements.set(messageId, ofUnknown);
     if (!kind || !(placement || usesScheduler(kind, lanes))) continue;
+    // Reading it could crash this process. It keeps its group, or gets one from the consumer.
+    if (!body && diedReading(letter)) continue;
     const bytes = body ?? (isPlacedByData(kind) ? (await withLargeBody(pool, letter)).body() : undefined);
     const placed = placementOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);
     const lane = lanes.of(kind.name);

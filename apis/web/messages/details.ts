@@ -13,7 +13,7 @@ import {
   wasCanceledWaiting,
 } from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
-import { titleOf } from '../../../messages/content.ts';
+import { diedReading, titleOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
@@ -275,7 +275,8 @@ export function contentOf({ kinds, message, trail, records }: KnownMessage) {
   const kept = message?.body();
   const body: unknown = kept && parsedOf(kept);
   const record = records?.findLast((one) => titleOfRecord(one) !== undefined || one.origin !== undefined);
-  const ofBody = message && body !== undefined ? titleOf(message.kind, body, kinds) : undefined;
+  const ofBody =
+    message && body !== undefined && !diedReading(message) ? titleOf(message.kind, body, kinds) : undefined;
   return { body, record, title: ofBody ?? (record && titleOfRecord(record)) ?? trail?.title };
 }
 

@@ -1,6 +1,7 @@
 import { isAscii } from 'node:buffer';
 import { poolFor } from '../../shared-pool.ts';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
+import { crashesReaders } from '../../../messages/content.ts';
 import type { FailureKind } from '../../../messages/failure.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import type { DeadLetterReason, KeptMessage, Message, MessageState } from '../../../messages/message.ts';
@@ -199,7 +200,7 @@ const BODY = selectionOf<[body: Buffer]>([['b.body', 'bytea']]);
  */
 export async function withLargeBody<Some extends Message>(pool: Pool, message: Some): Promise<Some> {
   const { messageId, cycle, largeBytes } = message;
-  if (largeBytes === undefined || largeBytes > MAX_KEPT_BYTES) return message;
+  if (largeBytes === undefined || largeBytes > MAX_KEPT_BYTES || crashesReaders(message.content)) return message;
   let body: Buffer | undefined;
   // An ordinary query would return hexadecimal text, which takes several times as much memory.
   const copy = BODY.copy(
