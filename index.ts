@@ -75,8 +75,13 @@ export type RunningWeb = RunningServer & { intake?: Address };
  */
 export async function startConsumer(config: Config, options: ConsumerOptions = {}): Promise<RunningConsumer> {
   checkArguments('startConsumer', { config: [config, CONFIG], options: [options, CONSUMER_OPTIONS] });
-  return embed(await consumerOf(config, options), options);
+  const service = await consumerOf(config, options);
+  const isUnguarded = process.env.NEXT_RUNTIME !== undefined && !process.env.NEXT_MANUAL_SIG_HANDLE;
+  return embed(isUnguarded ? { ...service, warnings: [...service.warnings, NEXT_EXITS] } : service, options);
 }
+
+const NEXT_EXITS =
+  'Next.js exits on SIGTERM while jobs are running, which counts as a crash. Set NEXT_MANUAL_SIG_HANDLE=true, and await stop() before you exit';
 
 /**
  * Processes the messages that are due, and resolves once it has closed everything. Needs `broker: false`. Rejects with the code `RUN_FAILED`

@@ -39,6 +39,15 @@ function breakDriver() {
 }
 const job = defineKind({ name: 'job', data, handle: () => undefined });
 
+test('a consumer warns if Next.js would exit without waiting for it', async () => {
+  const { start } = await openConsumers();
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('NEXT_RUNTIME', 'nodejs');
+  expect((await start([job])).timesLogged('NEXT_MANUAL_SIG_HANDLE')).toBe(1);
+  vi.stubEnv('NEXT_MANUAL_SIG_HANDLE', 'true');
+  expect((await start([job])).timesLogged('NEXT_MANUAL_SIG_HANDLE')).toBe(0);
+});
+
 test('a programming error ends the start', async () => {
   const { start } = await openConsumers();
   breakDriver();
