@@ -106,7 +106,10 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
   /** Lets a message wait for a service while its lane continues. The release of its lease holds its group. */
   function setAside(message: Message, { unavailable: service, holds }: Refusal): void {
     const { messageId, kind, settledAt } = message;
-    if (holds === 'group') return done([messageId]);
+    if (holds === 'group') {
+      done([messageId]);
+      return;
+    }
     if (mayWarn(kind))
       context.logger.warn(
         { kind, message_id: messageId, service },

@@ -23,8 +23,10 @@ async function runUntilDead(settings: object, query: (text: string) => Promise<u
   const env = { ...settings, LEASE_TIME: '3s', CONSUMER_HTTP_PORT: '0' };
   const run = () => spawn(process.execPath, PROGRAM, { env, stdio: 'ignore' }).once('exit', () => (child = run()));
   let child = run();
-  const stop = async () => child.removeAllListeners('exit').kill('SIGKILL') && once(child, 'exit');
-  onTestFinished(async () => void (await stop()));
+  async function stop(): Promise<void> {
+    if (child.removeAllListeners('exit').kill('SIGKILL')) await once(child, 'exit');
+  }
+  onTestFinished(stop);
   await eventually(async () => {
     expect(await query('select state, reason, count(*)::integer from messages group by 1, 2 order by 3')).toEqual([
       { state: 'dead', reason: 'consumer_crashed', count: 1 },

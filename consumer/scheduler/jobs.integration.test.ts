@@ -52,6 +52,7 @@ async function setUp(options: Parameters<typeof createJobKind>[0] = {}, settings
     untilRows: (text: string, ...rows: object[]) => eventually(async () => expect(await query(text)).toEqual(rows)),
   };
 }
+const WITHOUT_TIMEOUT: object = { timeout: undefined };
 const RECORDED_CANCELS = `select attempt from ingestion_log.attempts where document -> 'error' ->> 'kind' = 'canceled'`;
 
 test.for([
@@ -132,7 +133,7 @@ test('the desk shows progress, and a cancel or an erasure aborts one job and sto
 });
 
 test('a job without a timeout shows its progress, and a cancel aborts only its own signal', async () => {
-  const { kind, started, openDesk, untilRows, untilStates, pool, query } = await setUp({ timeout: undefined });
+  const { kind, started, openDesk, untilRows, untilStates, pool, query } = await setUp(WITHOUT_TIMEOUT);
   const desk = await openDesk();
   await sendIn(pool, kind, [{ name: 'a' }, { name: 'b' }, { name: 'c' }]);
   const [a, b, c] = await Promise.all([started('a'), started('b'), started('c')]);
@@ -157,7 +158,7 @@ test('a job without a timeout shows its progress, and a cancel aborts only its o
 });
 
 test('the progress of a message that comes straight from the broker causes one warning', async () => {
-  const { send, started, consumer } = await setUp({ timeout: undefined });
+  const { send, started, consumer } = await setUp(WITHOUT_TIMEOUT);
   await send('a', 'b');
   for (const run of [await started('a'), await started('b')]) {
     run.progress(0.5);

@@ -15,7 +15,9 @@ test('short jobs cost no statement, even if one is always running', async () => 
   const context = { kinds, lane: { name: 'mail' }, timeout: 30_000, logger: pino({ level: 'silent' }) };
   const { extension } = createJobs({ ...context, pool: { query } as unknown as Pool }, { get: () => ({}) as Held });
   async function runFor(milliseconds: number) {
-    const run = extension.aroundHandler?.(() => new Promise<End>((end) => setTimeout(end, milliseconds)));
+    const run = extension.aroundHandler?.(
+      () => new Promise<End>((end) => setTimeout(() => end(undefined), milliseconds)),
+    );
     void run?.({ messageId: 'one', kind: 'mail', placement: {} } as Message);
     await vi.advanceTimersByTimeAsync(milliseconds);
   }
