@@ -1,6 +1,6 @@
 // Validates each source's `tables` config.
 import { fieldsOf } from '../messages/body.ts';
-import { sinkNameOf } from '../messages/message-kind.ts';
+import { hasDebounceKey, sinkNameOf } from '../messages/message-kind.ts';
 import type { AttachedTable, Decisions, SourceTable, SourceTables } from '../messages/source-table.ts';
 import { commonMatchOf, filledIn, identityOf, isPattern } from '../messages/table-names.ts';
 import { configuredTablesOf, entriesOf, patternOf, targetOf } from '../messages/table-patterns.ts';
@@ -65,8 +65,9 @@ export function faultsOfTables(sources: Sources): string[] {
 const faultOfOrder = ({ kind }: AttachedTable): string | undefined =>
   kind.ordered
     ? `kind "${kind.name}" is ordered, but changes of a table are merged and have no order. Remove ordered, or send events with ingestion.send`
-    : kind.debounce &&
-      `kind "${kind.name}" has debounce, but one row cannot replace another. Let its handler send a follow-up to a debounced kind`;
+    : hasDebounceKey(kind)
+      ? `kind "${kind.name}" has ${kind.debounce ? 'debounce' : 'unique'}, but one row cannot replace another. Let its handler send a follow-up to a kind with that option`
+      : undefined;
 
 function faultOfDeletes({ kind, deletes }: AttachedTable): string | undefined {
   if (!['keep', 'follow'].includes(deletes)) return 'deletes must be "keep" or "follow"';

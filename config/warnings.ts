@@ -8,7 +8,7 @@ import { ignoredOptions } from '../runtime/options.ts';
 
 const KIND: (keyof AnyKind)[] = [
   ...(['name', 'read', 'title', 'record', 'handle', 'steps', 'lane', 'retries', 'check', 'identify'] as const),
-  ...(['schedule', 'debounce', 'priority', 'timeout', 'storeDead'] as const),
+  ...(['schedule', 'debounce', 'unique', 'priority', 'timeout', 'storeDead'] as const),
   ...(['table', 'columns', 'hasNoMessageId', 'key', 'verbatim', 'schema', 'migrations'] as const),
   ...(['template', 'sample', 'http', 'warnings', 'store', 'sink', 'plugins', 'aliases', 'primary'] as const),
   ...(['handles', 'handledTypes', 'reads', 'onDelete', 'storeMany', 'storeDeletion', 'keep', 'hide'] as const),

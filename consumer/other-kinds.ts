@@ -17,6 +17,7 @@ import { contentOf, mayNeedOtherKind } from '../messages/content.ts';
 import { timeIn } from '../messages/later.ts';
 import type { Message, Placement } from '../messages/message.ts';
 import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
+import { firstNameOf } from '../messages/message-kind.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
@@ -133,12 +134,18 @@ const EARLY_SENDERS_TIMEOUT = 10_000;
 /** Registers this consumer's kinds and schedules. Resolves with a task that periodically renews the registration. */
 export async function announceKinds(
   served: readonly string[],
-  { lanes, pool, schedules = [] }: Pick<Context, 'lanes' | 'pool'> & { schedules?: Schedules },
+  { kinds, lanes, pool, schedules = [] }: Pick<Context, 'kinds' | 'lanes' | 'pool'> & { schedules?: Schedules },
 ): Promise<Task> {
   const kindsIn = (lane: string) =>
     lanes
       .namesIn(lane)
-      .map((name) => ({ name, lane, ordered: lanes.isOrdered(name) === true, isServed: served.includes(lane) }));
+      .map((name) => ({
+        name,
+        firstName: firstNameOf(kinds.get(name) ?? name),
+        lane,
+        ordered: lanes.isOrdered(name) === true,
+        isServed: served.includes(lane),
+      }));
   const register = async () => {
     const wanted = schedules.map((schedule) => schedule.wanted);
     const upToDate = await registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn), wanted);

@@ -17,7 +17,7 @@ import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
-import { groupOf, groupOfRuns, textOfKey, timingOf } from './placement.ts';
+import { groupOf, groupOfRuns, hasTiming, textOfKey, timingOf } from './placement.ts';
 import type { Content, Dead, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
@@ -82,7 +82,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
     if (kind.group) content.group = groupOf(kind, message);
-    if (kind.priority ?? kind.debounce) content.timing = timingOf(kind, message);
+    if (hasTiming(kind)) content.timing = timingOf(kind, message);
     if (typeof fields.scheduled_at === 'string' && fieldsOf(origin).system === SCHEDULE_SOURCE) {
       content.metadata = { scheduledAt: timeIn('scheduled_at', fields.scheduled_at, Infinity) };
       content.group = groupOfRuns(kind);
@@ -228,9 +228,9 @@ export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given:
     kind.check?.(message);
     groupOf(kind, message);
     timingOf(kind, message);
-    if (key !== undefined && kind.debounce && textOfKey(kind.debounce.key(message)) === key)
+    if (key !== undefined && textOfKey(kind.debounce?.key(message) ?? kind.unique?.(message)) === key)
       warnOnce(
-        `a message of kind "${kind.name}" has its debounce key as its key, so all later ones are dropped as duplicates, even after it has run. Send it without key`,
+        `a message of kind "${kind.name}" has its ${kind.unique ? 'unique' : 'debounce'} key as its key, so all later ones are dropped as duplicates, even after it has run. Send it without key`,
       );
     return body;
   } catch (error) {

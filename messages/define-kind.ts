@@ -109,6 +109,8 @@ export interface KindDefinition<
   priority?: (data: OutputOf<Schema>, metadata: Metadata) => number;
   /** Of the messages with one key that have not started, only the last runs. Runs of one key never overlap. A null key exempts a message. */
   debounce?: DebounceTimes & { key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey };
+  /** A message does not run if another one with its key is scheduled, waits, runs or retries. A null key exempts a message. */
+  unique?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /** Creates one message for each time of a cron expression. These runs never overlap. */
   schedule?:
     | NoInfer<Schedule<InputOf<Schema>> & (Record<string, never> extends InputOf<Schema> ? unknown : { data: unknown })>
@@ -169,7 +171,7 @@ const OPTIONS = optionsOf<AnyDefinition>({
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1, schedule: 1, timeout: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1, storeDead: 1 },
   ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1, storeMany: 1, priority: 1, debounce: 1 },
-  formerSteps: 1,
+  ...{ formerSteps: 1, unique: 1 },
 });
 
 const ENVELOPE = {
@@ -240,6 +242,7 @@ export function defineKind(given: object): AnyKind {
     ...(definition.later !== undefined && { later: onMessage(definition.later) }),
     ...(definition.priority !== undefined && { priority: onMessage(definition.priority) }),
     ...(definition.debounce !== undefined && { debounce: debounceOf(definition.debounce) }),
+    ...(definition.unique !== undefined && { unique: onMessage(definition.unique) }),
     ...(primary && { primary }),
     ...(definition.schedule !== undefined && { schedule: definition.schedule }),
     ...(retries && { retries }),

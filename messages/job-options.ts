@@ -10,14 +10,14 @@ type Unchecked = Partial<Record<keyof AnyKind, unknown>>;
 
 /** Returns the first error. */
 export const faultOfJobOptions = (kind: Unchecked): string | undefined =>
-  [faultOfSchedule, faultOfPriority, faultOfDebounce, faultOfStoreDead, faultOfTimeout]
+  [faultOfSchedule, faultOfPriority, faultOfDebounce, faultOfUnique, faultOfStoreDead, faultOfTimeout]
     .map((check) => check(kind))
     .find((fault) => fault !== undefined);
 
 function faultOfSchedule(kind: Unchecked): string | undefined {
   const { schedule } = kind;
   if (schedule === undefined) return undefined;
-  const other = (['ordered', 'group', 'priority', 'debounce'] as const).find((name) => kind[name]);
+  const other = (['ordered', 'group', 'priority', 'debounce', 'unique'] as const).find((name) => kind[name]);
   if (other)
     return `the runs of a schedule form their own group and run one at a time. Remove ${other}, or move schedule to a kind that sends this one as a follow-up`;
   return faultOfOptions('schedule', schedule, ['cron', 'timeZone', 'data']) ?? faultOfTimes(fieldsOf(schedule));
@@ -42,6 +42,14 @@ function faultOfDebounce({ debounce, ordered }: Unchecked): string | undefined {
   if (parseDuration(String(maxWait)) < parseDuration(String(wait)))
     return 'debounce.maxWait must be at least as long as debounce.wait';
   return ordered ? 'debounce would let messages overtake each other. Remove debounce, or ordered' : undefined;
+}
+
+function faultOfUnique({ unique, debounce, ordered }: Unchecked): string | undefined {
+  if (unique === undefined) return undefined;
+  if (!isSynchronous(unique)) return 'unique must be a synchronous function, such as unique: (job) => job.tenant';
+  if (debounce !== undefined)
+    return 'unique keeps the first message of a key, and debounce the last. Remove one of them';
+  return ordered ? 'unique would drop messages of an ordered group. Remove unique, or ordered' : undefined;
 }
 
 const faultOfStoreDead = ({ storeDead }: Unchecked): string | undefined =>

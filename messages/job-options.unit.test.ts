@@ -21,6 +21,9 @@ test.each([
   [{ debounce: { key, wait: 5_000 } }, 'debounce.wait must be a duration'],
   [{ debounce: { key, wait: '5s', maxwait: '1m' } }, 'debounce.maxwait is not an option. Did you mean maxWait?'],
   [{ debounce: { key, wait: '5s', maxWait: '1s' } }, 'debounce.maxWait must be at least as long'],
+  [{ unique: 'tenant' }, 'unique must be a synchronous function'],
+  [{ unique: key, debounce: { key, wait: '1s' } }, 'unique keeps the first message of a key, and debounce the last'],
+  [{ unique: key, ...ordered }, 'unique would drop messages of an ordered group'],
   [{ storeDead: true }, 'storeDead must be a function'],
 ])('%j is refused at startup', (options, error) => {
   expect(() => lanesOf(kindsOf(kindWith(options)))).toThrow(`kind "job": ${error}`);
@@ -38,6 +41,7 @@ test.each([
   [{ priority: () => 10_001 }, 'priority has returned 10001'],
   [{ priority: () => undefined }, 'priority has returned undefined'],
   [{ debounce: { key: () => undefined, wait: '1s' } }, 'debounce.key has returned undefined'],
+  [{ unique: () => '' }, 'unique has returned an empty text'],
 ])('a sender gets an error for an invalid result (%#)', (options, error) => {
   expect(() => writeBody(kindWith(options), { message_id: crypto.randomUUID(), data: {} })).toThrow(error);
 });

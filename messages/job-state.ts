@@ -28,5 +28,7 @@ export interface MessageOutcome<Result = unknown> {
   error: string | null;
   /** Why the message is dead, discarded or replaced, such as `canceled`. */
   reason?: string;
+  /** Only for a replaced message: the ID of the one that runs in its place. */
+  replacedBy?: string;
   resultNotKept?: 'too_large' | 'unwritable' | 'erased';
 }

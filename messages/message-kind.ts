@@ -20,7 +20,7 @@ export type Handler<Message, Context extends AttemptContext = AttemptContext> = 
   context: Context,
 ) => Promise<Row | StepDone> | Row | StepDone;
 
-/** A string of up to 255 bytes, or an integer. `42` and `'42'` are the same group. */
+/** A string or an integer. `42` and `'42'` are the same group. */
 export type GroupKey = string | number | bigint | null;
 
 /** A kind of message. The rest of the system uses kinds only through this interface. */
@@ -50,6 +50,8 @@ export interface Kind<Message, Result = Row> extends KindOptions {
   /** Returns an integer. Messages with higher numbers start first. */
   priority?(message: Message): number;
   debounce?: DebounceTimes & { key(message: Message): GroupKey };
+  /** Returns a key. A message does not run if another one with its key has not ended. */
+  unique?(message: Message): GroupKey;
   /** Sets the due time for webhooks and queue messages, since their senders cannot. Return undefined to run immediately. */
   later?(message: Message): When | undefined;
 }
@@ -70,8 +72,11 @@ export interface DebounceTimes {
   maxWait?: string | undefined;
 }
 
-/** Whether the kind's messages have to be accepted in the order in which they were sent. Debouncing needs that to know which is the last. */
-export const needsSendOrder = ({ ordered, debounce }: AnyKind): boolean => ordered === true || debounce !== undefined;
+/** Whether the kind's messages can replace each other. Uniqueness is a rule of debouncing, so both have a debounce key. */
+export const hasDebounceKey = ({ debounce, unique }: Partial<AnyKind>): boolean => (debounce ?? unique) !== undefined;
+
+/** Whether the kind's messages have to be accepted in the order in which they were sent. Their order decides which one is replaced. */
+export const needsSendOrder = (kind: AnyKind): boolean => kind.ordered === true || hasDebounceKey(kind);
 
 /** The members of `Kind` that do not depend on the message type. */
 export interface KindOptions {

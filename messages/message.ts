@@ -23,7 +23,7 @@ export type Content =
       metadata?: Metadata & { scheduledAt?: Date };
       description?: string | undefined;
       group?: string;
-      /** @internal Only set if the kind has a priority or is debounced. */
+      /** @internal Only set if the kind has a priority or a debounce key. */
       timing?: Timing | undefined;
       /** The `send_at` field. Only used when the message is first accepted. */
       sendAt?: Date;
@@ -69,11 +69,11 @@ export interface Chunk {
   bytes: Buffer;
 }
 
-/** What a kind's `priority` and `debounce` say about one message. */
+/** What a kind's `priority`, `debounce` and `unique` say about one message. */
 export interface Timing {
   priority?: number | undefined;
   /** `key` is a UUID, and the times are in milliseconds. */
-  debounce?: { key: string; wait: number; maxWait: number | undefined } | undefined;
+  debounce?: { key: string; wait: number; maxWait: number | undefined; unique?: true } | undefined;
 }
 
 /** A message's lane and group in the scheduler. The timing is only written, and is not read back with the row. */

@@ -1,8 +1,9 @@
 // Decides which messages use the scheduler, in which group, and with which priority and debounce key.
+import { hash } from 'node:crypto';
 import { parseDuration } from '../runtime/configuration.ts';
 import { BodyError, idOfName } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
-import { type AnyKind, firstNameOf } from './message-kind.ts';
+import { type AnyKind, firstNameOf, hasDebounceKey } from './message-kind.ts';
 import { hasTotal, type Lanes } from './lanes.ts';
 import type { Content, Placement, Timing } from './message.ts';
 
@@ -14,7 +15,7 @@ export const NO_GROUP = '';
 /** Use this as the lane in a `Placement` to give a new message a due time without adding it to the scheduler. */
 export const NO_LANE = '';
 
-/** In bytes. */
+/** In bytes. Longer keys are shortened, so that they fit into indexes. */
 const LONGEST_KEY = 255;
 
 /**
@@ -27,7 +28,7 @@ export const groupOf = (kind: Pick<AnyKind, 'group'>, message: unknown): string 
 /** The scheduler keeps the priority in the upper 16 bits of a queue position. */
 const MAX_PRIORITY = 10_000;
 
-/** Calls a kind's `priority` and `debounce.key` with a validated message. Throws a `BodyError` if a result is invalid. */
+/** Calls a kind's `priority`, and its `debounce.key` or `unique`, with a validated message. Throws a `BodyError` if a result is invalid. */
 export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
   const { debounce } = kind;
   const timing: Timing = {};
@@ -39,18 +40,22 @@ export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
       );
     timing.priority = priority;
   }
-  const key = debounce && keyOf('debounce.key', () => debounce.key(message), 'a message that always runs');
-  if (debounce && key !== undefined)
-    timing.debounce = {
-      key: idOfName(JSON.stringify(['debounce', firstNameOf(kind as AnyKind), key])),
-      wait: parseDuration(debounce.wait),
-      maxWait: debounce.maxWait === undefined ? undefined : parseDuration(debounce.maxWait),
-    };
+  if (!hasDebounceKey(kind)) return timing;
+  const call = () => (debounce ? debounce.key(message) : kind.unique?.(message));
+  const text = keyOf(debounce ? 'debounce.key' : 'unique', call, 'a message that always runs');
+  if (text === undefined) return timing;
+  const key = idOfName(JSON.stringify(['debounce', firstNameOf(kind as AnyKind), text]));
+  const maxWait = debounce?.maxWait === undefined ? undefined : parseDuration(debounce.maxWait);
+  timing.debounce = debounce
+    ? { key, wait: parseDuration(debounce.wait), maxWait }
+    : { key, wait: 0, maxWait, unique: true };
   return timing;
 }
 
+export const hasTiming = (kind: AnyKind): boolean => kind.priority !== undefined || hasDebounceKey(kind);
+
 export const isPlacedByData = (kind: AnyKind | undefined): boolean =>
-  kind?.group !== undefined || kind?.priority !== undefined || kind?.debounce !== undefined;
+  kind !== undefined && (kind.group !== undefined || hasTiming(kind));
 
 /** Returns the group and the timing of a valid body. */
 export function placementOfBody(kind: AnyKind, parsed: unknown): Omit<Placement, 'lane'> {
@@ -59,12 +64,14 @@ export function placementOfBody(kind: AnyKind, parsed: unknown): Omit<Placement,
   return { group: groupOf(kind, message), ...timingOf(kind, message) };
 }
 
-/** Returns undefined for an invalid key. */
+/** Returns a key as it is stored, or undefined if it is invalid. A long key keeps its beginning, followed by its hash. */
 export function textOfKey(given: unknown): string | undefined {
   const key = typeof given === 'bigint' || Number.isSafeInteger(given) ? String(given) : given;
-  return typeof key === 'string' && key !== '' && isPlain(key) && Buffer.byteLength(key) <= LONGEST_KEY
-    ? key
-    : undefined;
+  if (typeof key !== 'string' || key === '' || !isPlain(key)) return undefined;
+  if (Buffer.byteLength(key) <= LONGEST_KEY) return key;
+  const end = `...#${hash('sha256', key, 'base64url')}`;
+  const { read } = new TextEncoder().encodeInto(key, new Uint8Array(LONGEST_KEY - end.length));
+  return key.slice(0, read) + end;
 }
 
 function keyOf(option: string, call: () => unknown, meaningOfNull: string): string | undefined {
@@ -73,7 +80,7 @@ function keyOf(option: string, call: () => unknown, meaningOfNull: string): stri
   const text = textOfKey(key);
   if (text !== undefined) return text;
   throw new BodyError(
-    `the function ${option} has returned ${nameOf(key)}. It must return a text of 1 to ${LONGEST_KEY} bytes, an integer, or null for ${meaningOfNull}`,
+    `the function ${option} has returned ${nameOf(key)}. It must return a text that is not empty, an integer, or null for ${meaningOfNull}`,
   );
 }
 
@@ -88,8 +95,7 @@ function resultOf(option: string, call: () => unknown): unknown {
 }
 
 function nameOf(key: unknown): string {
-  if (typeof key === 'string')
-    return isPlain(key) ? `a text of ${Buffer.byteLength(key)} bytes` : 'a text that cannot be stored';
+  if (typeof key === 'string') return key === '' ? 'an empty text' : 'a text that cannot be stored';
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
@@ -125,7 +131,7 @@ export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   if (lane && (hasTotal(lane) || lane.hasPriorities)) return true;
   // Long jobs can fill a limited lane for hours, and the broker would not let the deliveries of other kinds wait that long.
   if (kind.timeout !== undefined || (lane?.hasTimeouts && lane.concurrency !== Infinity)) return true;
-  return kind.group !== undefined || kind.debounce !== undefined;
+  return kind.group !== undefined || hasDebounceKey(kind);
 }
 
 /** Returns undefined if the message bypasses the scheduler. Unreadable messages always do, because no handler will run. */

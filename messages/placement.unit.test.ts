@@ -26,10 +26,17 @@ test('a message uses the scheduler if it has a group, a shared limit or a time',
   expect(['a', 7, null].map((key) => place('grouped', key)?.group)).toEqual(['a', '7', '']);
 });
 
+test('a long group is shortened between two characters, and stays distinct', () => {
+  const groupOf = (key: unknown) => place('grouped', key)?.group ?? '';
+  const [one, other] = ['1', '2'].map((end) => groupOf(`a${'😀'.repeat(100)}${end}`));
+  expect(one).toMatch(/^a😀{51}\.{3}#[\w-]{43}$/u);
+  expect(other).not.toBe(one);
+  expect([groupOf(one), groupOf('a'.repeat(255))]).toEqual([one, 'a'.repeat(255)]);
+});
+
 test.each([
   [undefined, 'undefined'],
-  ['', 'a text of 0 bytes'],
-  ['ä'.repeat(128), 'a text of 256 bytes'],
+  ['', 'an empty text'],
   [1.5, '1.5'],
   [{}, 'an object'],
 ])('the group %o makes a message invalid, for its sender and for the consumer', (key, name) => {

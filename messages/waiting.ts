@@ -57,7 +57,9 @@ export function refuseHeld({ content }: Message, { kind, placement }: FollowUp, 
       `a child of kind "${kind}" is in its parent's ordered group, so it runs after the parent. Give it another group or lane`,
     );
   if (debounce && debounce.key === content.timing?.debounce?.key)
-    throw neverEnds(`a child has its parent's debounce key, so it runs after the parent. Give it another key`);
+    throw neverEnds(
+      `a child has its parent's ${debounce.unique ? 'unique key, so it does not run' : 'debounce key, so it runs after the parent'}. Give it another key`,
+    );
 }
 
 /** Describes a deadlock that the destination has found. */

@@ -175,7 +175,6 @@ const Headers = Type.Object({
   'idempotency-key': Type.Optional(
     Type.String({
       minLength: 1,
-      maxLength: 255,
       description:
         'Repeat a request with the same key, and it is processed once. A key expires after `IDEMPOTENCY_KEY_TTL`. Without ' +
         'a key, the same body counts as a repetition for `REPEATED_BODY_TTL`, unless the first message has failed or the kind is ordered or debounced.',

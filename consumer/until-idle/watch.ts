@@ -20,7 +20,7 @@ const INTERVAL = 50;
 /** These tasks first run after an interval. Begin with them, because a run may always reach its time limit. */
 const AT_START = ['other configs', 'fold totals', 'leftovers'];
 /** These tasks make messages due. */
-const FOR_WORK = ['kinds', 'waits', 'schedules'];
+const FOR_WORK = ['kinds', 'jobs from SQL', 'waits', 'schedules'];
 const AT_END = ['other configs', 'unrecorded attempts', 'kept data and results', 'retention', 'fold totals'];
 
 interface WatchContext extends Needs<'pool' | 'wakeUps' | 'logger'> {

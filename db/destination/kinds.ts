@@ -20,16 +20,17 @@ const CLAIMED_AT_ONCE = 5_000;
  */
 export async function registerKinds(
   pool: Pool,
-  kinds: readonly RegisteredKind[],
+  kinds: readonly (RegisteredKind & { firstName?: string })[],
   schedules: readonly { name: string; names: string[]; cron: string; timeZone: string }[] = [],
 ): Promise<string[]> {
   const confirmed = await rowsOf<{ name: string; isDue: boolean }>(
     pool,
     `with registered as (
        insert into ingestion.kinds
-       select name, lane, ordered, case when "isServed" then now() end
-         from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean) order by name
-       on conflict (name) do update set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at
+       select name, lane, ordered, case when "isServed" then now() end, "firstName"
+         from json_to_recordset($1) as k (name text, lane text, ordered boolean, "isServed" boolean, "firstName" text) order by name
+       on conflict (name) do update
+          set lane = excluded.lane, ordered = excluded.ordered, served_at = excluded.served_at, first_name = excluded.first_name
         where excluded.served_at is not null
        returning ingestion.claim_sent(name, lane, case when not ordered then ${CLAIMED_AT_ONCE} end)
      ), matching as (

@@ -180,7 +180,7 @@ CREATE TABLE ingestion.kept_data (
 CREATE INDEX kept_data_by_age ON ingestion.kept_data USING btree (kind, stored_at);
 
 CREATE TABLE ingestion.kinds (
-  name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone,
+  name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone, first_name text,
   CONSTRAINT kinds_pkey PRIMARY KEY (name)
 );
 
@@ -239,12 +239,13 @@ CREATE TABLE ingestion.messages (
   first_seen_at timestamp with time zone NOT NULL DEFAULT now(),
   changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
   row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
-  erased_cycle integer, priority integer, debounce json,
+  erased_cycle integer, priority integer, debounce json, replaced_by uuid, freed_at timestamp with time zone,
   CONSTRAINT messages_pkey PRIMARY KEY (message_id),
   CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),
   CONSTRAINT messages_state_check CHECK ((state = ANY (ARRAY['waiting'::text, 'stored'::text, 'deleted'::text, 'dead'::text, 'discarded'::text]))) NOT VALID
 );
+CREATE INDEX messages_by_freed_key ON ingestion.messages USING btree ((((debounce ->> 'key'::text))::uuid), freed_at) WHERE (freed_at IS NOT NULL);
 CREATE INDEX messages_by_group ON ingestion.messages USING btree (group_key, kind, ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at)) WHERE (group_key <> ''::text);
 CREATE INDEX messages_by_phase ON ingestion.messages USING btree (kind COLLATE "C", ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at));
 CREATE INDEX messages_dead ON ingestion.messages USING btree (died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);

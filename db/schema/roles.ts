@@ -8,7 +8,7 @@ export interface Needs {
 
 /** The roles of other programs in the destination. They need so little because these functions and the view run as their owner. */
 export const CLIENTS = {
-  sender: { tables: { sends: ['insert'] }, functions: ['send_in', 'cancel_in'] },
+  sender: { tables: { sends: ['insert'] }, functions: ['send_in', 'cancel_in', 'send_job', 'ids_of_key'] },
   reader: {
     tables: { jobs: ['select'] },
     functions: ['count_jobs', 'find_jobs', 'is_uncommitted', 'phase_of', 'storable', 'stored_id', 'with_outcomes'],

@@ -44,9 +44,10 @@ export const orderSourcePlugin: Plugin = {
   launcher: sourceLauncher,
   source: ORDER_SOURCE,
   faults: (kinds) =>
-    Object.entries({ ordered: 'is ordered', debounce: 'has debounce' }).flatMap(([option, has]) =>
-      kinds.get(ORDER_TYPE)?.[option as 'ordered' | 'debounce']
-        ? `kind "${ORDER_TYPE}" ${has}, but its messages are rows of a table, which have no order. Remove ${option}`
-        : [],
+    Object.entries({ ordered: 'is ordered', debounce: 'has debounce', unique: 'has unique' }).flatMap(
+      ([option, has]) =>
+        kinds.get(ORDER_TYPE)?.[option as 'ordered' | 'debounce' | 'unique']
+          ? `kind "${ORDER_TYPE}" ${has}, but its messages are rows of a table, which have no order. Remove ${option}`
+          : [],
     ),
 };

@@ -57,7 +57,7 @@ const omissible = (expected: string, accepts: Rule['accepts']) =>
 const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: quoting(omissible('a duration such as 10s', isDuration)) });
 const FILTERS = {
   kind: omissible(KIND.expected, KIND.accepts),
-  group: omissible('a text of 1 to 255 bytes or an integer', (value) => textOfKey(value) !== undefined),
+  group: omissible('a text that is not empty, or an integer', (value) => textOfKey(value) !== undefined),
 };
 const COUNT_OPTIONS = objectWith<CountMessagesOptions>(FILTERS);
 const FIND_OPTIONS = objectWith<FindMessagesOptions>({

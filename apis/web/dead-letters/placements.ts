@@ -6,6 +6,7 @@ import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import {
   groupOfContent,
   groupOfRuns,
+  hasTiming,
   isPlacedByData,
   NO_GROUP,
   placeUnreadable,
@@ -49,8 +50,7 @@ export async function placementsOf(
     const bytes = body ?? (isPlacedByData(kind) ? (await withLargeBody(pool, letter)).body() : undefined);
     const placed = placementOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);
     const lane = lanes.of(kind.name);
-    const hasTiming = kind.priority !== undefined || kind.debounce !== undefined;
-    if (hasTiming || lane !== placement?.lane || placed.group !== placement.group)
+    if (hasTiming(kind) || lane !== placement?.lane || placed.group !== placement.group)
       placements.set(messageId, { lane, ...placed });
   }
   return placements;

@@ -10,8 +10,10 @@ import {
 } from '../../../db/destination/erasure/find.ts';
 import { findExisting, possibleIdsOf } from '../../../db/destination/messages/keys.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { namesFor } from '../../../messages/message-kind.ts';
+import { textOfKey } from '../../../messages/placement.ts';
 import { hasRetention } from '../../../messages/retention.ts';
 import { reasonOf } from '../../../runtime/errors.ts';
 import { inParts } from '../../../runtime/parts.ts';
@@ -24,7 +26,7 @@ import type { Services } from '../services.ts';
 
 const Text = (description: string, maxLength = 255) => Type.String({ minLength: 1, maxLength, description });
 const Key = Type.Union(
-  [Text('A key.', 2_000), Type.Array(Type.String({ maxLength: 2_000 }), { minItems: 1, maxItems: 32 })],
+  [Text('A key.', MAX_BODY_BYTES), Type.Array(Type.String({ maxLength: 2_000 }), { minItems: 1, maxItems: 32 })],
   { description: 'The key with which a message was sent, or the values of the primary key of a row.' },
 );
 const kind = Text('The name of a kind of message. Its aliases match too.');
@@ -33,7 +35,7 @@ const only = { additionalProperties: false };
 export const Selection = Type.Union([
   Type.Object({ message_ids: Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: 1_000 }) }, only),
   Type.Object({ kind, key: Key }, only),
-  Type.Object({ kind, group: Text('The key of a group.') }, only),
+  Type.Object({ kind, group: Text('The key of a group.', MAX_BODY_BYTES) }, only),
   Type.Object(
     {
       table: Text('A source table, such as public.accounts. Selects the row for all of its kinds.'),
@@ -73,9 +75,10 @@ export async function select(selection: Selection, services: SelectionServices):
 const PAGE = 200;
 
 /** Finds a group's messages. Those that are invalid or predate the `group` option have no stored group, so we derive it from their bodies. */
-function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
+function selectGroup({ kind, group: given }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
   plainText('kind', kind);
-  plainText('group', group);
+  plainText('group', given);
+  const group = textOfKey(given) ?? given;
   const names = namesFor(kind, kinds);
   return onDestination(async () => {
     const messageIds = await findInGroup(pool, names, group);
@@ -86,7 +89,7 @@ function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: Select
         const content = contentOf(message, kinds);
         const own = 'message' in content ? content.group : undefined;
         if (own === group) messageIds.push(row.messageId);
-        else if (own === undefined && mayName(message.body(), group)) doubtful.push(row.messageId);
+        else if (own === undefined && mayName(message.body(), given)) doubtful.push(row.messageId);
       }
     return { messageIds, orphans: await findOrphans(pool, names, group), doubtful };
   });

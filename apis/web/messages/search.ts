@@ -3,6 +3,7 @@ import { findByShortId, findInGroups, type Found, readFound } from '../../../db/
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
+import { textOfKey } from '../../../messages/placement.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
 import { isUuid } from '../../../messages/body.ts';
@@ -87,7 +88,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
     const [ofKey = [], ofRow = [], ofGroup = []] = await Promise.all<string[] | Promise<string[]>>([
       mayReadKeys ? idsOfKey(services, text) : [],
       mayReadKeys && rowKey === text ? [] : idsOfRow(services, rowKey),
-      mayReadKeys ? onDestination(() => findInGroups(pool, text, limit)) : [],
+      mayReadKeys ? onDestination(() => findInGroups(pool, textOfKey(text) ?? text, limit)) : [],
     ]);
     const ofShortId = SHORT_ID.test(text) ? await onDestination(() => findByShortId(pool, text, limit)) : [];
     return { ofId: isUuid(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
@@ -123,7 +124,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       ...filter,
       ...wanted,
       readsData: mayReadKeys,
-      group: mayReadKeys ? text : undefined,
+      group: mayReadKeys ? textOfKey(text) : undefined,
       row,
       except: [...known.keys()],
     };

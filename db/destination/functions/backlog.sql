@@ -14,6 +14,10 @@ create or replace function ingestion.stream_of(at timestamptz, group_key text, p
 create or replace function ingestion.debounce_hash(debounce json) returns integer language sql immutable
   return hashtext(debounce ->> 'key');
 
+-- The time of the first pending entry of a message that is due `at` this time. See debounce.sql and send-job.sql.
+create or replace function ingestion.first_entry_at(at timestamptz, debounce json) returns timestamptz language sql immutable
+  return case when debounce::jsonb ?| '{unique,unplaced}' then '-infinity' else at end;
+
 -- Completes the entries of writers that give no stream, such as earlier releases, and makes polls see an updated entry as a new one.
 create or replace function ingestion.label_entry() returns trigger language plpgsql set enable_seqscan = off as $$
 declare
@@ -22,6 +26,9 @@ begin
   new.xid := pg_current_xact_id();
   if new.stream is null then
     select group_key, priority, debounce into m from ingestion.messages where message_id = new.message_id;
+    if ingestion.is_unique(m.debounce) then
+      if not exists (select from ingestion.debounced where message_id = new.message_id) then new.at := '-infinity'; end if;
+    end if;
     new.stream := ingestion.stream_of(new.at, m.group_key, m.priority, m.debounce);
     new.debounce_hash := ingestion.debounce_hash(m.debounce);
   end if;

@@ -91,7 +91,7 @@ begin
   end if;
   if m.state = 'waiting' and m.debounce is not null then
     -- Its wait may not have begun yet.
-    update ingestion.messages set debounce = json_build_object('key', debounce -> 'key', 'wait', 0) where message_id = id;
+    update ingestion.messages set debounce = debounce::jsonb - 'maxWait' || '{"wait": 0}' where message_id = id;
   end if;
   if m.state = 'waiting' and m.group_key <> '' then
     has_effect := ingestion.wake_group(ingestion.lock_any_lane(m.lane), m.group_key collate "default");

@@ -1,40 +1,51 @@
 -- The messages of a debounce key wait in table `debounced`, and enter the queue one at a time. See poll.sql for the lock and the planner
 -- settings that the steps of a poll rely on.
+--
+-- A unique key is a debounce key with the opposite rule: the earlier message stays. It holds its key from its commit, so its first pending
+-- entry is immediate even if it is scheduled.
 
--- Takes messages that are due, in order. A new one replaces those of its key that have not started, and begins its wait. The key with
--- `cut_hash` has more pending entries, so its message does not enter the queue yet.
+create or replace function ingestion.is_unique(debounce json) returns boolean language sql immutable
+  return debounce -> 'unique' is not null;
+
+-- Takes messages that are due or unique, in order. A new debounced one replaces those of its key that have not started, and begins its wait.
+-- The key with `cut_hash` has more pending entries, so its message does not enter the queue yet.
 create or replace function ingestion.debounce(l ingestion.lanes, c ingestion.cursors, moment timestamptz, ids uuid[], cut_hash integer)
 returns void language plpgsql as $$
 declare
   of_lane text collate "C" := l.name;
   first_new bigint;
   keys uuid[];
+  replacements jsonb;
   replaced uuid[];
   postponed uuid[];
   group_keys text[];
   places bigint[];
 begin
   perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.debounced', 0));
-  with added as (
+  with given as (
+    select i.id, i.nth, m.due_at, m.changed_at, (m.debounce ->> 'key')::uuid as key, ingestion.is_unique(m.debounce) as is_unique
+      from unnest(ids) with ordinality as i (id, nth) cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m
+  ), added as (
     insert into ingestion.debounced (message_id, key, since)
-    select i.id, (m.debounce ->> 'key')::uuid, moment from unnest(ids) with ordinality as i (id, nth)
-     cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m where m.debounce is not null
+    select id, key, moment from given where key is not null
      -- Merges the delayed messages with the others by time, and keeps the order within both.
-     order by max(m.due_at) over (partition by m.due_at > m.changed_at order by i.nth), i.nth
+     order by case when not is_unique then max(due_at) over (partition by due_at > changed_at order by nth) end, nth
         on conflict do nothing returning n
   )
-  select min(n) into first_new from added;
+  select (select min(n) from added), array_agg(distinct key) filter (where is_unique) into first_new, keys from given;
+  if first_new is not null and keys is not null then perform ingestion.drop_repeats(c, moment, keys, first_new); end if;
   keys := array(select distinct d.key from unnest(ids) as i (id) cross join lateral (select * from ingestion.debounced where message_id = i.id limit 1) d);
 
   -- A poll never waits for a row. At worst, a message that is locked runs early, or runs before the one that would have replaced it.
   with unstarted as materialized (
     select d.message_id, d.key, d.n, d.n = max(d.n) over of_key as is_last,
+           first_value(d.message_id) over (of_key order by d.n desc) as last_id,
            min(d.since) over of_key as since, min(coalesce(e.place, d.place)) over of_key as place
       from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
       left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
      cross join lateral (
        select from ingestion.messages
-        where message_id = d.message_id and e.lease is null and e.redelivered is not true
+        where message_id = d.message_id and e.lease is null and e.redelivered is not true and not ingestion.is_unique(debounce)
           -- A redriven dead letter has old data, and an operator wants it to run. So it neither replaces nor is replaced.
           and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
     window of_key as (partition by d.key)
@@ -44,13 +55,10 @@ begin
     select message_id, key, since, place from unstarted where is_last and n >= first_new and since < moment
         on conflict (message_id) do update set since = excluded.since, place = excluded.place
   )
-  select array_agg(message_id) filter (where not is_last), array_agg(message_id) filter (where is_last and n >= first_new)
-    into replaced, postponed from unstarted;
+  select jsonb_object_agg(message_id, last_id) filter (where not is_last), array_agg(message_id) filter (where is_last and n >= first_new)
+    into replacements, postponed from unstarted;
 
-  -- The state `discarded` would put them on the desk, and into the indexes of dead letters.
-  update ingestion.messages set state = 'deleted', reason = 'replaced', due_at = null, changed_at = now(), revision = revision + 1
-   where message_id = any (replaced);
-  delete from ingestion.debounced where message_id = any (replaced);
+  if replacements is not null then replaced := ingestion.mark_replaced(replacements); end if;
   update ingestion.messages m
      set due_at = least(moment + (debounce ->> 'wait')::float8 * interval '1 ms',
                         (select since from ingestion.debounced where message_id = m.message_id) + (debounce ->> 'maxWait')::float8 * interval '1 ms')
@@ -81,6 +89,55 @@ begin
   if replaced is not null then
     perform ingestion.release_leases(l, moment, null, null, replaced);
   end if;
+end
+$$;
+
+-- Drops each new message of these unique keys if another one had not ended when it was committed. That one may have ended since, because a
+-- poll can come any time later. A canceled message stands for no other, and a redriven dead letter takes its turn.
+create or replace function ingestion.drop_repeats(c ingestion.cursors, moment timestamptz, keys uuid[], first_new bigint)
+returns void language plpgsql as $$
+declare
+  replacements jsonb;
+  locked uuid[];
+begin
+  with members as materialized (
+    select d.message_id, d.key, d.n, m.is_new,
+           (select message_id from ingestion.messages
+             where m.is_new and (debounce ->> 'key')::uuid = d.key and freed_at > m.first_seen_at order by freed_at limit 1) as ended_id
+      from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
+     cross join lateral (
+       select first_seen_at, d.n >= first_new and attempt = 0 and operation is null and ingestion.is_unique(debounce) as is_new
+         from ingestion.messages where message_id = d.message_id and state = 'waiting' limit 1) m
+  ), repeats as materialized (
+    select message_id, other,
+           exists (select from ingestion.messages where message_id = j.message_id and state = 'waiting' for update skip locked) as is_ours
+      from (select *, coalesce(ended_id, first_value(message_id) over (partition by key order by ended_id is not null, is_new, n)) as other
+              from members) j
+     where is_new and other <> message_id
+  )
+  select jsonb_object_agg(message_id, other) filter (where is_ours), array_agg(message_id) filter (where not is_ours)
+    into replacements, locked from repeats;
+  if replacements is not null then perform ingestion.mark_replaced(replacements); end if;
+  if locked is null then return; end if;
+  -- A poll never waits for a row, so a later one decides.
+  delete from ingestion.debounced where message_id = any (locked);
+  insert into ingestion.arrivals (lane, at, message_id, stream)
+  select c.lane, moment + interval '250 ms', id, ingestion.stream_of(moment, '', null, '{}') from unnest(locked) id;
+end
+$$;
+
+-- Ends the messages whose IDs are the keys of `replacements`, and returns these IDs. The caller has locked them.
+create or replace function ingestion.mark_replaced(replacements jsonb) returns uuid[] language plpgsql as $$
+declare
+  ids constant uuid[] := array(select jsonb_object_keys(replacements)::uuid);
+begin
+  -- The state `discarded` would put them on the desk, and into the indexes of dead letters.
+  update ingestion.messages
+     set state = 'deleted', reason = 'replaced', replaced_by = (replacements ->> message_id::text)::uuid,
+         due_at = null, changed_at = now(), revision = revision + 1
+   where message_id = any (ids);
+  delete from ingestion.debounced where message_id = any (ids);
+  return ids;
 end
 $$;
 

@@ -44,7 +44,7 @@ begin
          cycle = cycle + (attempt > 0 or may_run)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = moment, changed_at = moment,
          died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
          failures = null, follows_failure = null, operation = null, owner = null, request_hash = null, reused_as = null,
-         title = new_title, priority = new_priority, debounce = new_debounce
+         title = new_title, priority = new_priority, debounce = new_debounce, freed_at = null
    where message_id = id;
   -- The body may name the message by its alias. See keys.sql.
   if substring(new_body for 15) = '{"message_id":"' then new_body := overlay(new_body placing id::text::bytea from 16); end if;

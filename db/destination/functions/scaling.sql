@@ -28,6 +28,9 @@ begin
   return expired + (select count(*) from (
     select from ingestion.due_entries(c, now())
     union all
+    select from ingestion.unplaced_kinds() kind, ingestion.arrivals a
+     where a.lane = '!' || kind and (select lane from ingestion.kinds where name = kind) = lane_name
+    union all
     select from (
       select key, spans, greatest(0, least(
                100000,

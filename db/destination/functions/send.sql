@@ -100,15 +100,18 @@ begin
     select s.* from (select array_agg(message_id) as ids from created) c, lateral (
       select ingestion.sum_up_calls(ids, array_agg(id) filter (where verdict = 'unused'), array_agg(id) filter (where verdict = 'reused'),
                                     count(*) filter (where verdict = 'taken')) as superseded,
-             jsonb_object_agg(id, call) filter (where kind = '') as last_cancels, array_agg(lane) filter (where nth = 1) as lanes
+             jsonb_object_agg(id, call) filter (where kind = '') as last_cancels,
+             array_agg(case when ingestion.is_unplaced(debounce) then '(jobs from SQL)' else lane end) filter (where nth = 1) as lanes
         from judged) s
   ), bodies as (
     insert into ingestion.message_bodies (message_id, traceparent, body)
     select id, traceparent, body from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
   ), entries as (
-    -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`.
+    -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`. For '!', see send-job.sql.
     insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
-    select coalesce(lane, '?' || kind), at, id, ingestion.stream_of(at, group_key, priority, debounce), ingestion.debounce_hash(debounce) from judged
+    select case when ingestion.is_unplaced(debounce) then '!' || kind else coalesce(lane, '?' || kind) end, entry_at, id,
+           ingestion.stream_of(entry_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
+      from (select *, ingestion.first_entry_at(at, debounce) as entry_at from judged) j
      where (verdict = 'reused' or verdict = 'unused' and not (select superseded from summary) ? id::text)
        and call > coalesce(((select last_cancels from summary) -> id::text)::bigint, 0)
      order by call, nth

@@ -28,11 +28,13 @@ const namesOf = (columns: object) => Object.keys(columns).join(', ');
 
 /**
  * Builds the INSERT for new messages. The input rows need the given columns plus the placement columns, and must be sorted by message ID to avoid deadlocks.
+ * A follow-up commits with its parent, so it must not look older than the end of that parent, which may have the same unique key.
  */
 const insertOf = (columns: object, rows: string, isDead = 'false') => `
-  insert into ingestion.messages (${namesOf(columns)}, priority, debounce, lane, group_key, state, due_at, died_at)
+  insert into ingestion.messages (${namesOf(columns)}, priority, debounce, lane, group_key, state, due_at, died_at, first_seen_at)
   select ${namesOf(columns)}, priority, debounce, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
-         case when not ${isDead} then due_at end, case when ${isDead} then now() end
+         case when not ${isDead} then due_at end, case when ${isDead} then now() end,
+         case when debounce is null then now() else statement_timestamp() end
     from (select ${PLACED_VALUES}, * from ${rows}) placed (new_lane, new_group, due_at)
       on conflict (message_id) do nothing returning message_id as id`;
 

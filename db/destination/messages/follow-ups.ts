@@ -89,7 +89,7 @@ const REPLACEMENTS = bulkOf<Child>({
   ...PLACEMENT,
 });
 const REPLACE = `
-  select ingestion.reuse_at_commit(s, now())
+  select ingestion.reuse_at_commit(s, statement_timestamp())
     from (select id, kind, body, traceparent, title, lane, coalesce(group_key, '') as group_key, at, priority, debounce from ${REPLACEMENTS.unnest()}) s`;
 const DETACH = `select ingestion.detach_entries($1, current_setting('ingestion.old_lanes')::text[])`;
 

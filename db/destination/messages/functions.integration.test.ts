@@ -112,7 +112,7 @@ const CASES: Record<string, Case> = {
     run: sql('insert into follow_ups values ($1, $1, 0, 1, 0)'),
     changes: {},
   },
-  'debounce 1': {
+  'mark_replaced 1': {
     async run({ messageId }) {
       const newer = randomUUID();
       await pool.query(
@@ -125,10 +125,12 @@ const CASES: Record<string, Case> = {
     },
     given: { attempt: 0, operation: null },
     setUp: WITH_OWN_KEY,
-    changes: { waiting: { ...REVISED, state: 'deleted', reason: 'replaced', due_at: null } },
+    changes: {
+      waiting: { ...REVISED, state: 'deleted', reason: 'replaced', replaced_by: expect.any(String), due_at: null },
+    },
     unless: ['attempt = 1', `operation = '${OLD}'`],
   },
-  'debounce 2': {
+  'debounce 1': {
     run: sql(`select debounce(lock_lane('old'), cursor_of('old'), now(), array[$1::uuid], null)`),
     given: { attempt: 0, operation: null },
     setUp: WITH_OWN_KEY,

@@ -8,7 +8,7 @@ import { followAliases } from '../waits/aliases.ts';
 import { registerWaits } from '../waits/waits.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
-import { byMessageId, copied, ID, REVISED, setList } from './change.ts';
+import { byMessageId, change, copied, ID, REVISED, setList } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
@@ -16,6 +16,7 @@ import { keepContents } from './kept.ts';
 import { keepForRepeats } from './repeats.ts';
 import type { PlanOptions } from '../sinks/sink.ts';
 import { noteSuccessors } from './stale-rows.ts';
+import { freeKey } from './transitions.ts';
 
 type SettleOptions = PlanOptions & { sinks: Sinks };
 
@@ -100,6 +101,7 @@ async function write(
     const rest = given.filter((attempt) => kept.has(attempt));
     await sinks.plan(rest, options).write(client, []);
   }
+  await change(client, freeKey, settled.filter(endsUnique).map(messageOf));
   await registerWaits(client, settled);
   await acceptFollowUps(client, settled);
   await followAliases(client, settled);
@@ -108,6 +110,8 @@ async function write(
 
 const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
+const endsUnique = ({ message: { content }, outcome }: Attempt) =>
+  outcome.state !== 'waiting' && content !== undefined && 'message' in content && content.timing?.debounce?.unique;
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
 /**

@@ -155,7 +155,18 @@ const CASES: Record<string, Case> = {
     unless: [...MOVED, `lane = 'other'`],
   },
   assignGroup: { run: apply(transitions.assignGroup), changes: { waiting: PLACED } },
-  changeGroup: { run: apply(transitions.changeGroup), changes: from(STATES, PLACED), unless: ['lane = null'] },
+  changeGroup: {
+    run: apply(transitions.changeGroup),
+    changes: from(STATES, PLACED),
+    unless: ['lane = null', `debounce = '{"unplaced": true}'`],
+  },
+  place: {
+    run: apply(transitions.place),
+    given: { debounce: { unplaced: true } },
+    changes: { waiting: { ...PLACED, title: null, debounce: null, notified: ['new'] } },
+    unless: ['debounce = null', 'first_seen_at = now()'],
+  },
+  freeKey: { run: apply(transitions.freeKey), changes: from(['stored', 'dead'], { freed_at: 'now' }) },
   raiseVersion: {
     run: (message) => change(pool, transitions.raiseVersion, [newer(message)]),
     given: { content: NEW },

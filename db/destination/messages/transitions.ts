@@ -4,9 +4,10 @@
 import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
-import type { Arrived, Dead, Message } from '../../../messages/message.ts';
+import type { Arrived, Dead, KeptMessage, Message } from '../../../messages/message.ts';
 import { DELETED_ROWS } from '../../../messages/placement.ts';
 import { ABORTED_BY } from '../../../messages/record.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { PLACEMENT } from '../scheduler/pending.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
@@ -37,6 +38,15 @@ export const countAborted: Transition<Message> = {
   from: ['discarded'],
   where: `m.reason = 'canceled' and m.cycle = i.cycle and m.attempt = i.attempt`,
   set: { attempt: 'm.attempt + 1', error_message: `replace(m.error_message, 'canceled by ', '${ABORTED_BY}')` },
+};
+
+/** Notes when a message with a unique key has ended. Messages that were committed before then are dropped, however late a poll sees them. */
+export const freeKey: Transition = {
+  from: ['stored', 'dead'],
+  set: {
+    freed_at: `coalesce(nullif(current_setting('ingestion.ended_at', true), '')::timestamptz, clock_timestamp())`,
+  },
+  notifies: false,
 };
 
 /** Schedules the next attempt for `delay` ms from now. */
@@ -136,8 +146,16 @@ export const assignGroup: Transition<Placed> = {
 export const changeGroup: Transition<Placed> = {
   ...PLACES,
   from: ANY_STATE,
-  where: 'm.lane is not null',
+  where: 'm.lane is not null and not ingestion.is_unplaced(m.debounce)',
   notifies: false,
+};
+
+/** Completes a job from SQL. A canceled job whose key was used again has the same position, but another `life`. */
+export const place: Transition<KeptMessage> = {
+  from: ['waiting'],
+  input: { ...PLACEMENT, title: ['text', keptTitleOf], life: ['int8', ({ life }) => life] },
+  where: `ingestion.is_unplaced(m.debounce) and round(date_part('epoch', m.first_seen_at) * 1e6) = i.life`,
+  set: { ...TAKES_PLACEMENT, title: 'i.title' },
 };
 
 // Source row versions

@@ -4,6 +4,7 @@ import { hideInBody, maskOf } from '../../../messages/hide.ts';
 import type { JobState, MessageOutcome } from '../../../messages/job-state.ts';
 import { type AnyKind, type GroupKey, namesOf } from '../../../messages/message-kind.ts';
 import { otherKindError, type Target } from '../../../messages/outcome.ts';
+import { textOfKey } from '../../../messages/placement.ts';
 import { hideInResult } from '../../../messages/result.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { bindClient, type QueryValue, type SqlClient, textsIn, unknownClient } from '../../foreign-client.ts';
@@ -44,10 +45,11 @@ export async function requireView(query: QueryValue, caller: string): Promise<st
 
 /** Joins the view to the IDs in `i`, as `j`. The limit makes PostgreSQL look up each one by its index. */
 export const JOIN_JOBS = 'left join lateral (select * from ingestion.jobs where id = i.id limit 1) j on true';
-/** The result stays a text, so that each caller parses a copy of its own. */
+/** The result stays a text, so that each caller parses a copy of its own. The view of release 1.5.0 lacks `replaced_by`. */
 export const JOB = `json_strip_nulls(json_build_object(
   'id', i.id, 'kind', j.kind, 'state', j.state, 'attempt', j.attempt, 'progress', j.progress, 'dueAt', floor(extract(epoch from j.due_at) * 1000),
-  'result', j.result::text, 'error', j.error, 'reason', j.reason, 'resultNotKept', j.result_not_kept))`;
+  'result', j.result::text, 'error', j.error, 'reason', j.reason, 'resultNotKept', j.result_not_kept,
+  'replacedBy', case when j.state = 'replaced' then to_json(j) ->> 'replaced_by' end))`;
 export type JobRow = Partial<Omit<MessageOutcome<string>, 'dueAt'>> & { id: string; dueAt?: number };
 
 export function outcomeOf({ id, dueAt, result, ...row }: JobRow, kind: AnyKind | undefined): MessageOutcome {
@@ -108,7 +110,7 @@ export interface MessagesPageWithData<Result = unknown, Data = unknown> extends 
 const groupIn = (parameter: string) => `ingestion.storable(nullif(${parameter}::text, ''))`;
 const filterOf = ({ kind, group = '' }: CountMessagesOptions): [names: string, group: string] => [
   JSON.stringify(kind ? namesOf(kind) : []),
-  quoted(String(group)) ?? '',
+  quoted(textOfKey(group)) ?? '',
 ];
 
 const FOUND = `

@@ -24,7 +24,9 @@ export const PLACED_VALUES = `lane, case when lane is not null then coalesce(gro
 export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): string => `
   insert into ingestion.arrivals (lane, at, message_id, sent_at, stream, debounce_hash)
   select lane, entry_at, message_id, ${sentAt}, ingestion.stream_of(entry_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
-    from ${rows}, lateral (select case when at > least(${sentAt}, now()) then at else '-infinity' end as entry_at) e where lane is not null`;
+    from ${rows}, lateral (
+      select case when at > least(${sentAt}, now()) then ingestion.first_entry_at(at, debounce) else '-infinity' end as entry_at) e
+   where lane is not null`;
 
 const PENDING_ENTRIES = bulkOf<Placed>({
   message_id: ['uuid', ({ messageId }) => messageId],

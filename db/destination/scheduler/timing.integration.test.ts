@@ -240,3 +240,60 @@ describe('debounce', () => {
     expect([await lane.poll(), await lane.replaced()]).toEqual([['_3'], ['_1', '_2']]);
   });
 });
+
+describe('unique', () => {
+  const uniqueKey = () => ({ debounce: { ...keyOf().debounce, unique: true as const } });
+
+  test('a message holds its key through its retries, until it is dead', async () => {
+    const [lane, key] = [await open(), uniqueKey()];
+    await lane.accept(['_1', '_2'], key);
+    expect(await lane.poll()).toEqual(['_1']);
+    await lane.finish('_1', 'retry');
+    await lane.accept(['_3'], key);
+    await lane.poll();
+    await lane.pass(HOUR);
+    expect(await lane.poll()).toEqual(['_1']);
+    await lane.finish('_1', 'dead');
+    await lane.accept(['_4'], key);
+    expect(await lane.poll()).toEqual(['_4']);
+    await lane.finish('_4');
+    expect([await lane.replaced(), await lane.rows()]).toEqual([['_2', '_3'], 0]);
+  });
+
+  test('a redriven message takes its turn, and then holds the key', async () => {
+    const [lane, key] = [await open(), uniqueKey()];
+    await lane.accept(['_old'], key);
+    await lane.poll();
+    await lane.finish('_old', 'dead');
+    await lane.accept(['_new'], key);
+    await lane.poll();
+    await lane.operate(
+      '_old',
+      `state = 'waiting', attempt = 0, died_at = null, due_at = now(), operation = message_id`,
+    );
+    expect(await lane.poll()).toEqual([]);
+    expect([...(await lane.finish('_new')), ...(await lane.poll())]).toEqual(['_old']);
+    await lane.accept(['_repeated'], key);
+    await lane.poll();
+    expect(await lane.replaced()).toEqual(['_repeated']);
+  });
+
+  test('a repeated message is dropped even if its row is locked when a poll first sees it', async () => {
+    const [lane, key] = [await open(), uniqueKey()];
+    await lane.accept(['_1', '_2'], key);
+    await inTransaction(pool, async (client) => {
+      await client.query('select from ingestion.messages where message_id = $1 for share', [lane.idOf('_2')]);
+      expect(await lane.poll({ leaseTime: 2 * HOUR })).toEqual(['_1']);
+    });
+    await lane.pass(HOUR);
+    await lane.poll();
+    expect([await lane.finish('_1'), await lane.replaced(), await lane.rows()]).toEqual([[], ['_2'], 0]);
+  });
+
+  test('a message keeps its key when it is run now', async () => {
+    const [lane, key] = [await open(), uniqueKey()];
+    await lane.accept(['_first', '_later'], { ...key, at: new Date(Date.now() + HOUR) });
+    for (const name of ['_later', '_first']) await runMessageNow(lane.idOf(name), 'test', desk);
+    expect([await lane.poll(), await lane.replaced()]).toEqual([['_first'], ['_later']]);
+  });
+});

@@ -83,7 +83,8 @@ const OUTCOME = 'kind, state, attempt, progress, due_at, result::text, result_no
 const READ_ENDED = `
   select timed_out as "timedOut", case when is_latest then deadlocked_by end as "deadlockedBy", id, kind, state, attempt, progress,
          floor(date_part('epoch', due_at) * 1000) as "dueAt", case when fits then result end as result, error, reason,
-         case when fits then result_not_kept else 'too_large' end as "resultNotKept"
+         case when fits then result_not_kept else 'too_large' end as "resultNotKept",
+         case when state = 'replaced' then (select replaced_by from ingestion.messages where message_id = id) end as "replacedBy"
     from (select w.timed_out, w.deadlocked_by, (w.cycle, w.attempt) = ($3, $4) as is_latest, a.nth, a.message_id as id, j.*,
                  j.result is null or sum(octet_length(j.result)) over (order by a.nth rows unbounded preceding) <= ${MAX_RESULT_BYTES} as fits
             from ingestion.waits w join ingestion.awaited a on a.wait_id = w.id

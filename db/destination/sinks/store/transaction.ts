@@ -141,6 +141,9 @@ async function keepWrites(client: pg.ClientBase, { between }: Script, errors: re
   }
 }
 
+/** What a `store` has sent with `sendIn` is accepted after this time, so it can have the unique key of its sender. See `freeKey`. */
+const NOTE_END = `pg_catalog.set_config('ingestion.ended_at', pg_catalog.to_json(pg_catalog.clock_timestamp()) #>> '{}', true)`;
+
 const completedOf = ({ attempts, completed = attempts }: Job): Attempt[] => completed;
 
 /** Settles the given jobs' messages and ends the transaction. Mutates the `written` array, leaving only the jobs that need a retry. */
@@ -163,7 +166,8 @@ async function commit(
     // Run deferred constraints and triggers now, because the statement timeout does not apply to COMMIT.
     await client.query(
       `release ingestion_store; ${restore}; set local statement_timeout to ${options.timeout};
-       select from pg_catalog.set_config('ingestion.settling', ${ids}, true); set constraints all immediate; reset statement_timeout; ${forSettling}`,
+       select from pg_catalog.set_config('ingestion.settling', ${ids}, true), ${NOTE_END} as ended_at;
+       set constraints all immediate; reset statement_timeout; ${forSettling}`,
     );
   } catch (error) {
     if (!isDatabaseError(error) || (isTemporary(error) && !isDatabaseError(error, 'query_canceled'))) throw error;

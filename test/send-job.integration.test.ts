@@ -1,0 +1,98 @@
+import { cancelIn, defineKind, outcome, sendIn, Type } from 'order-ingestion';
+import type pg from 'pg';
+import { expect, test } from 'vitest';
+import { holdFirst, openApplication } from './jobs.fixture.ts';
+
+const data = Type.Object({ n: Type.Integer() });
+const valuesOf = async (pool: pg.Pool, text: string, values?: unknown[]): Promise<string[]> =>
+  (await pool.query<[string]>({ text, values: values ?? [], rowMode: 'array' })).rows.flat();
+const sendJob = async (pool: pg.Pool, given: string, values?: unknown[]) =>
+  String(await valuesOf(pool, `select ingestion.send_job(${given})`, values));
+
+test('a job from a trigger commits with its row, and takes a row, JSON or text as its data', async () => {
+  const { pool, start, ended } = await openApplication();
+  const started: number[] = [];
+  const title = ({ n }: { n: number }) => `number ${n}`;
+  await start(defineKind({ name: 'count', data, title, handle: ({ n }) => void started.push(n) }));
+  await pool.query(`
+    create table public.numbers (n integer);
+    create function public.announce() returns trigger language plpgsql as $$ begin perform ingestion.send_job('count', new); return null; end $$;
+    create trigger announce after insert on public.numbers for each row execute function public.announce()`);
+  await pool.query('begin; insert into public.numbers values (0); rollback; insert into public.numbers values (1)');
+  for (const given of [`'{"n": 2}'`, `jsonb_build_object('n', 3)`, `json_build_object('n', 4), key => null`])
+    await sendJob(pool, `'count', ${given}`);
+  await sendJob(pool, '$1, $2, $3, $4', ['count', { n: 5 }, null, null]);
+  await Promise.all((await valuesOf(pool, 'select id from ingestion.jobs')).map(ended));
+  expect(started.toSorted()).toEqual([1, 2, 3, 4, 5]);
+  expect(await valuesOf(pool, 'select title from ingestion.jobs order by 1')).toEqual(
+    [1, 2, 3, 4, 5].map((n) => title({ n })),
+  );
+});
+
+test('SQL shares its keys with sendIn, also after a rename and a cancel', async () => {
+  const { pool, start, ended } = await openApplication();
+  const renamed = defineKind({ name: 'new', aliases: ['old'], data, handle: (job) => job, keep: { result: '1h' } });
+  await (await start(renamed)).stop();
+  for (const key of ['k', 'é😀"\\/\n\u0001\u007f\u2028', 'x'.repeat(10_000)])
+    expect(await sendJob(pool, `'new', '{"n": 1}', $1, now() + '1 h'`, [key])).toBe(
+      await sendIn(pool, renamed, { n: 2 }, { key }),
+    );
+  expect(await valuesOf(pool, 'select state from ingestion.jobs')).toEqual(Array(3).fill('scheduled'));
+  await cancelIn(pool, { kind: renamed, key: 'k' });
+  const id = await sendJob(pool, `'old', '{"n": 3}', 'k'`);
+  await start(renamed);
+  expect(await ended(id)).toMatchObject({ result: { n: 3 } });
+  expect(await outcome(pool, { kind: renamed, key: 'x'.repeat(10_000) })).toMatchObject({ state: 'scheduled' });
+});
+
+test('jobs that were sent before their kind existed get its priority and its order', async () => {
+  const { pool, start, ended } = await openApplication();
+  const started: Record<string, number[]> = { ranked: [], ordered: [] };
+  const kindOf = (name: string, options: object) =>
+    defineKind({ name, data, handle: ({ n }) => void started[name]?.push(n), ...options });
+  const ranked = kindOf('ranked', { priority: ({ n }: { n: number }) => n, lane: { total: { concurrency: 1 } } });
+  const ordered = kindOf('ordered', { group: ({ n }: { n: number }) => n % 50, ordered: true });
+  const sendMany = (kind: string, count: number) =>
+    valuesOf(pool, `select ingestion.send_job($1, json_build_object('n', n)) from generate_series(1, ${count}) n`, [
+      kind,
+    ]);
+  const ids = [...(await sendMany('ranked', 3)), ...(await sendMany('ordered', 600))];
+  await Promise.all([start(ranked, ordered), start(ranked, ordered)]);
+  await Promise.all(ids.map(ended));
+  expect(started.ranked).toEqual([3, 2, 1]);
+  const byGroup = (numbers: number[] = []) => numbers.toSorted((a, b) => (a % 50) - (b % 50));
+  expect(byGroup(started.ordered)).toEqual(byGroup(Array.from({ length: 600 }, (_, n) => n + 1)));
+});
+
+test('a job from SQL is unique, and invalid data makes a dead letter', async () => {
+  const { pool, start, ended } = await openApplication();
+  const { handle, finish, untilStarted } = holdFirst();
+  const rotate = defineKind({ name: 'rotate', data, handle, unique: () => 'birch' });
+  await start(rotate);
+  const first = await sendIn(pool, rotate, { n: 1 });
+  await untilStarted();
+  const repeated = await sendJob(pool, `'rotate', '{"n": 2}', run_at => now() + '1 h'`);
+  finish();
+  expect(await ended(repeated)).toMatchObject({ state: 'replaced', replacedBy: first });
+  for (const [given, error] of [
+    [`'{"n": "one"}'`, /integer/],
+    ['null', /data/],
+    [`json_build_object('n', 1, 'text', repeat('x', 300000))`, /the limit is/],
+  ] as const)
+    expect(await ended(await sendJob(pool, `'rotate', ${given}`))).toMatchObject({
+      state: 'dead',
+      error: expect.stringMatching(error) as string,
+    });
+});
+
+test('send_job refuses a wrong argument', async () => {
+  const { pool } = await openApplication();
+  for (const [given, error] of Object.entries({
+    [`''`]: 'kind must be',
+    null: 'kind must be',
+    [`'mail', key => ''`]: 'key must not be empty',
+    [`'mail', run_at => 'infinity'`]: 'more than a year ahead',
+    [`'mail', '{"n": 1} x'`]: 'invalid input syntax for type json',
+  }))
+    await expect(sendJob(pool, given)).rejects.toThrow(error);
+});
