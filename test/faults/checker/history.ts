@@ -34,7 +34,7 @@ export interface Sent extends Named {
   attempt: number;
   /** What its effect has to contain. */
   content: string;
-  /** When its sender learned that the destination had it. Only HTTP requests and webhooks learn that. */
+  /** When its sender learned that the destination had it. Only HTTP requests, webhooks and the senders of unique jobs note that. */
   acceptedAt?: number;
   /** Its sender repeated it for longer than its kind recognizes duplicates. */
   mayRepeat?: boolean;
@@ -48,6 +48,9 @@ export interface Sent extends Named {
   timeout?: number;
   /** Set if it shares its debounce key with other messages. */
   debounceKey?: string;
+  uniqueKey?: string;
+  /** For a message with a unique key, the names of those that were seen to have ended before it was sent. */
+  endedBefore?: readonly string[];
   /** The messages of a backlog share a group, and reach the destination in one commit. */
   backlog?: string;
   priority?: number;

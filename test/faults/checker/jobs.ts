@@ -1,18 +1,20 @@
-/** Checks debouncing, priorities, `storeDead` and schedules. See `history.ts` for the evidence. */
+/** Checks debouncing, uniqueness, priorities, `storeDead` and schedules. See `history.ts` for the evidence. */
 import { groupBy, type History, judgeRuns, type Run, type Sent } from './history.ts';
 import type { Violation } from './violation.ts';
 
-const byKey = <Message extends Sent>(sent: readonly Message[], key: 'debounceKey' | 'backlog') =>
+const byKey = <Message extends Sent>(sent: readonly Message[], key: 'debounceKey' | 'uniqueKey' | 'backlog') =>
   groupBy(
     sent.filter((message) => message[key] !== undefined),
     (message) => message[key] ?? '',
   );
 
-/** Timing decides which debounced messages run. One that has started, or is the last of its key, keeps its planned end. */
+/** Timing decides which debounced or unique messages run. One that has started, or is the last of its debounce key, keeps its planned end. */
 export function withReplaced<Message extends Sent>(sent: readonly Message[], runs: readonly Run[]): Message[] {
   const started = new Set(runs.map(({ name }) => name));
   const outdated = new Set([...byKey(sent, 'debounceKey').values()].flatMap((own) => own.slice(0, -1)));
-  return sent.map((one) => (outdated.has(one) && !started.has(one.name) ? { ...one, end: 'replaced' } : one));
+  return sent.map((one) =>
+    (outdated.has(one) || one.uniqueKey) && !started.has(one.name) ? { ...one, end: 'replaced' } : one,
+  );
 }
 
 /** `sent` comes from `withReplaced`. `replaced` names the messages that the destination has replaced. */
@@ -35,6 +37,45 @@ export function* judgeDebounce(
   for (const [about, own] of groupBy([...keys.values()].flat(), ({ lane }) => lane))
     if (!own.some(({ end }) => end === 'replaced'))
       yield { kind: 'not_replaced', about, detail: `none of ${own.length} messages` };
+}
+
+/** `sent` comes from `withReplaced`. `replacedBy` has the name of the other message for each one that the destination has replaced. */
+export function* judgeUnique(
+  {
+    sent,
+    runs,
+    effects,
+    leaseTime,
+  }: Pick<History, 'sent' | 'effects' | 'leaseTime'> & { runs: readonly (Run & { id: string })[] },
+  replacedBy: ReadonlyMap<string, string | undefined>,
+): Generator<Violation> {
+  const runsOf = groupBy(runs, ({ name }) => name);
+  const startOf = ({ name }: Sent) => Math.min(...(runsOf.get(name) ?? []).map(({ start }) => start));
+  /** A message cannot end before the run that has produced its effect. */
+  const liveUntil = ({ name }: Sent) =>
+    runsOf.get(name)?.find(({ id }) => effects.some(({ run }) => run === id))?.end ?? -Infinity;
+  const keys = byKey(sent, 'uniqueKey');
+  for (const [key, own] of keys) {
+    yield* judgeRuns(
+      key,
+      own.flatMap(({ name }) => runsOf.get(name) ?? []),
+      { concurrency: 1 },
+      leaseTime,
+    );
+    for (const message of own) {
+      const { name: about, acceptedAt = Infinity, endedBefore = [] } = message;
+      const start = startOf(message);
+      const holder = own.find((one) => startOf(one) < start && Math.min(acceptedAt, start) < liveUntil(one));
+      if (holder && start < Infinity) yield { kind: 'not_unique', about, detail: `${holder.name} had the key` };
+      const other = replacedBy.get(about) ?? '';
+      const wasLive = own.some(({ name }) => name === other) && !replacedBy.has(other) && !endedBefore.includes(other);
+      if (replacedBy.has(about) && !wasLive)
+        yield { kind: 'dropped_for_nothing', about, detail: `it names ${other || 'no message'}` };
+    }
+  }
+  const all = [...keys.values()].flat();
+  if (all.length > 0 && !all.some(({ name }) => replacedBy.has(name)))
+    yield { kind: 'not_replaced', about: 'unique', detail: `none of ${all.length} messages` };
 }
 
 /** A stalled process starts its handlers late, so a message may pass as many others as can hold a lease beside it. */

@@ -6,6 +6,7 @@ import {
   judgeDebounce,
   judgePriorities,
   judgeSchedule,
+  judgeUnique,
   type Recurring,
   withReplaced,
 } from './jobs.ts';
@@ -29,6 +30,12 @@ function debounce(done: string, replaced: string, takes?: number) {
   const effects = runs.map(({ name }) => ({ name, at: 0, attempt: 1, content: '', run: '', sentBy: null }));
   const sent = ['a', 'b', 'c'].map((name) => message(name, { debounceKey: 'k' }));
   return judgeDebounce({ sent: withReplaced(sent, runs), runs, effects, leaseTime: 1_000 }, replaced.split(''));
+}
+function unique(done: string, replacedBy: Record<string, string>, more: Partial<Sent> = {}, takes?: number) {
+  const runs = runsOf(done, takes).map((run) => ({ ...run, id: run.name }));
+  const effects = runs.map(({ name }) => ({ name, at: 0, attempt: 1, content: '', run: name, sentBy: null }));
+  const sent = ['a', 'b', 'c'].map((name) => message(name, { uniqueKey: 'k', ...more }));
+  return judgeUnique({ sent, runs, effects, leaseTime: 1_000 }, new Map(Object.entries(replacedBy)));
 }
 const priorities = (started: string) =>
   judgePriorities({
@@ -71,4 +78,16 @@ test.each<[string, Violation['kind'][], Iterable<Violation>]>([
   ['a run that never starts', ['wrong_count'], schedule({ count: 2 })],
 ])('%s gives %j', (_, kinds, found) => {
   expect([...found].map(({ kind }) => kind)).toEqual(kinds);
+});
+
+test.each<[string, Iterable<Violation>, string[]]>([
+  ['one message is dropped for an earlier one', unique('ac', { b: 'a' }), []],
+  ['two runs overlap', unique('ac', { b: 'a' }, {}, 15), ['concurrency', 'not_unique']],
+  ['a message runs that was committed during a run', unique('ac', { b: 'a' }, { acceptedAt: 3 }), ['not_unique']],
+  ['the other one had ended', unique('ac', { b: 'a' }, { endedBefore: ['a'] }), ['dropped_for_nothing']],
+  ['the other one was dropped, too', unique('a', { b: 'c', c: 'a' }), ['dropped_for_nothing']],
+  ['the other one has another key', unique('ac', { b: 'z' }), ['dropped_for_nothing']],
+  ['nothing is dropped', unique('abc', {}), ['not_replaced']],
+])('unique: %s', (_, found, expected) => {
+  expect([...found].map(({ kind }) => kind)).toEqual(expected);
 });

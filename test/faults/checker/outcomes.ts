@@ -34,7 +34,8 @@ export function* judgeOutcomes({ sent, shown, effects, runs }: Outcomes): Genera
       'no attempt has failed': state === 'retrying' && (own.length === 0 || error === null),
       'it was not meant to die': state === 'dead' && !mayDie,
       'nobody has given it up': state === 'discarded' && discardedAt === undefined && message.notBefore === undefined,
-      'it has run, or shares no key': state === 'replaced' && (own.length > 0 || !message.debounceKey),
+      'it has run, or shares no key':
+        state === 'replaced' && (own.length > 0 || !(message.debounceKey ?? message.uniqueKey)),
       'it must have no result': result && !(state === 'stored' && keepsResult),
       'its result is missing':
         !result && state === 'stored' && keepsResult && message.keep === Infinity && !(isErased && discardedAt),

@@ -39,6 +39,7 @@ export interface Job {
   failsInStoreDead?: boolean;
   /** By default, it has a key of its own. */
   debounceKey?: string | null;
+  uniqueKey?: string;
   priority?: number;
   isEdited?: boolean;
   /** Its key is its secret instead of its name. Only `sendIn` supports that. */
@@ -126,7 +127,8 @@ export function kindOf(plan: KindPlan, broker = true, version: Version = 'old') 
   });
 }
 
-const timingOf = ({ priority, debounce }: KindPlan) => ({
+const timingOf = ({ priority, debounce, unique }: KindPlan) => ({
+  ...(unique && { unique: (job: Job) => job.uniqueKey ?? null }),
   ...(priority && { priority: (job: Job) => job.priority ?? 0 }),
   ...(debounce !== 'none' && {
     debounce: { key: ({ name, debounceKey = name }: Job) => debounceKey, wait: debounce, maxWait: '1s' },

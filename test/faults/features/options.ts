@@ -59,6 +59,7 @@ export type KindPlan = Dealt<typeof DEALT> & {
   name: string;
   lane: string;
   waits?: boolean;
+  unique?: boolean;
   formerSteps?: (typeof FORMER_STEPS)[number] | undefined;
 };
 
@@ -90,6 +91,22 @@ export function drawKinds(random: Random, firstLane: string): KindPlan[] {
     if (all.every(isPossible) && all.some(isPlain)) return all;
   }
 }
+
+/** It rules out order and debouncing, so it has a lane of its own. */
+export const uniqueKindOf = (random: Random): KindPlan => ({
+  ...{
+    name: 'unique',
+    lane: 'unique',
+    unique: true,
+    debounce: 'none',
+    limit: 'none',
+    inlet: 'http',
+    followUps: 'none',
+  },
+  ...{ keep: false, keepsResult: true, steps: false, storeDead: false, hide: false },
+  ...{ order: random.oneOf(['none', 'grouped']), sink: random.oneOf(KIND_OPTIONS.sink) },
+  ...{ priority: random.chance(0.5), timeout: random.chance(0.5) },
+});
 
 /** The kinds whose first step waits. Each shares the lane and most options of a drawn kind. */
 export function waitingKindsOf(drawn: readonly KindPlan[]) {

@@ -5,7 +5,7 @@ import { createFamilyPlanner, type Family } from './families.ts';
 import { type Fault, FAULTS, FAULTS_OF_BROKER } from './faults.ts';
 import { addressOf, contentOf, type Job, outgoingOf, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
-import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES, waitingKindsOf } from './options.ts';
+import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES, uniqueKindOf, waitingKindsOf } from './options.ts';
 import { stepsOf } from './versions.ts';
 import { drawSurroundings } from './surroundings.ts';
 import {
@@ -49,12 +49,16 @@ export function drawPlan(seed: number) {
   const ofWaits = createRandom(seedFor(seed, 'waits'));
   const members = createSeriesPlanner(ofWaits, kinds, () => hasBroker, 'w');
   const { families, longWait } = createFamilyPlanner(ofWaits, kinds, members.single, members.available);
+  const ofUnique = createRandom(seedFor(seed, 'unique'));
+  const unique = uniqueKindOf(ofUnique);
+  const { repeats } = createSeriesPlanner(ofUnique, [unique], () => hasBroker, 'u');
   const debounced = kinds.filter(({ debounce }) => debounce !== 'none');
   const round = (faults: Fault[]): Round => ({
     series: [
       ...lanes.flatMap(({ lane }) => times(GROUPS_PER_LANE, () => mixed(lane))),
       ...debounced.flatMap((kind) => times(3, () => edits(kind))),
       ...kinds.filter(({ priority }) => priority).map(backlog),
+      ...times(3, () => repeats(unique)).flat(),
     ],
     families: families(ROUND, isWhole || faults.length === 0 ? 'all' : 'half'),
     rows: times(hasBroker ? 40 : 0, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
@@ -117,7 +121,7 @@ export function drawPlan(seed: number) {
   hasBroker = true;
   return {
     ...firstHalf,
-    kinds: [...kinds, ...Object.values(waitingKindsOf(kinds))],
+    kinds: [...kinds, unique, ...Object.values(waitingKindsOf(kinds))],
     surroundings,
     lateRounds: roundsOf(late),
     uncommittedAtSource: uniform(pick(random, keptForever), [{}, {}], 'sendIn at the source'),
@@ -185,6 +189,8 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
       name,
       group,
       way,
+      // Order is only promised within one way in, so this depends on the series.
+      isFromSql: way === 'sendIn' && prefix === '' && groups % 2 === 1,
       fate,
       end,
       job,
@@ -199,6 +205,7 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
       isErased: fate.startsWith('erased'),
       priority: job.priority ?? 0,
       ...(job.debounceKey && { debounceKey: job.debounceKey }),
+      ...(job.uniqueKey && { uniqueKey: job.uniqueKey }),
       ...(kind.timeout && { timeout: TIMES.timeout }),
       ...(kind.storeDead && dies && { storeDead: job.failsInStoreDead ? 'fails' : 'writes' }),
       keep: kind.keep ? TIMES.keep : Infinity,
@@ -256,6 +263,20 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
         );
       return { after: random.between(0, ROUND / 2), messages, gaps: fates.map(() => random.oneOf([0, 100, 600])) };
     },
+    /** Two senders that race to send messages with one unique key, in any way. */
+    repeats: (kind: KindPlan): Series[] => {
+      const uniqueKey = `${prefix}g${(groups += 1)}`;
+      const after = random.between(0, ROUND / 2);
+      return ['a', 'b'].map((sender) => {
+        const messages = times(4, () => {
+          const way = available(random.oneOf<Way>([...COMMON_WAYS, 'sendIn', 'sendIn', kind.inlet]));
+          const fate = random.oneOf<Fate>(['stored', 'stored', 'stored', 'delayed', 'dead']);
+          const message = plan(kind, uniqueKey + sender, way, fate, { uniqueKey, takes: random.oneOf([0, 400]) });
+          return { ...message, isFromSql: way === 'sendIn' && random.chance(0.5) };
+        });
+        return { after, messages, gaps: messages.map(() => random.oneOf([0, 300, 1_200])) };
+      });
+    },
     /** Messages with priorities that are sure to wait together. */
     backlog: (kind: KindPlan): Series => {
       const group = `g${(groups += 1)}`;
@@ -270,9 +291,10 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
 
 /** Returns the ways, fates, sorts of parents and values of options that none of these messages has. */
 export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): string[] {
-  const used = messages.map(({ way, fate, kind, wait }): Record<string, unknown> => ({
+  const used = messages.map(({ way, isFromSql, fate, kind, wait }): Record<string, unknown> => ({
     parent: wait?.awaited.length && `${kind} by ${way}`,
     way,
+    isFromSql,
     fate,
     ...kinds.find(({ name }) => name === kind),
   }));
@@ -282,7 +304,9 @@ export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): 
   ]);
   return Object.entries<readonly (string | boolean)[]>({
     ...OPTIONS,
+    unique: [true],
     way: WAYS,
+    isFromSql: [true],
     fate: Object.keys(FATES),
     parent,
   }).flatMap(([feature, values]) =>

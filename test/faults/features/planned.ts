@@ -63,6 +63,8 @@ export type Fate = keyof typeof FATES;
 /** Senders and the operator add the times and the ID as they learn them. */
 export interface Planned extends SentMessage {
   way: Way;
+  /** It is sent with `ingestion.send_job`, which otherwise behaves like `sendIn`. */
+  isFromSql?: boolean;
   fate: Fate;
   job: Job;
   /** Milliseconds from the time at which it is sent. */

@@ -114,7 +114,13 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
   /** Uses one call of `sendIn` if the messages allow that. */
   async function write(client: pg.PoolClient, messages: readonly Planned[]): Promise<void> {
     const [first, second] = messages;
-    if (first && second && first.way !== 'outbox' && messages.every((one) => one.kind === first.kind && !timeOf(one))) {
+    if (
+      first &&
+      second &&
+      first.way !== 'outbox' &&
+      !first.isFromSql &&
+      messages.every((one) => one.kind === first.kind && !timeOf(one))
+    ) {
       const jobs = messages.map(({ job }) => job);
       const ids = await sendIn(client, kindFor(first), jobs, { key: keyOf });
       for (const [n, message] of messages.entries()) Object.assign(message, { id: ids[n] });
@@ -126,6 +132,9 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
         const text = `select ingestion.send($1, $2${at ? ', at => $3' : ''}) as id`;
         const { rows } = await client.query(text, [message.kind, JSON.stringify(message.job), ...(at ? [at] : [])]);
         Object.assign(message, rows[0]);
+      } else if (message.isFromSql) {
+        const values = [message.kind, message.job, keyOf(message.job), at];
+        Object.assign(message, (await client.query('select ingestion.send_job($1, $2, $3, $4) as id', values)).rows[0]);
       } else
         message.id = await sendIn(client, kindFor(message), message.job, {
           key: keyOf(message.job),
@@ -152,6 +161,11 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
     }
   }
 
+  async function readEnded(): Promise<string[]> {
+    const text = `select split_part(title, ' ', 1) as name from ingestion.jobs where kind = 'unique' and ended_at is not null`;
+    return (await pools.destination.query<{ name: string }>(text)).rows.map(({ name }) => name);
+  }
+
   /** Resolves when all its messages are confirmed. */
   async function sendSeries({ after, messages, gaps }: Series): Promise<void> {
     await sleep(after);
@@ -159,11 +173,13 @@ export function createSenders({ urls, web, pools }: Stage, plans: readonly KindP
       for (const [n, message] of messages.entries()) await sendSeries({ after: gaps[n] ?? 0, messages: [message] });
       return;
     }
+    for (const message of messages) if (message.uniqueKey) message.endedBefore = await despiteOutage(readEnded);
     const way = messages[0]?.way;
     const isTransaction = way === 'outbox' || way?.startsWith('sendIn');
     if (isTransaction) {
       messages.forEach(note);
       await (way === 'sendIn' ? repeat(messages, () => commit(messages)) : commit(messages));
+      for (const message of messages) if (message.uniqueKey && way === 'sendIn') message.acceptedAt = Date.now();
     }
     for (const message of messages) {
       if (!isTransaction) {

@@ -10,6 +10,7 @@ import {
   judgeDebounce,
   judgePriorities,
   judgeSchedule,
+  judgeUnique,
   type Recurring,
   withReplaced,
 } from '../checker/jobs.ts';
@@ -50,7 +51,7 @@ const WAITS = ['/v0/lanes', '/v0/held-groups'];
 
 const EFFECTS = `select name, attempt, content, run, sent_by as "sentBy", extract(epoch from at)::float8 * 1000 as at from effects order by n`;
 const MESSAGES = `
-  select message_id as id, kind, state, cycle, title, error_message as error, concat_ws(' ', title, error_message, error_stack) as shown,
+  select message_id as id, kind, state, cycle, title, replaced_by as other, error_message as error, concat_ws(' ', title, error_message, error_stack) as shown,
          (select count(*)::int from cleanups where message_id = m.message_id) as writes,
          (select state from ingestion.jobs where id = m.message_id) as "publicState"
     from ingestion.messages m`;
@@ -77,7 +78,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     const continuations = readContinuations(reports);
     const attempts = await read<LoggedAttempt>(pools.attemptLog, ATTEMPTS);
     const effects = await read<Effect>(pools.destination, EFFECTS);
-    const rows = await read<Omit<StoredMessage & Deaths, 'name'> & { id: string; shown: string }>(
+    const rows = await read<Omit<StoredMessage & Deaths, 'name'> & { id: string; shown: string; other: string }>(
       pools.destination,
       MESSAGES,
     );
@@ -103,7 +104,9 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       lanes: lanesIn('old'),
       runs: runs.filter(({ start }) => start < stage.firstDeployAt()),
     };
-    const replaced = messages.flatMap(({ name, state }) => (state === 'deleted' ? [name] : []));
+    const replaced = messages.filter(({ state }) => state === 'deleted');
+    const nameOf = (id: string) => messages.find((one) => one.id === id)?.name;
+    const replacedBy = new Map(replaced.map(({ name, other }) => [name, nameOf(other)]));
     return [
       ...judgeHistory(history),
       ...judgeLimits(beforeDeploy),
@@ -111,7 +114,8 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       ...judgeSteps({ sent, effects, attempts, names, runs: readSteps(reports), roleOf }),
       ...judgeWaits({ ...history, continuations, attempts, names }),
       ...outcomes.found,
-      ...judgeDebounce(history, replaced),
+      ...judgeDebounce(history, [...replacedBy.keys()]),
+      ...judgeUnique(history, replacedBy),
       ...judgePriorities(history),
       ...judgeDeaths(sent, messages),
       ...judgeSchedule({
