@@ -67,6 +67,21 @@ test('without a broker, a job whose title crashes the application dies, and the 
   expect(read).not.toHaveBeenCalled();
 });
 
+test('a job from SQL whose group crashes the consumer dies alone, and the others keep their order', async () => {
+  const { url, drop } = await createEndput();
+  const pool = createDestinationPool(url, { name: 'test', logger });
+  onTestFinished(() => pool.end().then(drop));
+  await pool.query(DONE);
+  await pool.query(`select send_job('job', json_build_object('n', n)) from unnest($1::integer[]) n`, [NUMBERS]);
+  // This skips the time that the lock of a crashed consumer lasts.
+  await pool.query(`update messages set changed_at = changed_at - interval '1 min';
+                    create function public.expire() returns trigger language plpgsql as 'begin new.expires_at := now(); return new; end';
+                    create trigger expire before insert on locks for each row execute function public.expire()`);
+  await runUntilDead({ DESTINATION_DATABASE_URL: url, CRASH_IN: 'group' }, (text) => rowsOf(pool, text));
+  const done = await rowsOf<{ n: number }>(pool, 'select n from public.done group by n order by min(turn)');
+  expect(done.map(({ n }) => n)).toEqual([1, 2, 3, 4]);
+});
+
 test.for(['schema', 'group'])('with a broker, a message whose %s crashes the consumer dies alone', async (CRASH_IN) => {
   const { env, start, publisher, query } = await openConsumers();
   await query(DONE);

@@ -67,23 +67,25 @@ export async function screenBodies(parse: (read: Read) => unknown, context: Read
     crashers.has(idOf(kind, parsed)) ? { unreadable: CRASHED_READING } : readContent(kind, parsed, ...rest);
 }
 
-/** Tries the stored bodies of suspects. It has to be the first extension, because others read them. */
-export function screenRows(context: ReadingContext & Needs<'kinds'>, isSuspect: (id: string) => boolean): Extension {
+type RowsContext = ReadingContext & Needs<'kinds'>;
+
+/** Tries the stored bodies of these suspects, and marks those that crash as unreadable. */
+export async function screenMessages(rows: readonly KeptMessage[], context: RowsContext): Promise<void> {
   const { pool, hold, kinds } = context;
   const idOf = ({ messageId, cycle }: KeptMessage) => idOfName(`reading ${messageId} ${cycle}`);
   async function read(row: KeptMessage): Promise<void> {
     const body = (await hold(() => withLargeBody(pool, row))).body();
     if (body) callAll(row.kind, parsedOfKept(row.messageId, body), kinds, row.version !== undefined);
   }
-  async function screen(rows: readonly KeptMessage[]): Promise<void> {
-    const trials = rows.map((row) => ({ id: idOf(row), read: () => read(row) }));
-    const crashers = await findCrashers(trials, context);
-    for (const row of rows) if (crashers.has(idOf(row))) row.content = { unreadable: CRASHED_READING };
-  }
-  return {
-    beforeJudging(_, rows) {
-      const suspects = [...rows.values()].filter((row) => isSuspect(row.messageId) && !diedReading(row));
-      return suspects.length > 0 ? screen(suspects) : undefined;
-    },
-  };
+  const trials = rows.map((row) => ({ id: idOf(row), read: () => read(row) }));
+  const crashers = await findCrashers(trials, context);
+  for (const row of rows) if (crashers.has(idOf(row))) row.content = { unreadable: CRASHED_READING };
 }
+
+/** It has to be the first extension, because others read the bodies. */
+export const screenRows = (context: RowsContext, isSuspect: (id: string) => boolean): Extension => ({
+  beforeJudging(_, rows) {
+    const suspects = [...rows.values()].filter((row) => isSuspect(row.messageId) && !diedReading(row));
+    return suspects.length > 0 ? screenMessages(suspects, context) : undefined;
+  },
+});

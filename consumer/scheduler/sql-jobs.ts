@@ -1,19 +1,32 @@
-import { placeJobs, readJobsOf, readUnplaced, SQL_JOBS_WAKE_UP } from '../../db/destination/scheduler/unplaced.ts';
+import { withLock } from '../../db/destination/locks.ts';
+import {
+  type Entry,
+  placeJobs,
+  readJobsOf,
+  readUnplaced,
+  SQL_JOBS_WAKE_UP,
+} from '../../db/destination/scheduler/unplaced.ts';
 import { contentOf } from '../../messages/content.ts';
 import { placeInScheduler } from '../../messages/placement.ts';
 import type { Task, Tasks } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
+import { screenMessages } from '../quarantine/reading.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 
 const NAME = 'jobs from SQL';
 const AT_ONCE = 500;
+/** A job that has waited for this many milliseconds may have crashed the previous owner of the lock. */
+const SUSPICIOUS_AGE = 5_000;
+/** The pause while another consumer has the lock, in milliseconds. It may lack some of our kinds. */
+const PAUSE = 100;
 
 /** Gives the jobs of `ingestion.send_job` their title, group, priority and debounce key. An invalid one gets none, and dies in its attempt. */
 export function sqlJobsTask(
-  { pool, kinds, lanes, wakeUps }: Needs<'pool' | 'kinds' | 'lanes' | 'wakeUps'>,
+  context: Needs<'pool' | 'hold' | 'kinds' | 'lanes' | 'wakeUps'>,
   served: readonly string[],
   tasks: Tasks,
 ): Task {
+  const { pool, kinds, lanes, wakeUps } = context;
   const names = served.flatMap((lane) => lanes.namesIn(lane));
   let isWoken = false;
   wakeUps.listen(SQL_JOBS_WAKE_UP, () => {
@@ -21,6 +34,20 @@ export function sqlJobsTask(
     if (!isWoken) tasks.runNow(NAME).catch(() => undefined);
     isWoken = true;
   });
+
+  async function place(entries: readonly Entry[]) {
+    const jobs = await readJobsOf(pool, entries);
+    const suspects = jobs.filter(({ settledAt }) => Date.now() - settledAt.getTime() > SUSPICIOUS_AGE);
+    await screenMessages(suspects, context);
+    const placed = jobs.map((job) => {
+      const content = contentOf(job, kinds);
+      return { ...job, content, placement: placeInScheduler(job.kind, content, lanes) };
+    });
+    await placeJobs(pool, entries, placed);
+    for (const lane of new Set(placed.map(({ placement }) => placement.lane))) wakeUps.wakeUp(lane);
+    return { nextIn: entries.length === AT_ONCE ? 0 : POLL_INTERVAL };
+  }
+
   return {
     name: NAME,
     interval: POLL_INTERVAL,
@@ -29,13 +56,8 @@ export function sqlJobsTask(
       isWoken = false;
       const entries = await readUnplaced(pool, names, AT_ONCE);
       if (entries.length === 0) return undefined;
-      const jobs = (await readJobsOf(pool, entries)).map((job) => {
-        const placement = placeInScheduler(job.kind, contentOf(job, kinds), lanes);
-        return { ...job, placement };
-      });
-      await placeJobs(pool, entries, jobs);
-      for (const lane of new Set(jobs.map(({ placement }) => placement.lane))) wakeUps.wakeUp(lane);
-      return entries.length === AT_ONCE ? { nextIn: 0 } : undefined;
+      // With the lock, a job that crashes its kind's functions takes down only one consumer at a time.
+      return (await withLock(pool, NAME, () => place(entries))) ?? { nextIn: PAUSE };
     },
   };
 }

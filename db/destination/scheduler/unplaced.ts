@@ -49,8 +49,8 @@ const REMOVE = `
   select pg_notify('ingestion_sent', lane) from unnest($3::text[]) lane`;
 
 /**
- * Replaces the entries with pending entries in the lanes of the jobs. Consumers need no lock to keep the order: each one places the oldest
- * jobs that it sees, and waits for the rows that another is placing.
+ * Replaces the entries with pending entries in the lanes of the jobs. The order holds even if the caller has lost its lock, because
+ * each consumer places the oldest jobs that it sees, and waits for the rows that another is placing.
  */
 export async function placeJobs(
   pool: Pool,
