@@ -4,7 +4,14 @@ import { setImmediate } from 'node:timers/promises';
 import { countReadings, forgetReadings, noteReadings } from '../../db/destination/messages/crashes.ts';
 import { withLargeBody } from '../../db/destination/messages/messages.ts';
 import { idOfName, parsedOfKept } from '../../messages/body.ts';
-import { CRASHED_READING, diedReading, type Read, readContent, titleOf } from '../../messages/content.ts';
+import {
+  CRASHED_READING,
+  crashesReaders,
+  diedReading,
+  type Read,
+  readContent,
+  titleOf,
+} from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
 import type { KeptMessage } from '../../messages/message.ts';
 import { keptTitleOf } from '../../messages/title.ts';
@@ -80,6 +87,25 @@ export async function screenMessages(rows: readonly KeptMessage[], context: Rows
   const trials = rows.map((row) => ({ id: idOf(row), read: () => read(row) }));
   const crashers = await findCrashers(trials, context);
   for (const row of rows) if (crashers.has(idOf(row))) row.content = { unreadable: CRASHED_READING };
+}
+
+const STARTUP = idOfName('reading at startup');
+
+/** Runs `work`, which reads stored messages before any has a lease. It gets a function to screen them if an earlier run has not ended. */
+export async function readAtStartup(
+  { pool, kinds }: Needs<'pool' | 'kinds'>,
+  work: (screen?: (rows: readonly KeptMessage[]) => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const crashers: KeptMessage[] = [];
+  async function screen(rows: readonly KeptMessage[]): Promise<void> {
+    const unread = rows.filter((row) => !diedReading(row));
+    await screenMessages(unread, { pool, kinds, hold: (statement) => statement() });
+    crashers.push(...unread.filter(({ content }) => crashesReaders(content)));
+  }
+  const mayHaveCrashed = (await countReadings(pool, [STARTUP])).size > 0;
+  await noteReadings(pool, [STARTUP], Date.now());
+  await work(mayHaveCrashed ? screen : undefined);
+  if (crashers.length === 0) await forgetReadings(pool, [STARTUP]);
 }
 
 /** It has to be the first extension, because others read the bodies. */

@@ -2,7 +2,14 @@
 // limits, the most recently started consumer wins. For ordering, the strictest setting wins.
 import { isDeepStrictEqual } from 'node:util';
 import { strictnessOf, warnOfOrderChanges } from '../../db/destination/scheduler/changes.ts';
-import { findMoves, kindsOf, moveMessages, placeAgain, sampleMoves } from '../../db/destination/scheduler/regroup.ts';
+import {
+  findMoves,
+  kindsOf,
+  moveMessages,
+  placeAgain,
+  type Placing,
+  sampleMoves,
+} from '../../db/destination/scheduler/regroup.ts';
 import {
   confirmRules,
   hasOrderedMessages,
@@ -18,6 +25,7 @@ import { unlessAborted } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
 import { createWarningLimit } from '../observers/warnings.ts';
+import { readAtStartup } from '../quarantine/reading.ts';
 
 /** How often, in ms, a consumer marks the lane rules stored in the destination as still in use. It only marks rules that match its own config. */
 const INTERVAL = 3_000;
@@ -43,7 +51,7 @@ export function createRuleKeeper(context: Context) {
     await registerRules(pool, changed);
     for (const lane of lanesInUse(lanes)) if (changed.includes(lane) || !hasRulesOf(lane, undefined)) watched.add(lane);
     // Recompute the groups of waiting messages only at startup. Doing so after a reconnect could undo the work of a process with a newer config.
-    if (!hasStarted) await regroup(context, stored);
+    if (!hasStarted) await readAtStartup(context, (screen) => regroup({ ...context, stored, screen }));
     hasStarted = true;
   }
 
@@ -110,8 +118,8 @@ function createSilence() {
   };
 }
 
-async function regroup({ pool, kinds, lanes, logger, stop }: Context, stored: Map<string, StoredRules>): Promise<void> {
-  const placing = { kinds, lanes, stored };
+async function regroup(placing: Context & Placing): Promise<void> {
+  const { pool, logger, stop } = placing;
   const sampled = await sampleMoves(pool, placing);
   if (sampled.length === 0) return;
   logger.warn(

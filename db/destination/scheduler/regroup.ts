@@ -20,6 +20,8 @@ export interface Placing {
   lanes: Lanes;
   /** The lane rules stored before this config was applied. */
   stored: ReadonlyMap<string, { ordered: boolean }>;
+  /** Gets the messages before they are read. */
+  screen?: ((messages: readonly KeptMessage[]) => Promise<void>) | undefined;
 }
 
 /** A message that belongs in a different lane or group under the current config. */
@@ -120,7 +122,9 @@ async function movesAmong(
     const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(largest, largest)} where m.message_id = any ($1::uuid[])`;
     const messageOf = messageReader();
     const rows = await rowsOf<MessageColumns>(database, { rowMode: 'array', text, values: [some] });
-    return rows.map((row) => messageOf(...row)).filter(({ state }) => state === 'waiting' || state === 'dead');
+    const open = rows.map((row) => messageOf(...row)).filter(({ state }) => state === 'waiting' || state === 'dead');
+    await placing.screen?.(open);
+    return open;
   };
   const moves: Move[] = [];
   for (let start = 0; start < ids.length; start += READ_AT_ONCE) {
