@@ -76,6 +76,8 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   } else if (kind.verbatim) return { unreadable: UNTRUSTED };
   try {
     const message = kind.read(parsed);
+    // Senders call `check`, except for `ingestion.send_job`, which cannot.
+    if (fields.unchecked === true) kind.check?.(message);
     if (description) return { kind, message, description };
     // `kind.read` decodes a received payload again, and may find a message type that was not detected on arrival. So prefer its metadata.
     const received = receivedOf(parsed) && (receivedOf(message) ?? receivedOf(parsed));

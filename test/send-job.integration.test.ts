@@ -1,4 +1,4 @@
-import { cancelIn, defineKind, outcome, sendIn, Type } from 'order-ingestion';
+import { cancelIn, defineKind, InvalidMessageError, outcome, sendIn, Type } from 'order-ingestion';
 import type pg from 'pg';
 import { expect, test } from 'vitest';
 import { holdFirst, openApplication } from './jobs.fixture.ts';
@@ -67,7 +67,10 @@ test('jobs that were sent before their kind existed get its priority and its ord
 test('a job from SQL is unique, and invalid data makes a dead letter', async () => {
   const { pool, start, ended } = await openApplication();
   const { handle, finish, untilStarted } = holdFirst();
-  const rotate = defineKind({ name: 'rotate', data, handle, unique: () => 'birch' });
+  function check({ n }: { n: number }): void {
+    if (n < 0) throw new InvalidMessageError('it is negative');
+  }
+  const rotate = defineKind({ name: 'rotate', data, handle, unique: () => 'birch', check });
   await start(rotate);
   const first = await sendIn(pool, rotate, { n: 1 });
   await untilStarted();
@@ -76,6 +79,7 @@ test('a job from SQL is unique, and invalid data makes a dead letter', async () 
   expect(await ended(repeated)).toMatchObject({ state: 'replaced', replacedBy: first });
   for (const [given, error] of [
     [`'{"n": "one"}'`, /integer/],
+    [`'{"n": -1}'`, /it is negative/],
     ['null', /data/],
     [`json_build_object('n', 1, 'text', repeat('x', 300000))`, /the limit is/],
   ] as const)

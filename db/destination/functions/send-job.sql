@@ -7,7 +7,7 @@ create or replace function ingestion.send_job(kind text, data anycompatible defa
 returns uuid language plpgsql as $$
 declare
   -- MAX_BODY_BYTES in messages/body.ts, without the envelope.
-  largest constant integer := 256 * 1024 - 105;
+  largest constant integer := 256 * 1024 - 118;
   id uuid := gen_random_uuid();
   alias uuid;
   written bytea := convert_to(coalesce(
@@ -27,7 +27,7 @@ begin
   -- `is_uncommitted` searches for the ID in exactly this form.
   perform ingestion.send_in(kind, format('[{"id":"%s","alias":%s,"at":%s,"debounce":{"unplaced":true},"body":%s}]',
     id, coalesce(to_json(alias), 'null'), coalesce(to_json(run_at), 'null'),
-    to_json(encode(format('{"message_id":"%s","origin":{"system":"ingestion:send-in"},"data":', id)::bytea || written || '}', 'base64'))
+    to_json(encode(format('{"message_id":"%s","origin":{"system":"ingestion:send-in"},"unchecked":true,"data":', id)::bytea || written || '}', 'base64'))
   ), (key is not null)::integer);
   return id;
 end
