@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
 import {
   CONFIRM_INTERVAL,
+  findOtherFirstNames,
   hasEarlySenders,
   hasUnclaimed,
   readKinds,
@@ -134,7 +135,13 @@ const EARLY_SENDERS_TIMEOUT = 10_000;
 /** Registers this consumer's kinds and schedules. Resolves with a task that periodically renews the registration. */
 export async function announceKinds(
   served: readonly string[],
-  { kinds, lanes, pool, schedules = [] }: Pick<Context, 'kinds' | 'lanes' | 'pool'> & { schedules?: Schedules },
+  {
+    kinds,
+    lanes,
+    pool,
+    logger,
+    schedules = [],
+  }: Pick<Context, 'kinds' | 'lanes' | 'pool' | 'logger'> & { schedules?: Schedules },
 ): Promise<Task> {
   const kindsIn = (lane: string) =>
     lanes
@@ -151,6 +158,11 @@ export async function announceKinds(
     const upToDate = await registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn), wanted);
     for (const schedule of schedules) schedule.onConfirmed(upToDate);
   };
+  for (const { kind, former } of await findOtherFirstNames(pool, served.flatMap(kindsIn)))
+    logger.warn(
+      { kind },
+      `the kind's oldest name was "${former}", and keys that were sent under it now count as new. Unless you want that, list it first in aliases`,
+    );
   for (const schedule of schedules) await schedule.register();
   await register();
   const names = served.flatMap((lane) => lanes.namesIn(lane));

@@ -17,10 +17,11 @@ export async function openApplication() {
     url,
     pool,
     start: async (...kinds: AnyKind[]) => {
-      const logger = pino({}, createServiceLog('consumer'));
+      const log = createServiceLog('consumer');
+      const logger = pino({}, log);
       const consumer = await startConsumer(defineConfig({ broker: false, kinds }), { env, logger });
       onTestFinished(() => consumer.stop());
-      return consumer;
+      return { ...consumer, log };
     },
     ended: (id: string) => outcome(pool, id, { wait: '1m' }),
     /** Waits until the consumers have seen all jobs that were sent for now. */

@@ -45,6 +45,17 @@ test('SQL shares its keys with sendIn, also after a rename and a cancel', async 
   expect(await outcome(pool, { kind: renamed, key: 'x'.repeat(10_000) })).toMatchObject({ state: 'scheduled' });
 });
 
+test('a consumer warns if its aliases would change the IDs of keys', async () => {
+  const { start } = await openApplication();
+  async function warningsWith(name: string, aliases: string[]) {
+    const consumer = await start(defineKind({ name, aliases, data, handle: () => undefined }));
+    await consumer.stop();
+    return consumer.log.lines.filter((line) => line.includes('count as new'));
+  }
+  expect([await warningsWith('old', []), await warningsWith('new', ['old'])]).toEqual([[], []]);
+  expect(await warningsWith('new', [])).toEqual([expect.stringContaining('old')]);
+});
+
 test('jobs that were sent before their kind existed get its priority and its order', async () => {
   const { pool, start, ended } = await openApplication();
   const started: Record<string, number[]> = { ranked: [], ordered: [] };

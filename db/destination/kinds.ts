@@ -44,6 +44,15 @@ export async function registerKinds(
   return confirmed.flatMap(({ name, isDue }) => (isDue ? [] : name));
 }
 
+/** Resolves with the kinds whose keys have so far been derived from another name than `firstName`. */
+export const findOtherFirstNames = (pool: Pool, kinds: readonly { name: string; firstName: string }[]) =>
+  rowsOf<{ kind: string; former: string }>(
+    pool,
+    `select distinct on (first_name) name as kind, first_name as former
+       from ingestion.kinds join json_to_recordset($1) as k (name text, "firstName" text) using (name) where first_name <> "firstName"`,
+    [JSON.stringify(kinds)],
+  );
+
 /** Whether another call of `registerKinds` would move more messages of these kinds to their lanes. */
 export const hasUnclaimed = (pool: Pool, names: readonly string[]): Promise<boolean> =>
   hasRow(
