@@ -1,5 +1,10 @@
 import type { Config } from '../config/define.ts';
-import { loadProjectSettings, printEnvWarnings, withEnvWarnings } from '../config/project-settings.ts';
+import {
+  loadProjectSettings,
+  printEnvWarnings,
+  warningsOfLocalEnv,
+  withEnvWarnings,
+} from '../config/project-settings.ts';
 import { ROOT } from '../runtime/data-folder.ts';
 
 /** Loads the current project's config and settings. If `isLauncher` is set, ignores settings from an already running system. */
@@ -11,9 +16,10 @@ export async function openProject(
   const { loadConfig } = await import('../plugins/preset/load.ts');
   const { environmentOf } = await import('../config/define.ts');
   loadProjectSettings(isLauncher, { isQuiet });
-  const config = await loadConfig().catch((error: unknown) => {
+  const config = await loadConfig().catch(async (error: unknown) => {
     // Print the suppressed warnings, because a malformed line in `.env` may have caused this error.
     if (isQuiet) printEnvWarnings();
+    for (const warning of await warningsOfLocalEnv()) process.stderr.write(`${warning}\n`);
     throw error;
   });
   return { config, env: environmentOf(config, process.env) };
@@ -22,7 +28,8 @@ export async function openProject(
 /** Like `openProject`, but sends `.env` warnings to the process's log. */
 export async function openProjectForProcess(): ReturnType<typeof openProject> {
   const { config, env } = await openProject(false, { isQuiet: true });
-  return { config: withEnvWarnings(config), env };
+  const warnings = [...(await warningsOfLocalEnv()), ...config.warnings];
+  return { config: withEnvWarnings({ ...config, warnings }), env };
 }
 
 /**

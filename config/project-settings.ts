@@ -1,4 +1,5 @@
 // Loads a project's settings from `.env` and from `running.env`, where the `start` command writes the addresses of its servers.
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Value } from 'typebox/value';
 import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';
@@ -18,6 +19,26 @@ function keepsHash(name: string, value: string): boolean {
   const setting = findSetting(name);
   if (value.split('#', 1).join().includes('://')) return /#.*@|password=/.test(value);
   return !setting || ('isSecret' in setting && Value.Check(setting, value));
+}
+
+/**
+ * Warns about unset variables that are in `.env.local`, which Next.js reads but we don't. Most of them only concern the application, so
+ * this reports those that the config or its imports mention.
+ */
+export async function warningsOfLocalEnv(env = process.env, folder = ROOT): Promise<string[]> {
+  const unset = Object.keys(readDotEnv(join(folder, '.env.local')).values).filter((name) => env[name] === undefined);
+  if (unset.length === 0) return [];
+  const [{ listImports }, { findConfig }] = await Promise.all([import('./compile.ts'), import('./toolchain.ts')]);
+  const config = join(folder, findConfig(folder) ?? 'ingestion.config.ts');
+  const { files } = await listImports([config]).catch(() => ({ files: [config] }));
+  const texts = await Promise.all(files.map((file) => readFile(file, 'utf8').catch(() => '')));
+  const words = new Set(texts.join('\n').match(/\w+/g));
+  return unset
+    .filter((name) => words.has(name))
+    .map(
+      (name) =>
+        `your config or its imports use ${name}, but it is only set in .env.local, which we don't read. Move it to .env`,
+    );
 }
 
 /** Prints a warning to stderr for each suspicious line of `.env`. */

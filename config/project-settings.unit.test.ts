@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { appendToEnvFile } from '../runtime/env-file.js';
-import { readDotEnv } from './project-settings.ts';
+import { readDotEnv, warningsOfLocalEnv } from './project-settings.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'order-ingestion-env-'));
 const file = join(folder, '.env');
@@ -79,4 +79,14 @@ test.each([
   expect(read(bytes)).toEqual({ values: { ONE: 'ä', TWO: '2' }, warnings: [expect.stringContaining('UTF-16')] });
   appendToEnvFile(file, 'THREE=3\n');
   expect(readFileSync(file, 'utf8')).toBe('ONE=ä\r\nTWO=2\nTHREE=3\n');
+});
+
+test('a variable in .env.local is reported only if it is unset, and the config or its imports use it', async () => {
+  writeFileSync(join(folder, 'ingestion.config.ts'), "import './mail.ts';");
+  writeFileSync(join(folder, 'mail.ts'), 'export const { MAIL_KEY, MAIL_HOST } = process.env;');
+  expect(await warningsOfLocalEnv({}, folder)).toEqual([]);
+  writeFileSync(join(folder, '.env.local'), 'MAIL_KEY=hush\nMAIL_HOST=a\nMAIL=b\nAUTH_SECRET=c\n');
+  expect(await warningsOfLocalEnv({ MAIL_HOST: 'a' }, folder)).toEqual([
+    expect.stringMatching(/^(?!.*hush).* use MAIL_KEY, .* Move it to \.env$/),
+  ]);
 });
