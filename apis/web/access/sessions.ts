@@ -64,13 +64,13 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     const id = claims?.jti ?? '';
     if (!isUuid(id))
       throw new BadCredentials('TOKEN_INVALID', 'This token was not issued by this server. Log in again.');
-    const session = await onDestination(() => (claims?.unstored ? readUnstored(claims) : readSession(pool, id)));
     if (claims?.unstored && request.method !== 'GET')
       throw new BadCredentials(
         'SESSION_ENDED',
-        'This session can only read, because the destination took no writes at the login. Log in again once it does.',
-        session?.name,
+        'This session can only read, because the destination took no writes at the login. A logout cannot end it, but it ends by itself within 5 minutes. Log in again once the destination takes writes.',
+        claims.sub,
       );
+    const session = await onDestination(() => (claims?.unstored ? readUnstored(claims) : readSession(pool, id)));
     if (session?.isOpen !== true || session.name !== claims?.sub)
       throw new BadCredentials('SESSION_ENDED', 'Your session has ended. Log in again.', session?.name);
     return { name: session.name, role: session.role, expiresAt: session.expiresAt, session };

@@ -101,7 +101,10 @@ function createSession({ clock, everySecond }, onAnonymous) {
     forget: () => set(undefined, 'ended'),
     /** Logs out. If the API is unavailable, rejects and leaves the session active. */
     end: async () => {
-      await post('/v0/logout');
+      await post('/v0/logout').catch((/** @type {unknown} */ error) => {
+        // The session has ended already, or was never stored and ends by itself. Drop its token anyway.
+        if (!needsLogin(error)) throw error;
+      });
       set(undefined, 'out');
       // Reload to clear private data from the page.
       if (isPrivate()) location.reload();
