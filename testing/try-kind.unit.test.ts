@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import {
   type AttemptContext,
@@ -188,4 +188,30 @@ test("a kind's timeout applies, and an invalid one is refused", async () => {
     tryKind(defineKind({ name: 'mail', data, timeout, handle: () => new Promise(() => undefined) }), { to });
   expect((await run('5ms')).error?.message).toBe('no result after 5 ms');
   for (const timeout of ['49h', '0s', 'long']) await expect(run(timeout)).rejects.toThrow('kind "mail": timeout');
+});
+
+test.each([
+  ['begin, send, rollback', true],
+  ['begin, begin, send, commit, rollback', true],
+  ['savepoint a, send, rollback to a', true],
+  ['begin, send, commit', false],
+  ['send, begin, rollback, send', false],
+  ['begin, send, begin, rollback, commit', false],
+  ['begin, send, rollback, throw', false],
+])('a store that runs %s warns about a send that outlives its rollback: %s', async (script, warns) => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => emitWarning.mockRestore());
+  const kind = defineKind({
+    ...{ name: script.replaceAll(/\W+/g, '-'), data, handle: () => 1 },
+    async store(_, { client, send }) {
+      for (const step of script.split(', ')) {
+        if (step === 'throw') throw new Error('failed');
+        if (step === 'send') send('other', {});
+        else await client.query(step);
+      }
+    },
+  });
+  const { followUps } = await tryKind(kind, { to }, { client: { query: () => Promise.resolve({ rows: [] }) } });
+  expect(followUps.length > 0).toBe(!script.endsWith('throw'));
+  expect(emitWarning.mock.calls).toEqual(warns ? [[expect.stringContaining('the message is still sent')]] : []);
 });

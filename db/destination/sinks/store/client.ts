@@ -81,6 +81,7 @@ export interface Loan {
   hasSetConstraints: boolean;
   /** Returns an error message if `store` has left a nested transaction open, or a rollback has undone unrelated writes. */
   faultOfTransactions: () => string | undefined;
+  savepoints: Pick<ReturnType<typeof trackSavepoints>, 'noteSend' | 'hasRolledBackSender'>;
   isBusy: () => boolean;
   /** Resolves when no statement is running or waiting. */
   idle: () => Promise<void>;
@@ -171,6 +172,7 @@ export function lend(connection: pg.ClientBase, kind = ''): Loan {
         ? 'store returned while one of its transactions was open. Await each transaction, and end it with commit or rollback'
         : undefined;
     },
+    savepoints,
     isBusy: () => pending > 0,
     async idle() {
       do {

@@ -16,6 +16,7 @@ import { NO_SERVICES, type Services } from '../../../../messages/services.ts';
 import { nextAttempt } from '../../../../messages/steps.ts';
 import type { StoreContext } from '../../../../messages/store.ts';
 import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
+import { warnOnce } from '../../../../runtime/arguments.ts';
 import { setDeadline } from '../../../../runtime/debugger.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { withApplicationParsers } from '../../../client.ts';
@@ -91,7 +92,9 @@ export async function runStore(
         if (hasEnded) return refuseLateSend(message, kind, logger);
         const collector = sent.get(attempt) ?? collectFollowUps(message, sending, followUpsOf(attempt));
         sent.set(attempt, collector);
-        return collector.send(kind, data, options);
+        const id = collector.send(kind, data, options);
+        loan.savepoints.noteSend();
+        return id;
       },
       signal,
       services,
@@ -125,6 +128,10 @@ export async function runStore(
     await loan.idle();
     const fault = loan.faultOfTransactions();
     if (fault !== undefined) throw new InvalidResultError(fault);
+    if (loan.savepoints.hasRolledBackSender())
+      warnOnce(
+        `kind "${first.message.kind}": ${name} called send in a nested transaction that was rolled back, but the message is still sent. Call send after that transaction has ended`,
+      );
   };
 
   let failure: Run['failure'];

@@ -22,6 +22,8 @@ interface Savepoint {
   owner: object | undefined;
   /** Whether a statement from outside has run since the savepoint. */
   isShared: boolean;
+  /** Whether code inside the savepoint has called `send`. */
+  hasSent?: boolean;
 }
 
 /** Tracks the savepoints of one `store` call. Call `close` when it ends. */
@@ -30,6 +32,7 @@ export function trackSavepoints() {
   let results: ReturnType<typeof followResults> | undefined;
   let count = 0;
   let hasLostWork = false;
+  let hasRolledBackSender = false;
 
   function apply(verb: string, name: string, { number, client }: Origin): void {
     if (verb === 'savepoint') {
@@ -42,6 +45,7 @@ export function trackSavepoints() {
     const found = open[index];
     if (!found) return;
     open.length = verb === 'rollback' ? index + 1 : index;
+    if (verb === 'rollback' && found.hasSent) hasRolledBackSender = true;
     if (!found.isShared) return;
     if (verb === 'rollback') hasLostWork = true;
     // The release may have been meant for an earlier savepoint of this name, which would then get the rollback of this one.
@@ -50,6 +54,11 @@ export function trackSavepoints() {
 
   return {
     hasLostWork: () => hasLostWork,
+    hasRolledBackSender: () => hasRolledBackSender,
+    /** Call this synchronously when `store` calls `send`. */
+    noteSend(): void {
+      for (const one of open) one.hasSent ||= (results?.awaited() ?? 0) >= one.number;
+    },
     /** Call this synchronously when `store` sends a statement. */
     originOf: (client: object | undefined): Origin => ({
       number: (count += 1),
