@@ -38,7 +38,7 @@ export function createDecoratorCompiler(entry: string, esbuild: { transform: typ
 }
 
 const refusalOf = (path: string): string =>
-  `${relative(ROOT, path)} needs emitDecoratorMetadata, which only TypeScript 5 or 6 can compile for us. Run npm install typescript@6, or call startConsumer in the compiled application`;
+  `${relative(ROOT, path)} needs emitDecoratorMetadata, which only TypeScript 5 or 6 can compile for us. Run npm install --save-prod typescript@6, because production needs it too, or call startConsumer in the compiled application`;
 
 function findTypeScript(from: string, inputs: Set<string>): typeof TypeScript | undefined {
   const require = createRequire(from);

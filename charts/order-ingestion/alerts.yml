@@ -135,7 +135,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Messages wait in the line of lane {{ $labels.lane }}, but none have been processed for 5 minutes.
-          description: The oldest one has been due for {{ $value | humanizeDuration }}, and no consumer completes an attempt.
+          description: The oldest one has been due for {{ $value | humanizeDuration }}, and no consumer completes an attempt. This is expected if the lane has a total.rate below six per hour.
           runbook: docs/alerts.md, section LineStuck
 
       - alert: KindLate

@@ -74,7 +74,10 @@ function remedyOf(error: unknown, kind: TableKind): string {
     return `name a table without rules instead of ${tableOf(kind)}, because MERGE needs one, or a view that PostgreSQL 17 or later can update`;
   if (isDatabaseError(error, 'undefined_column') && /\bmessage_id\b/.test(reasonOf(error)))
     return `add a column "message_id uuid" to ${tableOf(kind)}, or set hasNoMessageId: true in the kind`;
-  return 'compare its table with the columns that the kind names';
+  const compare = 'compare its table with the columns that the kind names';
+  return isDatabaseError(error, 'undefined_column') && kind.schema
+    ? `${compare}. The file of schema only runs if the table is missing, so add the column with a file in the kind's migrations`
+    : compare;
 }
 
 function remedyOfCopy({ copying }: TableKind): string {

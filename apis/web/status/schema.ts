@@ -175,7 +175,9 @@ export type TableOverview = Static<typeof TableOverview>;
 
 export const Overview = named('Overview', {
   as_of: Time('When it was read'),
-  verdict: Verdict,
+  verdict: Type.Enum(Verdict.enum, {
+    description: 'The worst severity of all problems, including those of kinds and tables, or ok if there are none.',
+  }),
   problems: Type.Array(Problem, { description: 'The problems of the whole system. Kinds and tables list their own.' }),
   notes: Type.Optional(Type.Array(Note, { description: 'Findings that do not affect the verdict, if there are any.' })),
   kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),
