@@ -83,6 +83,8 @@ test('a child that is deleted by hand has ended, whether it had succeeded or not
   expect(await remove()).toEqual(['waiting']);
   await runNow(id);
   await until(id, { progress: expect.closeTo(2 / 3) as number });
+  // Until the next sample, a deleted message could still be listed as running.
+  await eventually(async () => expect(await column('select kind from ingestion.running')).toEqual([]));
   expect((await remove()).sort()).toEqual(['stored', 'waiting']);
   await until(id, { result: { timedOut: false, outcomes: Array(3).fill({ state: 'unknown' }) } });
 });
