@@ -61,7 +61,7 @@ const WRONG: Record<string, Calls> = {
   }),
   findMessages: {
     'options.state': [database, { state: 'failed' }],
-    'options.group': [database, { group: 'a'.repeat(256) }],
+    'options.group': [database, { group: '' }],
     'options.limit': [database, { limit: 0 }],
     'options.after': [database, { after: 'a' }],
     'options.withData': [database, { withData: 'yes' }],
@@ -80,6 +80,7 @@ const WRONG: Record<string, Calls> = {
   ...each('importQueue previewImport', { ...COMMAND, 'options.as': [env, config, { queue: 'a', kind: 'a', as: 'a' }] }),
   deskUser: { env: [null], args: [env] },
   init: { folder: [] },
+  sentIn: { 'client, the first argument,': [note] },
   tryKind: {
     kind: ['note', {}],
     options: [note, {}, 2],

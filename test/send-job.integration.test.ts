@@ -1,4 +1,5 @@
 import { cancelIn, defineKind, InvalidMessageError, outcome, sendIn, Type } from 'order-ingestion';
+import { sentIn } from 'order-ingestion/testing';
 import type pg from 'pg';
 import { expect, test } from 'vitest';
 import { holdFirst, openApplication } from './jobs.fixture.ts';
@@ -110,4 +111,25 @@ test('send_job refuses a wrong argument', async () => {
     [`'mail', '{"n": 1} x'`]: 'invalid input syntax for type json',
   }))
     await expect(sendJob(pool, given)).rejects.toThrow(error);
+});
+
+test('a test sees the jobs of its open transaction', async () => {
+  const { pool } = await openApplication();
+  const mail = defineKind({ name: 'mail', data, hide: ['n'], handle: () => undefined });
+  const at = new Date(Date.now() + 3_600_000);
+  await sendIn(pool, mail, { n: 0 });
+  await expect(sentIn(pool)).rejects.toThrow('needs an open transaction');
+  const tx = await pool.connect();
+  try {
+    await tx.query(`begin; select ingestion.send_job('other', '{"text": "é"}')`);
+    const [id, canceled = ''] = await sendIn(tx, mail, [{ n: 1 }, { n: 2 }], { at, key: ({ n }) => String(n) });
+    await sendIn(tx, mail, { n: 3 }, { key: '1' });
+    await cancelIn(tx, canceled);
+    expect(await sentIn(tx)).toEqual([
+      { id: expect.any(String) as string, kind: 'other', data: { text: 'é' } },
+      { id, kind: 'mail', data: { n: 1 }, at },
+    ]);
+  } finally {
+    tx.release(true);
+  }
 });
