@@ -141,7 +141,7 @@ export function createOperations(page, filter) {
   function kindsOf({ kinds, filter: of }) {
     if (of?.kind || kinds.length === 0) return '';
     return kinds.length > FEW
-      ? count('lane.kinds', kinds.length)
+      ? count('operation.kinds', kinds.length)
       : html`${text('filter.kind')}: ${foreignText(kinds.join(', '))}`;
   }
 

@@ -12,6 +12,7 @@ export const operationTexts = {
   'operation.discard': ['Discard', 'Descarte'],
   'operation.restore': ['Restore', 'Restauração'],
   'operation.rebuild': ['Rebuild the queue', 'Reconstrução da fila'],
+  'operation.kinds': ['{n} {kind|kinds}', '{n} {tipo|tipos}'],
   'operation.state.running': ['Running', 'Em andamento'],
   'operation.state.paused': ['Paused', 'Pausada'],
   'operation.state.stopped': ['Stopped by canary', 'Parada pelo canário'],
