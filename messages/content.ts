@@ -42,7 +42,7 @@ export const crashesReaders = (content: Content | undefined): boolean =>
 
 /** The functions of its kind must not be called for such a dead letter. */
 export const diedReading = ({ reason, error }: Message): boolean =>
-  reason !== undefined && error.message === CRASHED_READING;
+  reason === 'consumer_crashed' && error.message === CRASHED_READING;
 
 export type Read = typeof readContent;
 

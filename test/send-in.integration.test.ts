@@ -82,7 +82,7 @@ test('invalid calls write nothing, and leave the transaction usable', async () =
   // @ts-expect-error An array needs a function.
   await expect(sendIn(client, note, [one, one], { key: 'k' })).rejects.toThrow('its own key');
   // @ts-expect-error An array is always a list of messages.
-  await expect(sendIn(client, list, [1, 2])).rejects.toThrow('each entry of the array is a message');
+  await expect(sendIn(client, list, [1, 2])).rejects.toThrow('To send this array as one, wrap it');
   // @ts-expect-error The option is misspelled.
   await expect(sendIn(client, note, one, { dely: '1s' })).rejects.toThrow('Did you mean delay?');
   // @ts-expect-error This is not a client.

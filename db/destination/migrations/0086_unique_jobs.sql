@@ -1,7 +1,7 @@
 -- Senders queue up behind a waiting lock, so give way before a deadlock can abort their commits. The migration is retried.
 -- Readers lock a view before its tables, and locking a view also locks these.
 set local lock_timeout = '500ms';
-lock table ingestion.kinds, ingestion.jobs;
+lock table ingestion.kinds, ingestion.jobs, ingestion.messages;
 set local lock_timeout = '30s';
 
 -- `freed_at` is when a message with a unique key last ended. `changed_at` would not do, because it is when that transaction began.
