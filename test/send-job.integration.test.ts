@@ -39,6 +39,8 @@ test('SQL shares its keys with sendIn, also after a rename and a cancel', async 
       await sendIn(pool, renamed, { n: 2 }, { key }),
     );
   expect(await valuesOf(pool, 'select state from ingestion.jobs')).toEqual(Array(3).fill('scheduled'));
+  // An autoscaler has to start a consumer for them.
+  expect(await valuesOf(pool, `select ingestion.runnable_messages('*')`)).toEqual([3]);
   await cancelIn(pool, { kind: renamed, key: 'k' });
   const id = await sendJob(pool, `'old', '{"n": 3}', 'k'`);
   await start(renamed);

@@ -28,8 +28,8 @@ begin
   return expired + (select count(*) from (
     select from ingestion.due_entries(c, now())
     union all
-    select from ingestion.unplaced_kinds() kind, ingestion.arrivals a
-     where a.lane = '!' || kind and (select lane from ingestion.kinds where name = kind) = lane_name
+    select from ingestion.unplaced_kinds() kind cross join lateral (select from ingestion.arrivals where lane = '!' || kind offset 0) a
+     where (select lane from ingestion.kinds where name = kind) = lane_name
     union all
     select from (
       select key, spans, greatest(0, least(

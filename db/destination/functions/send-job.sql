@@ -52,7 +52,9 @@ create or replace function ingestion.is_unplaced(debounce json) returns boolean 
   return debounce -> 'unplaced' is not null;
 
 -- Lists the kinds that have jobs to place. It reads one entry for each.
-create or replace function ingestion.unplaced_kinds() returns setof text language plpgsql stable set enable_seqscan = off set jit = off as $$
+create or replace function ingestion.unplaced_kinds() returns setof text language plpgsql stable
+  set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
 declare
   parked text collate "C" := '!';
 begin
