@@ -10,6 +10,13 @@ alter table ingestion.messages add replaced_by uuid, add freed_at timestamptz;
 -- The name from which the kind derives the IDs of its keys.
 alter table ingestion.kinds add first_name text;
 
+-- This names its columns, so that a repair creates the same view whichever columns table `messages` has gained.
+create or replace view ingestion.awaited_states as
+select a.wait_id, a.nth, a.choice, a.message_id, m.state, m.version,
+       case when m.state is null then a.is_deleted or a.key is null and (select true from ingestion.follow_ups where message_id = a.message_id)
+            else m.state <> 'waiting' and (m.state <> 'dead' or (select passes_dead from ingestion.waits where id = a.wait_id)) end is true as has_ended
+  from ingestion.awaited a left join lateral (select state, version from ingestion.messages where message_id = a.message_id limit 1) m on true;
+
 -- Adds `replaced_by`. PostgreSQL can only use an index for a join with this view while both parts of the union have neither a condition nor a join.
 create or replace view ingestion.jobs as
 select id, kind,
