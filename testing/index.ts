@@ -1,4 +1,5 @@
 // The exports of 'order-ingestion/testing'.
+export type { SqlClient } from '../db/foreign-client.ts';
 export type { TestDouble, TestServices } from './doubles.ts';
 export type { OpenTestWait, TestOutcome, TestQuery } from './outcome.ts';
 export { sentIn, type SentJob } from './sent-in.ts';
