@@ -7,5 +7,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '03a26ea64837f0c6',
   'b96647b8855fbcfd',
   '612221577e4f36ea',
-  '4565bed97df60179',
+  '36e7ca7ab8a16131',
 ];

@@ -8,7 +8,8 @@ begin
   select m.lane, case when m.due_at > clock_timestamp() then m.due_at else '-infinity' end, m.message_id
     from unnest(ids) with ordinality as i (id, nth)
    cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m
-   where m.lane is not null order by i.nth;
+   -- A job from SQL gets its entry when it is placed. An earlier one would let it pass the jobs that were sent before it.
+   where m.lane is not null and not ingestion.is_unplaced(m.debounce) order by i.nth;
 end
 $$;
 

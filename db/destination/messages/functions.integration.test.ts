@@ -86,6 +86,12 @@ const CASES: Record<string, Case> = {
     given: JOB,
     changes: { waiting: { ...NOTIFIED, debounce: { key: OLD, wait: 0 } } },
   },
+  'run_message_now 2, for a job from SQL that has no group yet': {
+    run: RUN_NOW,
+    given: { debounce: { unplaced: true, wait: 0 } },
+    setUp: IN_FUTURE,
+    changes: { waiting: { due_at: 'now' } },
+  },
   'run_message_now 2': { run: RUN_NOW, setUp: IN_FUTURE, changes: { waiting: { ...NOTIFIED, due_at: 'now' } } },
   'hasten_retries 1': {
     run: sql(`select hasten_retries(array[$1::uuid], '{2}', '{3}', 'new', now(), '1 s')`),
