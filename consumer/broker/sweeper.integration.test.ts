@@ -11,6 +11,7 @@ import { declareTopology } from '../../rabbitmq/declare.ts';
 import { consumerTopology, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { orderMessage } from '../../test/harness/deliveries.ts';
+import { eventually } from '../../test/harness/eventually.ts';
 import { outletOn } from '../../test/harness/fake-broker.ts';
 import { waiting } from '../../test/harness/settlements.ts';
 import { runTask } from '../../test/harness/tasks.ts';
@@ -117,4 +118,14 @@ test('a message in the lane of a kind that only other consumers know gets no tic
   await pool.query('delete from ingestion.lanes');
   await sweep();
   expect(did).toHaveLength(2);
+});
+
+test('a message gets no ticket while a worker of the quarantine may hold it', async () => {
+  const { vhost, did, sweep } = await setUp();
+  await withChannel(vhost.url, async (channel) => {
+    await channel.consume('quarantine', () => undefined);
+    await eventually(async () => expect(await channel.checkQueue('quarantine')).toMatchObject({ consumerCount: 1 }));
+    await sweep();
+  });
+  expect(did).toEqual([]);
 });

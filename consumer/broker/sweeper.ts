@@ -3,7 +3,7 @@ import { hasOverdue, sweepOverdue } from '../../db/destination/messages/messages
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
-import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
+import { BACKLOG_THAT_EXPLAINS, readQueue, readQueueDepth } from '../../rabbitmq/management.ts';
 import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import type { Task } from '../../runtime/tasks.ts';
@@ -59,7 +59,9 @@ async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContex
   const inBacklog: string[] = [];
   for (const lane of lanes.all.keys()) {
     const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
-    const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
+    // A worker may hold a suspect for minutes. A ticket would run it in its lane, where its crash is not counted.
+    const quarantine = await readQueue(publishing, quarantineQueue(lane)).catch(() => undefined);
+    const hasSuspects = quarantine?.ready !== 0 || quarantine.consumers > 0;
     if (hasSuspects && lane === PRIMARY_LANE) return undefined;
     if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) skipped.push(...lanes.namesIn(lane));
   }
