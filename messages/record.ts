@@ -8,7 +8,7 @@ import { hideFields } from './hide.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
 import type { Attempt, Content, KeptMessage, MessageState } from './message.ts';
 import { titleOfRow } from './source-table.ts';
-import { nextStep } from './saved-steps.ts';
+import { nextStep, unknownSteps } from './saved-steps.ts';
 import { endingOf, nextAttempt, type Position, type Progress } from './steps.ts';
 import { SLEEP } from './wait.ts';
 import { currentWaitOf } from './waiting.ts';
@@ -168,6 +168,9 @@ export function recordedOf(message: KeptMessage, kinds: Kinds): RecordedContent 
   const content = contentOf(message, kinds);
   // Waiting without an error means that a step has finished or been postponed, so `progress.step` is the step that ran.
   if (state === 'waiting' && !error && progress) return recordedStep(content, progress.step);
+  // Another version of the kind has run the attempt, and we cannot tell at which of its steps.
+  if (progress && 'kind' in content && unknownSteps(content.kind, progress).length > 0)
+    return recordedStep(content, undefined);
   return recordedAttempt(content, progress, { cycle, attempt: attempt - 1 });
 }
 

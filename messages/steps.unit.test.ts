@@ -53,4 +53,9 @@ test('the record of an attempt names its step, even if another process writes th
   const error = { kind: 'transient', message: 'why' } as const;
   expect(recordedOf({ ...kept, state: 'waiting', error } as KeptMessage, kindsOf(trip))).toEqual(second);
   expect(recordedOf({ ...kept, state: 'waiting' } as KeptMessage, kindsOf(trip))).toEqual(first);
+  // A version that has renamed the first step has saved this progress.
+  const other = { ...progress, results: { renamed: null }, steps: ['renamed'] };
+  expect(recordedOf({ ...kept, state: 'stored', progress: other } as KeptMessage, kindsOf(trip))).toEqual({
+    title: 'Porto',
+  });
 });
