@@ -43,6 +43,7 @@ export interface TableResult {
   of: string;
   surroundings: Surroundings;
   head: string[];
+  /** A row with a single cell is a heading, which starts another table. */
   rows: (string | number)[][];
 }
 
@@ -162,13 +163,20 @@ const titleOf = (result: BenchResult | TableResult): string =>
 
 const paragraphs = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n');
 
-/** Leaves out the columns that would be empty. */
-export function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string {
-  const isUsed = (_: unknown, column: number) => rows.some((row) => row[column] !== '');
-  return tableOf(
-    head.filter(isUsed),
-    rows.map((row) => row.filter(isUsed).map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell))),
-  );
+/** Leaves out the columns and tables that would be empty. */
+function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string {
+  const tables: Pick<TableResult, 'head' | 'rows'>[] = [{ head, rows: [] }];
+  for (const row of rows)
+    if (row.length === 1) tables.push({ head: head.with(0, String(row[0])), rows: [] });
+    else tables.at(-1)?.rows.push(row);
+  const texts = tables.map(({ head, rows }) => {
+    const isUsed = (_: unknown, column: number) => rows.some((row) => row[column] !== '');
+    const cells = rows.map((row) =>
+      row.filter(isUsed).map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell)),
+    );
+    return rows.length === 0 ? '' : tableOf(head.filter(isUsed), cells);
+  });
+  return paragraphs(...texts);
 }
 
 /** The main table of a result, followed by its notes, missed goals and failures. */
@@ -198,22 +206,30 @@ export function sectionOf(result: BenchResult | TableResult): string {
 }
 
 const IN_README = [
-  ROWS.send,
-  ROWS['ten-senders'],
-  ROWS.single,
-  ROWS.http,
-  ROWS['store-many'],
+  ROWS['send-in'],
+  ROWS['send-in-latency'],
+  ROWS['send-in-arrays'],
+  ROWS['store-transactional'],
   ROWS.backlog,
   ROWS['old-snapshot'],
+  ROWS.send,
+  ROWS.single,
+  ROWS.http,
+  ROWS.store,
+  ROWS['store-many'],
 ];
 
 /** The rows of the comparison that the README repeats. */
 function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
   const peers = results.filter((result) => 'name' in result).find(({ name }) => name === 'peers');
   if (!peers) throw new RangeError('there is no comparison yet: start one with make bench WHAT=peers');
-  const rows = peers.rows.filter(([label]) => IN_README.some(({ title }) => String(label).startsWith(title)));
-  const head = peers.head.with(0, `on ${peers.surroundings.cores} cores, including the servers`);
-  return tableOfResult({ head, rows });
+  const rows = peers.rows.filter(
+    (row) => row.length === 1 || IN_README.some(({ title }) => String(row[0]).startsWith(title)),
+  );
+  return paragraphs(
+    `Measured on ${peers.surroundings.cores} cores, which also ran the servers:`,
+    tableOfResult({ ...peers, rows }),
+  );
 }
 
 export const RESULTS = join(import.meta.dirname, 'results');

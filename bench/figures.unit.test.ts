@@ -69,14 +69,19 @@ describe('the documents', () => {
     expect(() => withSummary(EMPTY, [run('4.3.6')])).toThrow(RangeError);
   });
 
-  it('repeat some rows of the comparison in the README, without empty columns', () => {
+  it('repeat some rows of the comparison in the README, without empty columns and tables', () => {
     const rows = [
+      ['backlogs'],
+      ['backlog with three priorities, s', '8', '', ''],
+      ['messages'],
       ['HTTP, 100 senders, messages/s', '900', '', '**1,000**'],
+      ['copies'],
       ['first copy, s', '9', '50', ''],
     ];
     const text = withSummary(EMPTY, [{ ...peers, head: ['', 'ours', 'Debezium', 'BullMQ'], rows }]);
     expect(text).toContain(
-      '| ours | BullMQ |\n| --- | --- | --- |\n| HTTP, 100 senders, messages/s | 900 | **1,000** |\n\n',
+      ':\n\n| backlogs | ours |\n| --- | --- |\n| backlog with three priorities, s | 8 |\n\n' +
+        '| messages | ours | BullMQ |\n| --- | --- | --- |\n| HTTP, 100 senders, messages/s | 900 | **1,000** |\n\n<!--',
     );
   });
 });

@@ -8,10 +8,11 @@ import { withFolder } from '../system.ts';
 import { measureBacklog } from './backlog.ts';
 import { DEBEZIUM, downloadJars } from './copy/debezium.ts';
 import { measureCopy, measureWriters } from './copy/jobs.ts';
+import { measureCounts } from './counts.ts';
 import { measureMessages } from './messages.ts';
 import { measureOldSnapshot } from './old-snapshot.ts';
 import manifest from './package.json' with { type: 'json' };
-import { CONTENDERS, type Contender, type Plan, planOf } from './plan.ts';
+import { CONTENDERS, type Contender, HEADINGS, type MessageRow, type Plan, planOf } from './plan.ts';
 import { openProgress } from './progress.ts';
 import { startServers } from './session.ts';
 import { withStage } from './stage.ts';
@@ -43,10 +44,15 @@ await withFolder(async (folder) => {
     await withStage(folder, async (stage) => {
       const servers = await startServers(stage);
       Object.assign(progress.surroundings, servers.versions);
-      for (const row of messageRows) {
-        const measure = LONG_ROWS[row.name] ?? measureMessages;
-        await report(row.name, await measure(servers, row, plan).catch(failed(row.contenders)));
-      }
+      const measure = (row: MessageRow) => {
+        const measureRow = row.isCounted ? measureCounts : (LONG_ROWS[row.name] ?? measureMessages);
+        return measureRow(servers, row, plan).catch(failed(row.contenders));
+      };
+      // The rows that only count share their minute.
+      const counted = messageRows.filter((row: MessageRow) => row.isCounted);
+      const counts = await Promise.all(counted.map(async (row) => [row.name, await measure(row)] as const));
+      for (const [name, outcomes] of counts) await report(name, outcomes);
+      for (const row of messageRows) if (!counted.includes(row)) await report(row.name, await measure(row));
     });
 
   for (const { name, contenders } of remaining) {
@@ -100,6 +106,8 @@ function resultSoFar(): TableResult & { details: Record<string, string | undefin
   for (const { name } of plan.rows) {
     const outcomes = progress.rows[name];
     if (!outcomes) continue;
+    const heading = HEADINGS[name];
+    if (heading && plan.isFull) rows.push([heading]);
     rows.push(...linesOf(name, outcomes));
     for (const outcome of outcomes) details[`${name}, ${outcome.contender}`] = outcome.error ?? outcome.details;
   }

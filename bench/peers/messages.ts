@@ -4,7 +4,7 @@ import { inWords, listOf, say } from '../figures.ts';
 import { cpuBetween, cpuOf } from '../machine.ts';
 import { medianBy, perSecond, quantile } from '../result.ts';
 import { type MessageRow, type Plan, sizeOf } from './plan.ts';
-import { createSession, type Servers, type Session, withSessions } from './session.ts';
+import { createSession, type Servers, type Session, withOwnPostgres, withSessions } from './session.ts';
 import { type Outcome, RATE_UNIT } from './table.ts';
 
 /** The average pause between messages at low load, in milliseconds. */
@@ -12,13 +12,19 @@ const PAUSE = 20;
 
 /** Times `count` messages, from the first send until the last one is completed. */
 async function run(session: Session, count: number, { pause = 0, isWarmUp = false }) {
+  const read = async () => ({ transactions: await session.countTransactions(), cpu: await session.readCpu() });
   await session.expect(count);
-  const before = isWarmUp ? undefined : await session.readCpu();
-  const [{ endedAt }, { startedAt }] = await Promise.all([session.finish(), session.send(count, pause)]);
-  const { cpu } = cpuBetween(before, before && (await session.readCpu()), count);
+  const before = isWarmUp ? undefined : await read();
+  const sending = session.send(count, pause);
+  // `finish` polls the database, which would show at low load. There, the last message gets a fixed time instead.
+  const early = pause > 0 ? await sending.then(() => sleep(2 * pause)).then(read) : undefined;
+  const [{ endedAt }, { startedAt }] = await Promise.all([session.finish(), sending]);
+  const after = before && (early ?? (await read()));
+  const { cpu } = cpuBetween(before?.cpu, after?.cpu, count);
+  const transactions = before && after ? (after.transactions - before.transactions) / count : NaN;
   const latencies = pause > 0 ? (await session.progress(0, count)).latencies : [];
   const megabytes = await session.readPeakMegabytes();
-  return { count, rate: perSecond(count, endedAt - startedAt), latencies, cpu, megabytes };
+  return { count, rate: perSecond(count, endedAt - startedAt), latencies, cpu, transactions, megabytes };
 }
 type Round = Awaited<ReturnType<typeof run>>;
 
@@ -29,8 +35,17 @@ interface Entry {
   rounds: Round[];
 }
 
-export async function measureMessages(servers: Servers, row: MessageRow, plan: Plan): Promise<Outcome[]> {
-  const sessions = row.contenders.map((contender) => createSession(servers, contender, row));
+/** Jobs at low load cost so little that the idle contenders on a shared server would distort their CPU time. */
+const reportsCosts = ({ isLowLoad, via }: MessageRow) => isLowLoad && via === 'transaction';
+
+export function measureMessages(servers: Servers, row: MessageRow, plan: Plan): Promise<Outcome[]> {
+  const measure = (sessions: Session[]) => takeTurns(sessions, row, plan);
+  return reportsCosts(row)
+    ? withOwnPostgres(servers, row, measure)
+    : measure(row.contenders.map((contender) => createSession(servers, contender, row)));
+}
+
+function takeTurns(sessions: Session[], row: MessageRow, plan: Plan): Promise<Outcome[]> {
   const entries = sessions.map((session): Entry => ({ session, rate: 0, rounds: [] }));
   const attempt = (entry: Entry, step: (entry: Entry) => Promise<void>) => entry.session.attempt(() => step(entry));
 
@@ -70,32 +85,21 @@ export async function measureMessages(servers: Servers, row: MessageRow, plan: P
     const { megabytes = {} } = rounds.at(-1) ?? {};
     const rates = rounds.map(({ count, rate }) => `${inWords(count)} at ${inWords(rate)}/s`).join(', ');
     outcome.details = `${rates}; CPU µs per message: ${listOf(median?.cpu)}; peak MB: ${listOf(megabytes)}`;
+    if (reportsCosts(row)) {
+      add(`${row.title}, CPU ms per job`, ({ cpu }) => cpuOf(cpu) / 1_000);
+      add(`${row.title}, transactions per job`, ({ transactions }) => transactions);
+    }
     if (row.isLowLoad) {
+      const title = reportsCosts(row) ? `${row.title}, from transaction to handler` : row.title;
       const latencies = rounds.flatMap((round) => round.latencies);
       for (const share of [0.5, 0.99])
-        add(
-          `${row.title}, p${share * 100}, ms`,
-          (round) => quantile(round.latencies, share),
-          quantile(latencies, share),
-        );
+        add(`${title}, p${share * 100}, ms`, (round) => quantile(round.latencies, share), quantile(latencies, share));
     } else add(`${row.title}, ${RATE_UNIT}`, ({ rate }) => rate);
     if (row.name !== 'send') return;
     add('100 senders, CPU µs per message', ({ cpu }) => cpuOf(cpu));
     outcome.figures['100 senders, peak memory of the consumer, MB'] = megabytes.consumer ?? NaN;
   }
 
-  async function watchIdle({ session }: Entry): Promise<void> {
-    // The work that follows a start does not count.
-    await sleep(plan.seconds * 5_000);
-    // By default this is a minute, which is the interval of much periodic work.
-    const seconds = plan.seconds * 30;
-    const before = await session.countStatements();
-    await sleep(seconds * 1_000);
-    session.outcome.figures[`${row.title}, SQL statements/s`] = ((await session.countStatements()) - before) / seconds;
-  }
-
-  if (row.name === 'idle')
-    return withSessions(sessions, () => Promise.all(entries.map((entry) => attempt(entry, watchIdle))));
   return withSessions(sessions, async () => {
     for (const entry of entries) await attempt(entry, warmUp);
     for (let round = 0; round < plan.rounds; round += 1)

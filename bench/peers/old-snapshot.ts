@@ -6,8 +6,7 @@ import { inWords, listOf, say } from '../figures.ts';
 import { cpuBetween, cpuOf } from '../machine.ts';
 import { quantile } from '../result.ts';
 import { type MessageRow, type Plan, sizeOf } from './plan.ts';
-import { createSession, type Servers, type Session, withSessions } from './session.ts';
-import { withStage } from './stage.ts';
+import { type Servers, type Session, withOwnPostgres, withSessions } from './session.ts';
 import type { Outcome } from './table.ts';
 
 /** A run has this many periods, which last a minute at the default size. */
@@ -76,20 +75,14 @@ export function measureOldSnapshot(servers: Servers, row: MessageRow, plan: Plan
     outcome.details = [...lines, `peak MB: ${listOf(await session.readPeakMegabytes())}`].join('\n');
   }
 
-  return withStage(servers.stage.folder, async (stage) => {
-    const sessions = await Promise.all(
-      row.contenders.map(async (contender) => {
-        const postgres = await stage.startDatabase(contender, {});
-        return createSession({ ...servers, postgres }, contender, row);
-      }),
-    );
-    return withSessions(sessions, () => {
+  return withOwnPostgres(servers, row, (sessions) =>
+    withSessions(sessions, () => {
       // The transactions of the contenders are evenly staggered. Otherwise, chance would decide which of them always collide.
       const offset = (perTransaction * 1_000) / rate / sessions.length;
       const startAt = performance.now() + 1_000;
       return Promise.all(
         sessions.map((session, index) => session.attempt(() => measure(session, startAt + index * offset))),
       );
-    });
-  });
+    }),
+  );
 }

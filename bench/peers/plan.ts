@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util';
 /** The columns of the table. */
 export const CONTENDERS = {
   ours: 'this system',
+  'no-broker': 'this system without a broker',
   bullmq: 'BullMQ',
   'graphile-worker': 'Graphile Worker',
   'pg-boss': 'pg-boss',
@@ -12,6 +13,7 @@ export const CONTENDERS = {
   native: 'logical replication',
 };
 export type Contender = keyof typeof CONTENDERS;
+export const isOurs = (contender: Contender): boolean => contender === 'ours' || contender === 'no-broker';
 
 /** The work that the programs in `programs/` do for a row. */
 export interface Workload {
@@ -27,6 +29,8 @@ export interface Workload {
   hasPriorities?: boolean;
   /** The option with which our kind inserts a row per message. Peers use a statement per message for `store`, and otherwise one per batch. */
   writes?: 'store' | 'storeMany' | 'table';
+  /** The peers also commit a message's insert together with its completion, as we always do. */
+  isTransactional?: boolean;
   /** One in this many messages fails its first attempt. */
   failEvery?: number;
   /** Pauses between messages, and measures their latency instead of their rate. */
@@ -36,8 +40,8 @@ export interface Workload {
   joins?: 'ends' | 'results';
   /** A fixed number of messages per round. */
   messages?: number;
-  /** The option of our config. */
-  broker?: false;
+  /** Counts database transactions instead of timing messages. Without a `rate`, nothing is sent. */
+  isCounted?: boolean;
   /** The number of kinds or queues, by default 1. Only the first one gets messages. */
   kinds?: number;
 }
@@ -50,41 +54,44 @@ export interface MessageRow extends Workload {
 
 const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'amqplib'];
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
+const JOBS: Contender[] = [...IN_POSTGRES, 'no-broker'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
-const FLOWS = { via: 'bulk', messages: 20_000 } as const;
+const ARRAYS = { via: 'transaction', perTransaction: 1_000 } as const;
+const FLOWS = { via: 'bulk', messages: 10_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
 
+/** In the order of the published tables. */
 export const ROWS = {
+  'send-in': row('20 senders, one job per transaction (`sendIn`)', JOBS, { via: 'transaction', senders: 20 }),
+  'send-in-latency': row('about 40 jobs/s', JOBS, { via: 'transaction', isLowLoad: true }),
+  'send-in-arrays': row('1,000 jobs per transaction (`sendIn` with an array)', JOBS, ARRAYS),
+  'store-transactional': row(
+    'one insert per job, committed with its completion (`store`)',
+    ['ours', 'no-broker', 'pg-boss'],
+    { ...ARRAYS, writes: 'store', isTransactional: true },
+  ),
+  transactions: row('10 jobs/s', JOBS, { via: 'transaction', rate: 10, isCounted: true }),
+  'idle-consumer': row('an idle consumer with one kind', JOBS, { via: 'transaction', isCounted: true }),
+  idle: row('idle with six kinds', IN_POSTGRES, { via: 'http', kinds: 6, isCounted: true }),
+  backlog: row('backlog with three priorities', IN_POSTGRES, { ...ARRAYS, hasPriorities: true, messages: 500_000 }),
+  'old-snapshot': row('500 jobs/s under an old snapshot', IN_POSTGRES, {
+    via: 'transaction',
+    perTransaction: 50,
+    hasPriorities: true,
+    rate: 500,
+    messages: 300_000,
+  }),
   send: row('100 senders, one message per call', QUEUES, { via: 'call', senders: 100 }),
   'ten-senders': row('10 senders, one message per call', QUEUES, { via: 'call', senders: 10 }),
   single: row('one sender that waits for each call', QUEUES, { via: 'call' }),
   bulk: row('1,000 messages per call (`sendMany`)', QUEUES, { via: 'bulk' }),
   latency: row('from call to handler at low load', QUEUES, { via: 'call', isLowLoad: true }),
-  'send-in': row('20 senders, one message per transaction (`sendIn`)', IN_POSTGRES, {
-    via: 'transaction',
-    senders: 20,
-  }),
-  'send-in-no-broker': row('20 senders, one message per transaction, without a broker', ['ours'], {
-    via: 'transaction',
-    senders: 20,
-    broker: false,
-  }),
-  'send-in-arrays': row('1,000 messages per transaction (`sendIn` with an array)', IN_POSTGRES, {
-    via: 'transaction',
-    perTransaction: 1_000,
-  }),
-  'send-in-latency': row('from transaction to handler at low load', IN_POSTGRES, {
-    via: 'transaction',
-    isLowLoad: true,
-  }),
-  'send-in-latency-no-broker': row('from transaction to handler at low load, without a broker', ['ours'], {
-    via: 'transaction',
-    isLowLoad: true,
-    broker: false,
-  }),
   http: row('HTTP, 100 senders', ['ours', 'bullmq'], { via: 'http', senders: 100 }),
   webhooks: row('signed webhooks, 100 senders', ['ours', 'bullmq'], { via: 'webhook', senders: 100 }),
-  store: row('one insert per message (`store`)', QUEUES, { via: 'bulk', writes: 'store' }),
+  store: row('one insert per message (`store`), where the others use no transaction', QUEUES, {
+    via: 'bulk',
+    writes: 'store',
+  }),
   'store-many': row('one insert per batch (`storeMany`)', [...IN_POSTGRES, 'amqplib'], {
     via: 'bulk',
     writes: 'storeMany',
@@ -97,28 +104,25 @@ export const ROWS = {
     isOrdered: true,
     failEvery: 100,
   }),
-  flows: row('200 parents wait for 100 children each', ['ours', 'bullmq'], { ...FLOWS, joins: 'ends' }),
-  'flows-results': row('200 parents add up the results of 100 children each', ['ours', 'bullmq'], {
+  flows: row('100 parents wait for 100 children each', ['ours', 'bullmq'], { ...FLOWS, joins: 'ends' }),
+  'flows-results': row('100 parents add up the results of 100 children each', ['ours', 'bullmq'], {
     ...FLOWS,
     joins: 'results',
-  }),
-  idle: row('idle with six kinds', IN_POSTGRES, { via: 'http', kinds: 6 }),
-  backlog: row('backlog with three priorities', IN_POSTGRES, {
-    via: 'transaction',
-    perTransaction: 1_000,
-    hasPriorities: true,
-    messages: 500_000,
-  }),
-  'old-snapshot': row('500 jobs/s under an old snapshot', IN_POSTGRES, {
-    via: 'transaction',
-    perTransaction: 50,
-    hasPriorities: true,
-    rate: 500,
-    messages: 300_000,
   }),
   copy: { contenders: COPIERS },
   writers: { contenders: COPIERS },
 };
+
+/** The headings of the published tables, by their first row. */
+export const HEADINGS: Record<string, string> = {
+  'send-in': 'jobs in PostgreSQL',
+  backlog: 'a backlog and an old snapshot',
+  send: 'messages through RabbitMQ',
+  copy: 'copying a table',
+};
+
+/** The rows that the column without a broker has replaced since release 1.5.0. */
+const FORMER_ROWS = ['send-in-no-broker', 'send-in-latency-no-broker'];
 
 /** The turns that `--only` selected up to release 1.3.0, and the rows that have replaced them. */
 const FORMER_TURNS: Record<string, string> = { ordered: 'ordered', plain: 'bulk', writers: 'writers' };
@@ -152,11 +156,14 @@ export function planOf(args: string[]) {
     if (unknown !== undefined) throw new RangeError(`--${option}: "${unknown}" is not one of ${all.join(', ')}`);
     return names;
   };
-  const names = namesOf('rows', Object.keys(ROWS));
+  const names = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
   const only = namesOf('only', Object.keys(CONTENDERS));
+  const isSelected = (name: string, contender: Contender) =>
+    (names.includes(name) || names.includes(`${name}-${contender}`)) &&
+    (only.includes(contender) || (isOurs(contender) && only.includes('ours')));
   const rows = Object.entries(ROWS)
-    .map(([name, row]) => ({ ...row, name, contenders: row.contenders.filter((one) => only.includes(one)) }))
-    .filter(({ name, contenders }) => names.includes(name) && contenders.length > 0);
+    .map(([name, row]) => ({ ...row, name, contenders: row.contenders.filter((one) => isSelected(name, one)) }))
+    .filter(({ contenders }) => contenders.length > 0);
   if (rows.length === 0) throw new RangeError('None of the contenders in --only takes part in these rows');
   const scale = numberOf('scale', 1);
   const size = Math.ceil(numberOf('size', 200_000) * scale);

@@ -8,11 +8,11 @@ import { reasonOf } from '../../runtime/errors.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { allowVhost } from '../../test/harness/secret.ts';
-import { readCpu, readPeakMegabytes } from '../machine.ts';
+import { readCpu, readPeakMegabytes, sum } from '../machine.ts';
 import { expectFigures } from '../result.ts';
 import { profilingOptions, readVersions } from '../system.ts';
 import type { Contender, MessageRow } from './plan.ts';
-import type { Stage } from './stage.ts';
+import { type Stage, withStage } from './stage.ts';
 import type { Outcome } from './table.ts';
 
 /** Starts the servers that all rows of messages share. */
@@ -20,14 +20,8 @@ export async function startServers(stage: Stage) {
   const { folder, password, env } = stage;
   const [port = 0] = await freePorts(1);
   const redis = stage.add(await startRedis({ folder: join(folder, 'redis'), port, password, env, persistent: true }));
-  // Tracking statements takes CPU time, so only the databases of the idle row turn it on.
-  const settings = {
-    max_connections: '300',
-    shared_preload_libraries: 'pg_stat_statements',
-    'pg_stat_statements.track': 'none',
-  };
+  const settings = { max_connections: '300' };
   const [postgres, rabbitmq] = await Promise.all([stage.startDatabase('postgres', settings), stage.startBroker()]);
-  await postgres.client.query('create extension pg_stat_statements');
   return { stage, postgres, rabbitmq, redis, versions: await readVersions(postgres.url, rabbitmq.url) };
 }
 export type Servers = Awaited<ReturnType<typeof startServers>>;
@@ -91,12 +85,10 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
     async start(): Promise<void> {
       await queryOnce(postgres.url, `create database ${name}`);
       await queryOnce(databaseUrl, TABLE);
-      if (row.name === 'idle')
-        await queryOnce(postgres.url, `alter database ${name} set pg_stat_statements.track = 'top'`);
       if (contender === 'bullmq') {
         const client = new Redis(redis.url);
         await client.flushall().finally(() => client.disconnect());
-      } else if ((contender === 'ours' && row.broker !== false) || contender === 'amqplib') {
+      } else if (contender === 'ours' || contender === 'amqplib') {
         await callManagement(rabbitmq.managementUrl, `/vhosts/${name}`, 'PUT');
         hasVhost = true;
         await allowVhost(rabbitmq.managementUrl, name);
@@ -106,7 +98,7 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
         ...stage.env,
         DESTINATION_DATABASE_URL: databaseUrl,
         ATTEMPT_LOG_URL: databaseUrl,
-        // In a row without a broker, this virtual host does not exist, so nothing can use it unnoticed.
+        // Without a broker, this virtual host does not exist, so nothing can use it unnoticed.
         RABBITMQ_URL: `${rabbitmq.url}/${name}`,
         RABBITMQ_MANAGEMENT_URL: rabbitmq.managementUrl,
         REDIS_URL: redis.url,
@@ -163,11 +155,10 @@ export function createSession({ stage, postgres, rabbitmq, redis }: Servers, con
       expectFigures({ stored: sent, correct: sent, ...(row.isOrdered && { early: 0 }) }, found);
     },
 
-    async countStatements(): Promise<number> {
-      if ([...children.values()].some((child) => !child.connected)) throw new Error(await Promise.race(exits));
-      const text =
-        'select sum(calls)::int as calls from pg_stat_statements join pg_database d on d.oid = dbid where datname = $1';
-      return (await queryOnce<{ calls: number }>(postgres.url, text, [name]))[0]?.calls ?? NaN;
+    /** Resolves with the number of database transactions that the programs have finished. */
+    async countTransactions({ withSender = true } = {}): Promise<number> {
+      const roles = [...children.keys()].filter((role) => withSender || role !== 'sender');
+      return sum(await Promise.all(roles.map((role) => ask<number>(role, 'countTransactions'))));
     },
 
     /** Ends the programs and deletes their data, so that its cleanup does not slow down the next row. */
@@ -195,4 +186,17 @@ export async function withSessions(sessions: Session[], work: () => Promise<unkn
   } finally {
     await Promise.all(sessions.map((session) => session.stop()));
   }
+}
+
+/** Gives each contender its own PostgreSQL server, so that its CPU time does not include the polling and vacuuming of the others. */
+export function withOwnPostgres<T>(
+  servers: Servers,
+  row: MessageRow,
+  work: (sessions: Session[]) => Promise<T>,
+): Promise<T> {
+  return withStage(servers.stage.folder, async (stage) => {
+    const create = async (contender: Contender) =>
+      createSession({ ...servers, postgres: await stage.startDatabase(contender, {}) }, contender, row);
+    return work(await Promise.all(row.contenders.map(create)));
+  });
 }

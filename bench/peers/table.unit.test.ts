@@ -4,17 +4,18 @@ import { linesOf, type Outcome } from './table.ts';
 
 /** Takes the rounds of each contender, such as `1 2 3, 4 5 6`. */
 const outcomesOf = (label: string, rounds: string): Outcome[] =>
-  (['ours', 'bullmq', 'graphile-worker'] as const).flatMap((contender, index) => {
+  (['ours', 'bullmq', 'graphile-worker', 'no-broker'] as const).flatMap((contender, index) => {
     const values = rounds.split(', ')[index]?.split(' ').map(Number);
     return values
       ? [{ contender, figures: { [label]: medianBy(values, Number) ?? NaN }, rounds: { [label]: values } }]
       : [];
   });
-const cellsOf = (outcomes: Outcome[]) => linesOf('send', outcomes).flat().slice(1).join(' ').trim();
+const cellsOf = (outcomes: Outcome[]) => linesOf('send', outcomes).flat().slice(1).filter(Boolean).join(' ');
 
 it.each([
   ['the highest rate', 'messages/s', '7 8 9, 4 5 6, 1 2 5', '**8** 5 2'],
   ['the lowest time', 'ms', '5 8 9, 4 5 6, 1 2 3', '8 5 **2**'],
+  ['both of our columns', 'ms', '1 2 3, 5 6 7, 7 8 9, 2 3 4', '**2** **3** 6 8'],
   ['no rate that overlaps with the second', 'messages/s', '5 8 9, 4 5 6', '8 5'],
   ['no rate that overlaps only with the last', 'messages/s', '7 8 9, 4 5 6, 1 2 8', '8 5 2'],
   ['no time that overlaps', 'ms', '1 2 5, 4 5 6', '2 5'],

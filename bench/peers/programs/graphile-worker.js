@@ -15,7 +15,8 @@ export async function consume(handle) {
     // Only jobs that run at the same time can share an insert.
     ...(workload.writes === 'storeMany' && { concurrentJobs: 1_000, localQueue: { size: 1_001 } }),
   };
-  const taskList = Object.fromEntries(NAMES.map((name) => [name, jobOf(handle)]));
+  const job = jobOf(handle);
+  const taskList = Object.fromEntries(NAMES.map((name) => [name, (payload) => job(payload)]));
   const runner = await run({ logger, noHandleSignals: true, taskList, preset: { worker } });
   return {
     isCompleted: () => valueOf('select not exists (select from graphile_worker._private_jobs)'),

@@ -11,7 +11,10 @@ import { Agent, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   ACCOUNTS,
+  contender,
+  countTransactions,
   env,
+  isOurs,
   now,
   parentsOf,
   PATH,
@@ -19,12 +22,12 @@ import {
   pool,
   PRIORITIES,
   priorityOf,
+  role,
   signatureOf,
   workload,
 } from './workload.js';
 
-const [contender, role] = process.argv.slice(2);
-const load = (name = contender) => import(`./${name}.js`);
+const load = (name = isOurs ? 'ours' : contender) => import(`./${name}.js`);
 
 /** Ends this process unless `progress()` changes within each interval. Returns a function that stops watching. */
 function watch(progress, minutes = 1) {
@@ -128,7 +131,7 @@ async function runSender() {
   const client =
     via === 'http' || via === 'webhook'
       ? connectHttp()
-      : await (await load(via === 'queue' ? 'amqplib' : contender)).connect();
+      : await (await (via === 'queue' ? load('amqplib') : load())).connect();
 
   function call(payments) {
     if (isBulk) return client.sendMany(payments);
@@ -194,8 +197,8 @@ function connectHttp() {
 
 process.on('disconnect', () => process.exit(0));
 const stopWatching = watch(() => 'still starting');
-const ROLES = { consumer: runConsumer, sender: runSender, web: async () => (await load()).serve() };
-const commands = await ROLES[role]();
+const ROLES = { consumer: runConsumer, sender: runSender, web: async () => (await load()).serve().then(() => ({})) };
+const commands = { ...(await ROLES[role]()), countTransactions };
 stopWatching();
 process.on('message', async ({ command, request }) =>
   process.send({ command, reply: await commands[command](request) }),

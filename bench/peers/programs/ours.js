@@ -1,4 +1,5 @@
 /** The built package, with its default settings and the config that `init` writes. */
+import { createRequire } from 'node:module';
 import {
   createPublisher,
   defineConfig,
@@ -13,6 +14,7 @@ import { github } from '../../../dist/webhooks.js';
 import {
   centsOf,
   checkSum,
+  contender,
   env,
   familiesOf,
   insertMany,
@@ -23,8 +25,12 @@ import {
   Payment,
   priorityOf,
   valueOf,
+  watchTransactions,
   workload,
 } from './workload.js';
+
+// The package has its own copy of `pg`.
+watchTransactions(createRequire(import.meta.resolve('../../../dist/index.js'))('pg'));
 
 const resultOf = ({ result }) => result;
 const WRITES = {
@@ -73,7 +79,7 @@ const parent = defineKind({
 const configOf = (handle) =>
   defineConfig({
     kinds: kindsOf(handle).concat(workload.joins ? parent : []),
-    ...(workload.broker === false && { broker: false }),
+    ...(contender === 'no-broker' && { broker: false }),
     keep: { stored: '30d', discarded: '90d' },
     settings: { DESK_READING: 'private' },
   });

@@ -1,15 +1,30 @@
-/** Fetches large batches without a pause for throughput. NOTIFY is on only at low load, because it serializes the commits of senders. */
+/** Fetches large batches without a pause for throughput. Only `work` needs NOTIFY, which serializes the commits of senders. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PgBoss } from 'pg-boss';
-import { connectionString, jobOf, merging, NAME, NAMES, pool, priorityOf, workload } from './workload.js';
+import { connectionString, jobOf, merging, NAME, NAMES, pool, priorityOf, valueOf, workload } from './workload.js';
 
 const batchSize = 1_000;
 const { isOrdered } = workload;
 const isBulk = workload.via === 'bulk' || workload.perTransaction >= batchSize;
-const isLowLoad = workload.isLowLoad || workload.rate !== undefined || workload.name === 'idle';
+const isLowLoad = workload.isLowLoad || workload.rate !== undefined || workload.isCounted;
 const start = (options) => new PgBoss({ connectionString, schedule: false, ...options }).start();
 
+/** A worker commits the inserts of a batch together with its completion. */
+async function consumeInTransactions(handle) {
+  const boss = await start({ useListenNotify: true });
+  const job = jobOf(handle);
+  await boss.createQueue(NAME, { notify: true });
+  const options = { transactional: true, batchSize: 250, localConcurrency: 4, burstWhenBatchFull: true };
+  await boss.work(NAME, options, async (jobs, transaction) => {
+    // `executeSql` passes the statement on to `pg`, so it is prepared, as ours is.
+    const client = { query: (statement) => transaction.executeSql(statement) };
+    for (const { data } of jobs) await job(data, client);
+  });
+  return { isCompleted: async ({ total }) => (await valueOf('select count(*)::int from payments')) === total };
+}
+
 export async function consume(handle) {
+  if (workload.isTransactional) return consumeInTransactions(handle);
   const boss = await start({ useListenNotify: isLowLoad });
   const job = jobOf(handle);
   let completed = 0;

@@ -4,6 +4,8 @@ import pg from 'pg';
 import { z } from 'zod';
 
 export const { env } = process;
+export const [contender, role] = process.argv.slice(2);
+export const isOurs = contender === 'ours' || contender === 'no-broker';
 /** See `MessageRow` in `../plan.ts`. */
 export const workload = JSON.parse(process.argv[4]);
 
@@ -38,9 +40,22 @@ export const connectionString = env.DESTINATION_DATABASE_URL;
 export const pool = new pg.Pool({ connectionString, max: 24, idleTimeoutMillis: 0 });
 export const valueOf = async (text, values) => (await pool.query({ text, values, rowMode: 'array' })).rows[0][0];
 
+let transactions = 0;
+export const countTransactions = () => transactions;
+
+/** Counts the transactions of a copy of `pg`. After each request, PostgreSQL reports the status `I` unless a transaction is still open. */
+export function watchTransactions({ Connection: { prototype } }) {
+  const { connect } = prototype;
+  prototype.connect = function (...args) {
+    this.on('readyForQuery', ({ status }) => (transactions += status === 'I' ? 1 : 0));
+    return connect.apply(this, args);
+  };
+}
+watchTransactions(pg);
+
 const INSERT = 'insert into payments (id, account, email, cents)';
 // The peers may deliver a message twice. An idempotent insert spares them a transaction.
-const ON_CONFLICT = process.argv[2] === 'ours' ? '' : 'on conflict do nothing';
+const ON_CONFLICT = isOurs || workload.isTransactional ? '' : 'on conflict do nothing';
 
 export const insertOne = (client, { id, account, email, cents }) =>
   client.query({
@@ -60,12 +75,12 @@ export const insertMany = (client, payments) =>
 export function jobOf(handle) {
   const insert =
     workload.writes === 'store'
-      ? (payment) => insertOne(pool, payment)
+      ? (payment, client) => insertOne(client, payment)
       : merging((payments) => insertMany(pool, payments));
-  return async (data) => {
+  return async (data, client = pool) => {
     // The route has already validated a request.
     const payment = handle(workload.via === 'http' ? data : Payment.parse(data));
-    if (workload.writes) await insert(payment);
+    if (workload.writes) await insert(payment, client);
     return workload.joins === 'results' ? { cents: payment.cents } : undefined;
   };
 }
