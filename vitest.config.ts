@@ -12,7 +12,7 @@ const CORE = [
   'consumer/pipeline/{pipeline,settle,stores}.integration.test.ts',
   'db/destination/{dead-letters,messages,sinks}/*.integration.test.ts',
   'db/destination/{states,totals}.integration.test.ts',
-  'db/destination/scheduler/{poll,reuse,timing,waits}.integration.test.ts',
+  'db/destination/scheduler/{poll,reuse,timing,tricks,waits}.integration.test.ts',
   'apis/web/{accept,dead-letters/dead-letters}.integration.test.ts',
   '{apis/source/publish,rabbitmq/messaging}.broker.test.ts',
   'test/{outcomes,schema,send-in}.integration.test.ts',
