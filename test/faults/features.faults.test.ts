@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sendIn } from 'order-ingestion';
 import { expect, onTestFailed, test } from 'vitest';
+import { watchCursors } from '../../db/destination/scheduler/cursors.fixture.ts';
 import { eventually } from '../harness/eventually.ts';
 import { handoversIn } from './checker/steps.ts';
 import { watchBudget } from './features/budget.ts';
@@ -52,6 +53,7 @@ for (const { title, broker, transport } of groundsHere()) {
       });
     const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
+    const expectNothingBelowCursors = await watchCursors(stage.pools.destination);
     const { oldSnapshot } = plan.surroundings;
     const expectSnapshotHeld = oldSnapshot && (await holdOldSnapshot(stage.urls.endput, oldSnapshot));
     const senders = createSenders(stage, plan.kinds);
@@ -148,6 +150,7 @@ for (const { title, broker, transport } of groundsHere()) {
     );
     standstills.expectReported();
     expectWithinBudget();
+    await expectNothingBelowCursors();
     await stage.expectPoolerUndisturbed?.();
     const injected = [...plan.earlyRounds, ...plan.lateRounds].flatMap(({ faults }) => faults);
     // `outlastLeases` kills the destination, too.

@@ -7,6 +7,7 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { readLanes } from '../lanes.ts';
 import { insertWaiting } from '../messages/accept.ts';
+import { readBelowCursor, watchCursors } from './cursors.fixture.ts';
 import { type GrantedLease, pollLane } from './poll.ts';
 import { type LaneRules, registerRules } from './rules.ts';
 import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
@@ -180,5 +181,103 @@ describe('the cursor misses no', () => {
       expect([stored, await lane.rows()]).toEqual([new Set(lane.ids.keys()), 0]);
     });
     await fc.assert(property, { numRuns: 12 });
+  });
+});
+
+describe('nothing is written below a cursor', () => {
+  /** Adds more pending entries than a poll admits. They have no messages, so they only pass through the backlog. */
+  const FLOOD = `
+    insert into ingestion.arrivals (lane, at, message_id, stream)
+    select $1, at, gen_random_uuid(), ingestion.stream_of(at, (n % 3)::text, n % $2, null)
+      from generate_series(1, 2500) n, lateral (select case when n % 5 < 2 then now() - n * interval '1 ms' else '-infinity' end) t (at)`;
+
+  test('in a random sequence with backlogs, debounce keys, holds, reused IDs and leases of different lengths', async () => {
+    const senders = [await begin(), await begin()];
+    const action = fc.constantFrom(
+      ...(['send', 'send', 'debounce', 'schedule', 'commit', 'commit', 'flood', 'poll', 'poll', 'poll'] as const),
+      ...(['stored', 'retry', 'hold', 'give back', 'renew', 'reuse', 'pass'] as const),
+    );
+    const steps = fc.array(fc.tuple(action, fc.nat(8)), { minLength: 50, maxLength: 60 });
+    const property = fc.asyncProperty(fc.boolean(), steps, async (ordered, list) => {
+      const lane = await open({ ordered, perGroup: atMost(2) });
+      const keys = [randomUUID(), randomUUID()];
+      const running: string[] = [];
+      for (const [index, [what, n]] of list.entries()) {
+        const sender = senders[n % 2] as PoolClient;
+        const send = (when: Partial<Placement>) =>
+          insertWaiting(sender, [lane.messageOf('_ab'.charAt(n / 3) + String(index), when)]);
+        const request = { room: n, leaseTime: n % 4 === 0 ? HOUR / 4 : HOUR };
+        const poll = async (more = {}) => running.push(...(await lane.poll({ ...request, ...more })));
+        if (what === 'send') await send({ priority: n >> 1 });
+        else if (what === 'debounce')
+          await send({ debounce: { key: keys[n >> 3] ?? '', wait: n % 3 === 0 ? HOUR / 2 : 0, maxWait: undefined } });
+        else if (what === 'schedule') await send({ at: new Date(Date.now() + (n - 3) * 60_000), sentAt: 0 });
+        else if (what === 'flood') await sender.query(FLOOD, [lane.name, n + 1]);
+        else if (what === 'commit') await sender.query('commit and chain');
+        else if (what === 'pass') await lane.pass((n * HOUR) / 8);
+        else if (what === 'renew') await poll({ renew: running.map(lane.leaseOf) });
+        else if (what === 'poll' || running.length === 0) await poll();
+        else {
+          const name = running.shift() ?? '';
+          const lease = lane.leaseOf(name);
+          if (what === 'give back') await poll({ giveBack: [lease] });
+          else if (what === 'hold') await poll({ release: [{ ...lease, hold: { delay: (n * HOUR) / 8 } }] });
+          else if (what === 'reuse')
+            await pool.query('select ingestion.detach_entries($1, $2)', [[lease.messageId], [lane.name]]);
+          else running.push(...(await lane.finish(name, what, request)));
+        }
+        expect(await readBelowCursor(pool, lane.name), `after "${what}"`).toEqual([]);
+      }
+      for (const sender of senders) await sender.query('commit and chain');
+      await lane.poll();
+    });
+    await fc.assert(property, { numRuns: 8, endOnFailure: true });
+  });
+
+  const PAST = `'2000-01-01'`;
+  const entry = (at: string) =>
+    `insert into arrivals (lane, at, n, message_id, xid, stream) overriding system value values ($1, ${at}, 1, gen_random_uuid(), '3', 0)`;
+  const backlog = (set: string) =>
+    `with cursor as (update cursors set written_by = pg_current_xact_id(), backlog = array[(1, '-infinity', 0, 1)::stretch], ${set} where lane = $1)`;
+  const queued = (columns: string, values: string) =>
+    `insert into line (message_id, lane, group_key, ${columns}) values (gen_random_uuid(), $1, '', ${values})`;
+  const group = (columns: string, values: string) =>
+    `insert into groups (lane, key, ${columns}) values ($1, 'a', ${values})`;
+
+  test.each([
+    ['unseen, unseen_from and next_at', entry(PAST)],
+    ['backlog', `${backlog('first_n = 1')} ${entry(`'-infinity'`)}`],
+    ['first_n', `${backlog('first_n = 2')} ${entry(`'-infinity'`)}`],
+    ['first_at and first_timed_n', `${backlog(`first_at = ${PAST}, first_timed_n = 2`)} ${entry(PAST)}`],
+    ['leases_from', queued('lease, until', `1, ${PAST}`)],
+    ['placeholders_from', queued('detached_at', PAST)],
+    ['ready_from', group('ready_at, stamp', `${PAST}, ${PAST}`)],
+    ['busy_from', group('stamp', PAST)],
+    ['held_from', group('held_since', PAST)],
+    [
+      'debounced_from',
+      `insert into debounced (message_id, key, since, moved_to) values ($1::uuid, $1::uuid, now(), -1)`,
+    ],
+  ])('and the check finds a row below %s', async (column, write) => {
+    const lane = await open();
+    await lane.poll();
+    const client = await begin();
+    await client.query(write, [lane.name]);
+    expect(await readBelowCursor(client, lane.name)).toMatchObject([{ missed_by: column }]);
+  });
+
+  test('and the trigger for whole systems reports a poll that has missed a row', async () => {
+    const expectNothingBelow = await watchCursors(pool);
+    onTestFinished(async () => {
+      await pool.query('drop schema cursor_check cascade');
+    });
+    const lane = await open();
+    await lane.accept(['_1', '_2']);
+    await lane.poll({ room: 1 });
+    await lane.poll({ leaseTime: HOUR / 4 });
+    await expectNothingBelow();
+    await pool.query(group('ready_at, stamp', `${PAST}, ${PAST}`), [lane.name]);
+    await expect(lane.finish('_1')).rejects.toThrow('rows below the cursor');
+    await expect(expectNothingBelow()).rejects.toThrow('ready_from');
   });
 });

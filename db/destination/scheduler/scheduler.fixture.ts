@@ -1,9 +1,11 @@
 import { randomUUID } from 'node:crypto';
+import { expect } from 'vitest';
 import { type Attempt, newMessage, type Outcome, type Placement } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { insertAllWaiting } from '../messages/accept.ts';
 import { readMessages } from '../messages/messages.ts';
 import { settle } from '../messages/settle.ts';
+import { readBelowCursor } from './cursors.fixture.ts';
 import { lookAgain } from './pending.ts';
 import { type GrantedLease, pollLane, type PollRequest } from './poll.ts';
 
@@ -36,9 +38,10 @@ export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, 
     return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
   }
 
-  /** Resolves with the names of the messages that got a lease. */
+  /** Resolves with the names of the messages that got a lease. Fails if the poll leaves a row below its cursor. */
   async function poll(request: Partial<PollRequest> = {}): Promise<string[]> {
     const { granted } = await pollLane(pool, { lane, room: 100, leaseTime: HOUR, ...request });
+    expect(await readBelowCursor(pool, lane), 'rows below the cursor').toEqual([]);
     const names = new Map([...ids].map(([name, id]) => [id, name]));
     const nameOf = ({ messageId }: GrantedLease) => names.get(messageId) ?? messageId;
     for (const lease of granted) leases.set(nameOf(lease), lease);
