@@ -133,6 +133,24 @@ test('a group in the middle of a long chain finds its follow-up, in whatever ord
     expect(await erase(selection)).toEqual({ [mail]: 'erased' });
 });
 
+test.each(['without', 'with'])(
+  'deleting the second message of a key %s a follow-up of the first keeps their families apart',
+  async (when) => {
+    const keyed = await add('stored', { changed_at: LONG_AGO });
+    const child = await addFollowUp(keyed, 'stored');
+    const mail = await addFollowUp(child, 'waiting');
+    await runRetention();
+    const stranger = await add('stored');
+    await add('stored', { message_id: keyed, changed_at: LONG_AGO });
+    await insert('follow_ups', { message_id: keyed, parent_id: stranger, cycle: 0, attempt: 1, call: 0 });
+    if (when === 'with')
+      await pool.query('update ingestion.messages set changed_at = $1 where message_id = $2', [LONG_AGO, child]);
+    await runRetention();
+    expect(await erase({ message_ids: [stranger] })).toEqual({ [stranger]: 'erased' });
+    expect(await erase({ message_ids: [keyed] })).toMatchObject({ [mail]: 'erased' });
+  },
+);
+
 test('a group includes messages that are not stored under it, and those in doubt are named', async () => {
   const kind = 'account';
   const mailOf = async (group_key: string | null) => {

@@ -3,7 +3,7 @@ import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { holdRetention } from '../retention/step.ts';
 import { WITHOUT_HISTORY } from './history.ts';
-import { followsRow } from './lineage.ts';
+import { followsRow, KEEPS_PARENT } from './lineage.ts';
 import { change } from '../messages/change.ts';
 import { erase } from '../messages/transitions.ts';
 
@@ -135,8 +135,7 @@ const readMessages = (
 
 /** Skips follow-ups whose parent is deleted, because another message may have its ID by now. `readOrphans` finds those. */
 async function readSent(client: PoolClient, parents: readonly string[]): Promise<string[]> {
-  const text = `
-    select message_id as id from ingestion.follow_ups where parent_id = any ($1::uuid[]) and parent_id is distinct from deleted_ancestors[1]`;
+  const text = `select message_id as id from ingestion.follow_ups where parent_id = any ($1::uuid[]) and ${KEEPS_PARENT}`;
   return (await rowsOf<{ id: string }>(client, text, [parents])).map(({ id }) => id);
 }
 

@@ -1,7 +1,7 @@
 // Finds messages to erase by unindexed criteria. Each query may take seconds on a large destination.
 import { UUID_TEXT } from '../../../messages/body.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
-import { hashOfGroup } from './lineage.ts';
+import { hashOfGroup, KEEPS_PARENT } from './lineage.ts';
 
 /** Regex for the message ID in the envelope at the start of a single-message body. Works in both JavaScript and PostgreSQL. */
 export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
@@ -46,7 +46,7 @@ export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<s
     pool,
     `select message_id from ingestion.follow_ups f join ingestion.messages m using (message_id)
       where (${descendsFrom('null')}
-             or (parent_id is distinct from deleted_ancestors[1] and not exists (select from ingestion.messages where message_id = f.parent_id)))
+             or (${KEEPS_PARENT} and not exists (select from ingestion.messages where message_id = f.parent_id)))
         and ${MAY_HAVE_CONTENT}`,
     [kinds],
   );

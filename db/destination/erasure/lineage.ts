@@ -20,6 +20,8 @@ const endsOf = (list: string) => `(
 const distinct = (list: string) =>
   `array(select id from unnest(${list}) with ordinality as u (id, n) group by id order by min(n))`;
 const isGone = (messageId: string) => `(${messageId} in (select message_id from gone))`;
+/** SQL for whether `parent_id` still names a follow-up's ancestor. Once that is deleted, another message may get its ID. */
+export const KEEPS_PARENT = 'parent_id is distinct from deleted_ancestors[1]';
 
 /**
  * CTEs that copy the ancestry of messages being deleted to their follow-ups, so that erasure can still trace them. A CTE named `gone` must
@@ -30,13 +32,13 @@ export const RELINK_FOLLOW_UPS = `
     with recursive down as (
       select message_id, coalesce(parent_id, message_id) as parent_id, deleted_ancestors, deleted_groups, follows_row, true as is_gone
         from (select distinct parent_id as message_id from ingestion.follow_ups where parent_id = any (array(select message_id from gone))) parents
-        left join ingestion.follow_ups using (message_id) where ${isGone('parent_id')} is not true
+        left join ingestion.follow_ups using (message_id) where (${isGone('parent_id')} and ${KEEPS_PARENT}) is not true
        union all
       select f.message_id, d.parent_id, ${endsOf('d.deleted_ancestors || d.message_id || f.deleted_ancestors')},
              ${endsOf(distinct(`d.deleted_groups || ${hashOfGroup('p.kind', 'p.group_key')} || f.deleted_groups`))},
              d.follows_row or p.version is not null or f.follows_row, ${isGone('f.message_id')}
         from down d, lateral (select * from ingestion.messages where message_id = d.message_id offset 0) p,
-             lateral (select * from ingestion.follow_ups where parent_id = d.message_id offset 0) f
+             lateral (select * from ingestion.follow_ups where parent_id = d.message_id and ${KEEPS_PARENT} offset 0) f
        where d.is_gone
     )
     select * from down where not is_gone
