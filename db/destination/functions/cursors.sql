@@ -57,21 +57,21 @@ begin
 end
 $$;
 
+-- Returns the ranges of transaction IDs that a saved snapshot has not seen: one for each transaction that was open, and one from its
+-- `next_xid` to `last_xid`. The ranges include their ends, and don't overlap. Polls and reviews of waits scan an index once for each.
+create or replace function ingestion.unseen_xids(open_xids xid8[], next_xid xid8, last_xid xid8) returns table (low xid8, high xid8)
+  language sql immutable as 'select xid, xid from unnest(open_xids) xid where xid < next_xid union all select next_xid, last_xid';
+
 -- Returns the pending entries that were committed or became due since the last poll, including those that it or this poll has added.
 create or replace function ingestion.unseen_entries(c ingestion.cursors, moment timestamptz)
 returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uuid) language sql stable as $$
   (select ctid, stream, at, n, message_id from ingestion.arrivals where lane = c.lane and at between c.next_at and moment order by at)
   union all
-  select * from (
-    -- Restored entries can have IDs from the future.
-    select ctid, stream, at, n, message_id from ingestion.arrivals
-     where lane collate "POSIX" = c.lane and xid >= c.unseen_from and xid < pg_snapshot_xmax(pg_current_snapshot())
-       and xid <> c.written_by and xid is distinct from pg_current_xact_id_if_assigned()
-    union all
-    select ctid, stream, at, n, message_id from ingestion.arrivals
-     where lane collate "POSIX" = c.lane and xid = any (c.unseen || c.written_by || pg_current_xact_id_if_assigned())
-    offset 0
-  ) committed where at not between c.next_at and moment
+  -- The last range has an end, because restored entries can have IDs from the future.
+  select e.* from ingestion.unseen_xids(array_remove(c.unseen, c.written_by) || c.written_by, c.unseen_from,
+                                        greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id_if_assigned())) cross join lateral (
+    select ctid, stream, at, n, message_id from ingestion.arrivals where lane collate "POSIX" = c.lane and xid between low and high offset 0
+  ) e where at not between c.next_at and moment
 $$;
 
 -- Returns all pending entries that are due, beginning with those that polls have left over.

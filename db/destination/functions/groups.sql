@@ -94,13 +94,7 @@ begin
 end
 $$;
 
--- Returns the messages that wait behind a message, in order.
-create or replace function ingestion.behind(id uuid, most integer) returns setof uuid language sql stable as $$
-  select e.message_id from ingestion.line h cross join lateral (
-    select message_id from ingestion.line
-     where lane = h.lane and group_key = h.group_key and lease is null and place > h.place order by place limit most
-  ) e where h.message_id = id
-$$;
+drop function if exists ingestion.behind;
 
 -- Whether a group holds the runs of a schedule. Such a group is ordered in any lane, and a dead letter never blocks it.
 create or replace function ingestion.is_schedule(key text) returns boolean language sql immutable

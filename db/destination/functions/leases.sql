@@ -48,6 +48,12 @@ begin
 end
 $$;
 
+-- Finds the leases that a consumer still holds.
+create or replace function ingestion.find_leases(l ingestion.lanes, ids uuid[], leases bigint[]) returns setof tid language sql stable as $$
+  select e.ctid from unnest(ids, leases) as k (id, lease) cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
+   where e.lease = k.lease and e.lane = l.name
+$$;
+
 -- Extends leases, and returns the IDs of their messages. A lease that has been taken back stays lost.
 create or replace function ingestion.renew_leases(l ingestion.lanes, new_end timestamptz, ids uuid[], leases bigint[])
 returns uuid[] language plpgsql as $$
@@ -55,11 +61,7 @@ declare
   renewed uuid[];
 begin
   with extended as (
-    update ingestion.line set until = new_end where ctid = any (array(
-      select e.ctid from unnest(ids, leases) as k (id, lease)
-       cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
-       where e.lease = k.lease and e.lane = l.name
-    )) returning message_id
+    update ingestion.line set until = new_end where ctid = any (array(select * from ingestion.find_leases(l, ids, leases))) returning message_id
   )
   select array_agg(message_id) into renewed from extended;
   return renewed;
@@ -120,37 +122,20 @@ begin
 end
 $$;
 
--- Ends leases that the consumer cannot finish, for example at shutdown. The messages keep their places, and no expiry is counted.
-create or replace function ingestion.give_back_leases(l ingestion.lanes, moment timestamptz, ids uuid[], leases bigint[])
+-- Ends leases that have expired, or that a consumer gives back, for example at shutdown. `counts` adds an expiry to each. Even a finished
+-- message keeps its place, because its attempt may not have been recorded.
+drop function if exists ingestion.give_back_leases, ingestion.take_back_leases;
+create or replace function ingestion.requeue_leases(l ingestion.lanes, moment timestamptz, spots tid[], counts boolean)
 returns void language plpgsql as $$
 declare
   keys text[];
   places bigint[];
 begin
   with ended as (
-    update ingestion.line set lease = null, until = null, redelivered = true where ctid = any (array(
-      select e.ctid from unnest(ids, leases) as k (id, lease)
-       cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
-       where e.lease = k.lease and e.lane = l.name
-    )) returning group_key, place
+    update ingestion.line set lease = null, until = null, redelivered = true, lapses = lapses + counts::integer
+     where ctid = any (spots) returning group_key, place
   )
   select array_agg(group_key), array_agg(place) into keys, places from ended;
-  perform ingestion.refresh_groups(l, moment, keys, places, null);
-end
-$$;
-
--- Takes back expired leases. Even a finished message keeps its place, because its attempt may not have been recorded.
-create or replace function ingestion.take_back_leases(l ingestion.lanes, c ingestion.cursors, moment timestamptz, counts boolean)
-returns void language plpgsql as $$
-declare
-  keys text[];
-  places bigint[];
-begin
-  with lapsed as (
-    update ingestion.line set lease = null, until = null, redelivered = true, lapses = lapses + counts::integer
-     where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, moment))) returning group_key, place
-  )
-  select array_agg(group_key), array_agg(place) into keys, places from lapsed;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
 end
 $$;

@@ -68,10 +68,11 @@ begin
     perform ingestion.release_leases(l, moment, done, done_leases, admitted.changed);
   end if;
   if cardinality(returned) > 0 then
-    perform ingestion.give_back_leases(l, moment, returned, returned_leases);
+    perform ingestion.requeue_leases(l, moment, array(select * from ingestion.find_leases(l, returned, returned_leases)), false);
   end if;
   if takes_back and c.leases_from < moment then
-    perform ingestion.take_back_leases(l, c, moment, (moment <= counts_lapses_until) is true);
+    perform ingestion.requeue_leases(
+      l, moment, array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, moment)), (moment <= counts_lapses_until) is true);
   end if;
 
   -- A poll that took more than it has admitted from a backlog would reach lower priorities before the rest of a higher one.

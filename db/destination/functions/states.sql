@@ -6,6 +6,12 @@ create or replace function ingestion.phase_of(state text, reason text, error_kin
   return case state when 'waiting' then case when error_kind is not null then 'retrying' when attempt = 0 then 'new' else 'begun' end
                     when 'deleted' then case when reason = 'replaced' then 'replaced' else 'stored' end else state end;
 
+create or replace function ingestion.running_jobs(kinds text[], of_group text) returns table (id uuid, at timestamptz) language sql stable as $$
+  select j.id, coalesce(j.due_at, j.started_at) from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
+   where j.state = 'running' and (kinds is null or j.kind = any (kinds))
+     and (of_group is null or (select group_key from ingestion.messages where message_id = j.id) = of_group)
+$$;
+
 -- Returns a page of IDs in order. Any argument but `most` may be null. `at` and `id` of the last row are the cursor for the next page.
 -- Unfinished states are sorted by due time, earliest first. All other lists begin with the latest. Runs as the owner, so that a reader
 -- needs no permission except on the view.
@@ -24,12 +30,7 @@ begin
     raise insufficient_privilege using message = 'permission denied for view jobs';
   end if;
   return query execute format($list$
-    with active as materialized (
-      select j.id, coalesce(j.due_at, j.started_at) as at from ingestion.running r
-       cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
-       where j.state = 'running' and ($1 is null or j.kind = any ($1))
-         and ($3 is null or (select group_key from ingestion.messages where message_id = j.id) = $3)
-    )
+    with active as materialized (select * from ingestion.running_jobs($1, $3))
     select id, (extract(epoch from f.at) * 1000000)::bigint from (
       select * from active where coalesce($2, 'running') = 'running' and (at, id) %1$s ($5, $6)
        union all
@@ -61,11 +62,7 @@ begin
     raise insufficient_privilege using message = 'permission denied for view jobs';
   end if;
   execute format($count$
-    with active as materialized (
-      select j.id from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
-       where j.state = 'running' and ($1 is null or j.kind = any ($1))
-         and ($2 is null or (select group_key from ingestion.messages where message_id = j.id) = $2)
-    ), totals as materialized (
+    with active as materialized (select id from ingestion.running_jobs($1, $2)), totals as materialized (
       select kind, state, messages from ingestion.totals union all select kind, state, messages from ingestion.totals_changes
     )
     select count(*) filter (where phase = 'new' and is_later), count(*) filter (where phase = 'begun' or phase = 'new' and not is_later),

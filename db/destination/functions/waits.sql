@@ -39,10 +39,8 @@ begin
   end if;
   with changes as (
     delete from ingestion.wait_changes where ctid = any (array(
-      select ctid from (
-        (select ctid, xid, n from ingestion.wait_changes where xid = any (open_xids) order by xid, n limit quota)
-        union all
-        (select ctid, xid, n from ingestion.wait_changes where xid >= next_xid order by xid, n limit quota)
+      select ctid from ingestion.unseen_xids(open_xids, next_xid, '18446744073709551615') cross join lateral (
+        select ctid, xid, n from ingestion.wait_changes where xid between low and high order by xid, n limit quota
       ) c order by xid, n limit quota))
     returning *
   )

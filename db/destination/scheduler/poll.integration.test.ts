@@ -68,8 +68,6 @@ describe('an ordered group', () => {
     const scheduler = await openScheduler({ ordered: true });
     await scheduler.accept(['a1', 'a2', 'a3', 'b1', 'b2', 'c1', 'c2']);
     for (const name of await scheduler.poll()) expect(await scheduler.finish(name, 'dead')).toEqual([]);
-    const behind = await rowsOf(pool, 'select ingestion.behind($1, 5) as id', [scheduler.idOf('a1')]);
-    expect(behind).toEqual([{ id: scheduler.idOf('a2') }, { id: scheduler.idOf('a3') }]);
     expect(await scheduler.hasWork()).toBe(false);
     await scheduler.operate('a1', REDRIVE);
     await scheduler.operate('b1', `state = 'discarded'`);
