@@ -10,10 +10,10 @@ import {
   SHORTEST_PAUSE,
   writeClaims,
 } from '../db/destination/messages/claims.ts';
+import type { Running } from '../db/destination/running.ts';
 import type { Message } from '../messages/message.ts';
-import { inTime, shareReading } from '../runtime/abort.ts';
+import { shareReading } from '../runtime/abort.ts';
 import { isDebugged } from '../runtime/debugger.ts';
-import type { Task } from '../runtime/tasks.ts';
 import type { Needs } from './context.ts';
 
 /** The renewal interval for claims, and the cache TTL when reading them, in milliseconds. */
@@ -27,19 +27,20 @@ const LONGEST_PAUSE = 60 * 60_000;
 /** After a breakpoint, they wait for this many more renewals, so that it can claim its attempts and renew its leases first. */
 const RENEWALS_TO_RESUME = 6;
 
-interface ClaimsContext extends Needs<'pool' | 'logger'> {
+/** `elapsed` counts from the first sample that found the attempt, so it is 0 in that one. */
+export type Sampled = Running & { needsClaim: boolean };
+
+export interface ClaimsContext extends Needs<'pool' | 'logger'> {
   configuration: { leaseTime: number; rabbitmq: { heartbeat: number } };
 }
 
 /** Call this once per process. */
-export function createClaims({ pool, configuration, logger }: ClaimsContext) {
+export function createClaims({ pool, configuration, logger }: ClaimsContext, takeSample: () => Sampled[]) {
   const consumer = randomUUID();
-  const lists = new Set<() => readonly Message[]>();
   /** Lanes that may still receive redeliveries caused by a lost connection. */
   const disconnected = new Set<string>();
   /** Upper bound on when the broker will have requeued the lost connection's deliveries. Infinity until the consumer reconnects. */
   let returnedAt = -Infinity;
-  let runningBefore = new WeakSet<Message>();
   let hasRow = false;
   let isClosed = false;
   let renewedAt = Infinity;
@@ -52,23 +53,22 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
     return renewalsSincePause < RENEWALS_TO_RESUME ? DEBUGGED.resuming : DEBUGGED.running;
   }
 
-  async function write(): Promise<void> {
-    const running = [...lists].flatMap((list) => list());
-    const claimed = running.filter((message) => returnedAt === Infinity || runningBefore.has(message));
-    runningBefore = new WeakSet(running);
+  async function write(sample = takeSample()): Promise<void> {
+    const claimed = sample.filter(({ needsClaim, elapsed }) => needsClaim && (returnedAt === Infinity || elapsed > 0));
     const lanes = performance.now() < returnedAt ? [...disconnected] : [];
     const mayPause = isDebugged() && !isClosed;
     if (mayPause) lanes.push(nextDebuggerState());
     if (claimed.length + lanes.length > 0) {
       hasRow = true;
-      const claims = { attempts: claimed.map(claimOf), disconnected: lanes };
+      const claims = { attempts: claimed.map(({ message }) => claimOf(message)), disconnected: lanes };
       await writeClaims(pool, consumer, claims, mayPause ? LONGEST_PAUSE : configuration.leaseTime);
     } else if (hasRow) {
       await deleteClaims(pool, consumer);
       hasRow = false;
     }
   }
-  const renew = () => oneAtATime(write).catch((err: unknown) => logger.debug({ err }, 'claims could not be renewed'));
+  const renew = (sample?: Sampled[]) =>
+    oneAtATime(write, sample).catch((err: unknown) => logger.debug({ err }, 'claims could not be renewed'));
 
   const read = shareReading(
     async () => {
@@ -79,11 +79,6 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
   );
 
   return {
-    /** Registers a callback that lists the messages with started but unsettled attempts. Returns an unregister function. */
-    add(list: () => readonly Message[]): () => void {
-      lists.add(list);
-      return () => void lists.delete(list);
-    },
     /**
      * Resolves with a function that tells whether a message is claimed, or undefined if none is. Call this before reading the message rows.
      * Otherwise, an attempt could commit and release its claim between the two reads, and we would run it again.
@@ -114,19 +109,15 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
      */
     explainsRedeliveries: async (lane: string): Promise<boolean> =>
       disconnected.has(lane) || (await read()).lanes.includes(lane),
-    task: {
-      name: 'claims',
-      interval: CLAIM_INTERVAL,
-      // Don't await the write, so that a slow write can't delay the next renewal or shutdown.
-      runOnce() {
-        if (oneAtATime.activeCount === 0) void renew();
-      },
-      close() {
-        isClosed = true;
-        disconnected.clear();
-        return inTime(renew(), CLAIM_INTERVAL);
-      },
-    } satisfies Task,
+    /** Renews the claims in the background, unless a write is in progress. */
+    update(sample: Sampled[]): void {
+      if (oneAtATime.activeCount === 0) void renew(sample);
+    },
+    close(): Promise<void> {
+      isClosed = true;
+      disconnected.clear();
+      return renew();
+    },
   };
 }
 export type Claims = ReturnType<typeof createClaims>;

@@ -7,7 +7,6 @@ import { messagingAttributes } from '../rabbitmq/spans.ts';
 import { type OwnName, realName } from '../rabbitmq/topology.ts';
 import type { Closers } from '../runtime/lifecycle.ts';
 import type { Tracing } from '../runtime/tracing.ts';
-import { createClaims } from './claims.ts';
 import type { ConsumerSetup } from './configuration.ts';
 import type { Needs } from './context.ts';
 import type { Events } from './observers/events.ts';
@@ -42,15 +41,14 @@ import { createStrays, repeatAfterLateAttempts } from './tables/late-attempts.ts
 import { recordReplacedVersions } from './tables/supersede.ts';
 import { createTables } from './tables/tables.ts';
 import { unlessFrozen } from './tasks/retention.ts';
-import { watchRunning } from './observers/running.ts';
+import { createSampler } from './sampler.ts';
 import type { ShortRun } from './until-idle/run.ts';
 
 /** Creates the state that outlives a session. */
 export const createState = (context: Parameters<typeof createTables>[0] & Needs<'configuration'>) => ({
   tables: createTables({ ...context, migrates: context.configuration.migrates }),
   strays: createStrays(),
-  claims: createClaims(context),
-  running: watchRunning(context),
+  ...createSampler(context),
   wakeUps: createWakeUps(),
   keeper: createLeaseKeeper(context.configuration),
 });

@@ -28,7 +28,6 @@ export const queueFeed =
     const { lane, lanes, pool, hold, batchSize } = context;
     const { inFlight, activities } = pipeline;
     link?.onLost(pipeline.dropReturned);
-    const stopClaiming = context.claims?.add(() => inFlight.running(feed));
 
     /** A separate function, because local variables in the main loop would keep the messages in memory until the next deliveries arrive. */
     async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
@@ -52,6 +51,7 @@ export const queueFeed =
 
     const feed: Feed<ConsumeMessage> = {
       isRationed: false,
+      needsClaims: true,
       async run() {
         for (;;) {
           await pipeline.ready();
@@ -69,7 +69,6 @@ export const queueFeed =
       },
       retryLater: (messages) => activities.run(sendTickets(messages)),
       stop: (failure) => failure && subscription.fail(failure),
-      close: () => stopClaiming?.(),
     };
     return feed;
   };

@@ -39,13 +39,13 @@ export function consumeWhilePossible(
   let outage: string | undefined = 'starting';
   const onChange = () => onState(outage, tables.notReady());
   const state = createState({ ...context, served: configuration.lanes, onChange });
-  const { tables, keeper, claims, wakeUps } = state;
+  const { tables, keeper, sampler, wakeUps } = state;
   const configured = [...kinds.values()];
   const rules = createRuleKeeper(context);
   let schedules: Schedules | undefined;
   // These tasks also run during a broker outage. Otherwise, our scheduling rules would expire, and a consumer with another config could loosen them.
   const tasks = createTasks(logger);
-  tasks.start(rules.task, claims.task, state.running.task);
+  tasks.start(rules.task, sampler.task);
   let hasStarted = false;
   const report = (reason: string | undefined, isOutage = reason !== undefined) => {
     hasStarted ||= reason === undefined;

@@ -15,7 +15,7 @@ import { judge, probablyHasRow, type Verdicts } from './judge.ts';
 import { LARGEST_READ_AHEAD } from './large-bodies.ts';
 import type { SettleContext } from './settle.ts';
 import type { Traces } from './traces.ts';
-import type { RunningHandlers } from '../observers/running.ts';
+import type { Sampler } from '../sampler.ts';
 
 export interface AttemptsContext
   extends PublishContext, HandlerOptions, Omit<SettleContext, 'kinds'>, Needs<'metrics' | 'ttl'> {
@@ -23,7 +23,7 @@ export interface AttemptsContext
   tables: Tables;
   events: Events;
   claims?: Claims;
-  running?: RunningHandlers;
+  sampler?: Sampler;
   strays?: Strays;
   traces?: Traces | undefined;
 }

@@ -5,6 +5,8 @@ import type { Position } from '../../messages/steps.ts';
 export interface Feed<Raw = unknown> {
   /** True if its messages count against shared limits from the moment they are handed out, so that they must not wait in the limiter. */
   isRationed: boolean;
+  /** True if its running attempts must be claimed, because no lease tells other consumers about them. */
+  needsClaims?: boolean;
   /** Passes work to the pipeline until the feed or the consumer stops. */
   run(): Promise<void>;
   /** Whether a message may run in this lane. If not, it goes to `retryLater`. */
@@ -20,7 +22,7 @@ export interface Feed<Raw = unknown> {
   /** Stops taking new work. */
   stop(failure?: Error): void;
   /** Called after all work has ended. Never rejects. */
-  close(): Promise<void> | void;
+  close?(): Promise<void> | void;
 }
 
 /** What a feed passes to the pipeline. */

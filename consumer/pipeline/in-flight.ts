@@ -101,8 +101,7 @@ export function createInFlight() {
       }
     },
     noteRunning,
-    running: (feed?: Feed): Message[] =>
-      [...inProgress.values()].flatMap((one) => (!feed || one.feed === feed ? (one.running ?? []) : [])),
+    running: (): Message[] => [...inProgress.values()].flatMap((one) => one.running ?? []),
     feedOf: ({ messageId }: Message): Feed | undefined => inProgress.get(messageId)?.feed,
     /** A message that its feed has taken back must not start, because another consumer may have received it. */
     isReturned: (messageId: string): boolean => {

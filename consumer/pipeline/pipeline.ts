@@ -103,7 +103,8 @@ export async function runPipeline<Context extends RunnerContext>(
     retryLater(limiter.takeBack(waitedBefore));
     waitedBefore = new Set(limiter.waiting());
   }, LONGEST_WAIT);
-  const stopReporting = given.running?.add(inFlight.running);
+  const needsClaim = (message: Message) => feedOf(message)?.needsClaims === true;
+  const stopSampling = given.sampler?.add({ list: inFlight.running, needsClaim });
   const stopWatching = watchCrowding(lane, given.logger, limiter.running, inFlight.running);
   given.wakeUps.prefetched.add(limiter.waiting);
   const feeding = feeds.map((feed) => feed.run());
@@ -121,8 +122,8 @@ export async function runPipeline<Context extends RunnerContext>(
     // Give finished attempts a chance to settle and publish, even after a failure.
     await new Promise(setImmediate);
     await activities.ended();
-    for (const feed of feeds) await feed.close();
-    stopReporting?.();
+    for (const feed of feeds) await feed.close?.();
+    stopSampling?.();
     attempts.close();
     runner.close();
     cutOff.release();

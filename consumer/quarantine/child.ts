@@ -88,7 +88,7 @@ export async function runQuarantineProcess(
       end();
       return tasks.stop();
     });
-    tasks.start(shared.claims.task, shared.running.task, history.task, shared.strays.task(shared));
+    tasks.start(shared.sampler.task, history.task, shared.strays.task(shared));
     const leased = process.env[LEASES_VARIABLE];
     const given = leased ? (JSON.parse(leased) as HandedOver) : undefined;
     await runWorker(lane, shared, given ? (worker) => leasedSuspects(given, worker) : queued);

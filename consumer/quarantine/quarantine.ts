@@ -43,8 +43,7 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
   let refusals = 0;
   /** Messages in the current batch whose handlers have started. */
   let started: Message[] = [];
-  const stopClaiming = context.claims?.add(() => started);
-  const stopReporting = context.running?.add(() => started);
+  const stopSampling = context.sampler?.add({ list: () => started, needsClaim: () => true });
 
   /** Acts on all verdicts except `run`. Messages that neither run nor are finished have to be judged again. */
   async function judge(all: readonly Member[]) {
@@ -146,8 +145,7 @@ export async function emptyQuarantine(given: LaneContext & QuarantineHooks, open
       if (refusals > refusalsBefore) await pause(backoffDelay(refusals, PROBES), stop);
     }
   } finally {
-    stopClaiming?.();
-    stopReporting?.();
+    stopSampling?.();
     attempts.close();
     leases.close();
   }
