@@ -6,7 +6,7 @@ import { connectionString, jobOf, merging, NAME, NAMES, pool, priorityOf, valueO
 const batchSize = 1_000;
 const { isOrdered } = workload;
 const isBulk = workload.via === 'bulk' || workload.perTransaction >= batchSize;
-const isLowLoad = workload.isLowLoad || workload.rate !== undefined || workload.isCounted;
+const isLowLoad = Boolean(workload.isLowLoad || workload.rate || workload.isCounted);
 const start = (options) => new PgBoss({ connectionString, schedule: false, ...options }).start();
 
 /** A worker commits the inserts of a batch together with its completion. */
