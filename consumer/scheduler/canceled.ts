@@ -17,7 +17,7 @@ export const replaceCanceledMessages = (context: CanceledContext): Extension => 
   },
 });
 
-/** Takes messages whose IDs have a lease in this lane. They are duplicates, unless the lease is that of a canceled job. */
+/** Handles messages whose IDs are leased in this lane. They are duplicates, unless the leased job was canceled. */
 export async function replaceCanceledJobs(members: readonly Member[], context: CanceledContext): Promise<void> {
   const canceled = await context.hold(() => findCanceled(context.pool, members.map(idOf)));
   const successors = members.filter(({ messageId }) => canceled.has(messageId));

@@ -15,7 +15,7 @@ import type { ShortRun } from '../until-idle/run.ts';
 import { MAX_TIMER } from '../../runtime/abort.ts';
 import type { Verdicts } from '../pipeline/judge.ts';
 
-/** The pause after each answer of a review, in milliseconds. */
+/** The pause after a review, by its result, in milliseconds. */
 const PAUSES = { more: 0, done: 50, quiet: 250, unused: 250 };
 
 /** Wakes the messages whose waits have ended. Any consumer can do that for any kind. */

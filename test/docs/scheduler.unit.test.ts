@@ -7,7 +7,8 @@ const FOLDER = 'db/destination/scheduler';
 const tricks = tableOf(page, 'trick').map(([name = '']) => name);
 
 test('the page explains exactly the columns of the cursor', () => {
-  const [, definition = ''] = /^CREATE TABLE ingestion\.cursors \((.*?)CONSTRAINT/ms.exec(read('db/destination/schema.sql')) ?? [];
+  const [, definition = ''] =
+    /^CREATE TABLE ingestion\.cursors \((.*?)CONSTRAINT/ms.exec(read('db/destination/schema.sql')) ?? [];
   const columns = definition.match(/(?<=(^|,)\s+)\w+/g) ?? [];
   const explained = tableOf(page, 'column').flatMap(([names = '']) => spansOf(names));
   expect(explained.sort()).toEqual([...columns].sort());

@@ -1,11 +1,6 @@
--- Chooses the pending entries that a poll admits. Usually it takes all that are due. After a bulk send, it takes a quota, and keeps track
--- of the rest in its cursor. The functions that choose are stable, so they share one snapshot, and cannot see a later commit of a sender
--- without the earlier ones.
---
--- A backlog is admitted by stream, so that a flood does not hold up other messages. The upper half of a stream's number is its section,
--- and the sections share the quota. Within a section, the highest priority goes first.
+-- Chooses the pending entries that a poll admits: all that are due, or a quota of the backlog. Trick: shared snapshot.
 
--- Groups are hashed to 64 sections, which keeps the cursor small. Timed and debounced entries have sections of their own.
+-- Returns the stream of an entry. Groups are hashed, so that the cursor stays small however many there are.
 create or replace function ingestion.stream_of(at timestamptz, group_key text, priority integer, debounce json) returns integer
   language sql immutable
   return (case when group_key <> '' then 1 + (hashtext(group_key) & 63) else 0 end * 4
@@ -14,11 +9,11 @@ create or replace function ingestion.stream_of(at timestamptz, group_key text, p
 create or replace function ingestion.debounce_hash(debounce json) returns integer language sql immutable
   return hashtext(debounce ->> 'key');
 
--- The time of the first pending entry of a message that is due `at` this time. See debounce.sql and send-job.sql.
+-- Returns `at` for the first entry of a message. Unique jobs and jobs from SQL get an immediate entry even if they are scheduled.
 create or replace function ingestion.first_entry_at(at timestamptz, debounce json) returns timestamptz language sql immutable
   return case when debounce::jsonb ?| '{unique,unplaced}' then '-infinity' else at end;
 
--- Completes the entries of writers that give no stream, such as earlier releases, and makes polls see an updated entry as a new one.
+-- Fills in the stream if the writer gave none. It also sets `xid`, so that an updated entry becomes unseen again.
 create or replace function ingestion.label_entry() returns trigger language plpgsql set enable_seqscan = off as $$
 declare
   m record;
@@ -36,8 +31,8 @@ begin
 end
 $$;
 
--- Returns the entries to admit, in order, and the cursor, whose backlog still includes them. `cut_hash` is that of a debounce key with more
--- entries than these. `lags_until` is a new value for the lane's `intake_lags_until`.
+-- Returns the entries to admit, in order, and the cursor, whose backlog still includes them. `cut_hash` identifies a debounce key whose
+-- entries did not all fit into the quota. `lags_until` is a new value for the lane's `intake_lags_until`.
 create or replace function ingestion.choose_pending(
   l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, quota integer, out spots tid[], out cut_hash integer, out lags_until timestamptz
 ) language plpgsql stable as $$
@@ -45,7 +40,7 @@ declare
   seen integer;
   has_timed boolean;
   earliest timestamptz;
-  -- Looking further ahead would mean scanning the deleted deadlines of waits.
+  -- This limits the search for `next_at`. Waits that end early leave many deleted entries further ahead.
   horizon constant timestamptz := moment + interval '5 min';
 begin
   select count(*), array_agg(spot order by at = '-infinity', at, n) filter (where at <= moment),
@@ -66,7 +61,7 @@ begin
     c.next_at := coalesce((select at from ingestion.arrivals where lane = c.lane and at > moment and at < horizon order by at limit 1), horizon);
   end if;
   c.next_at := least(c.next_at, earliest);
-  -- Otherwise the old values still hold, and an idle poll writes nothing.
+  -- If nothing was unseen, the old snapshot is still right. Keeping it spares an idle poll a write.
   if seen > 0 or c.unseen_from is null then
     c.unseen := array(select pg_snapshot_xip(pg_current_snapshot()));
     c.unseen_from := pg_snapshot_xmax(pg_current_snapshot());
@@ -77,7 +72,7 @@ $$;
 -- Adds the unseen entries that are due to the backlog.
 create or replace function ingestion.extend_backlog(c ingestion.cursors, moment timestamptz) returns ingestion.cursors language plpgsql stable as $$
 declare
-  -- Both limits bound the time of a poll. Beyond them, a stretch covers a whole section, with the finished entries between its streams.
+  -- These limits bound the time of a poll. Beyond either, the backlog gets one stretch for each section instead of each stream.
   most_entries constant integer := 50000;
   most_stretches constant integer := 500;
   fresh record;
@@ -121,7 +116,8 @@ begin
 end
 $$;
 
--- Returns the entries of a stretch, in order. The first scan can stop at the first entry that is not due.
+-- Returns the due entries of a stretch, in order. The first stream has a separate scan, which can stop at the first entry that is not due.
+-- Tricks: index by collation, index by predicate.
 create or replace function ingestion.entries_in(of_lane text, s ingestion.stretch, moment timestamptz)
 returns table (spot tid, stream integer, at timestamptz, n bigint) language sql stable as $$
   (select ctid, stream, at, n from ingestion.arrivals
@@ -131,8 +127,8 @@ returns table (spot tid, stream integer, at timestamptz, n bigint) language sql 
     where lane collate "POSIX" = of_lane and stream >= 0 and stream > s.stream and stream <= s.last_stream and at <= moment order by stream, at, n)
 $$;
 
--- Divides the quota among the sections of the backlog. The oldest goes last, and gets what the others have not used. Stretches can
--- overlap, so an entry may be listed twice.
+-- Divides the quota among the sections of the backlog. The section with the oldest entry goes last, and gets what the others have not used.
+-- Stretches can overlap, so an entry may be listed twice.
 create or replace function ingestion.share_quota(c ingestion.cursors, moment timestamptz, quota integer) returns tid[] language plpgsql stable as $$
 declare
   section record;
@@ -152,7 +148,7 @@ begin
 end
 $$;
 
--- Replaces the chosen entries of debounced messages with all due entries of their keys, whatever their streams. Otherwise, an older message
+-- Replaces the chosen entries of debounced messages with all due entries of their keys, from any stream. Otherwise, an older message
 -- could replace a newer one, or run although it is outdated. Returns the entries in the order of their admission.
 create or replace function ingestion.with_whole_keys(
   c ingestion.cursors, moment timestamptz, quota integer, inout spots tid[], out cut_hash integer
@@ -184,9 +180,9 @@ begin
 end
 $$;
 
--- Returns the pending entries that an ordered lane may admit, in order. Immediate entries keep the order of their numbers, whatever the clocks
--- say. A timed entry goes right before the first message of its group that was sent after it became due. If there is none, it goes last, but
--- only once no earlier message can be waiting beyond the quota or in the intake queue.
+-- Returns the entries that an ordered lane may admit, in order. Immediate entries are ordered by `n`. A timed entry goes right before the
+-- first message of its group that was sent after it became due. If there is none, it goes last, but only once no earlier message can be
+-- waiting beyond the quota or in the intake queue.
 create or replace function ingestion.merge_pending(l ingestion.lanes, c ingestion.cursors, moment timestamptz, quota integer)
 returns tid[] language plpgsql stable as $$
 declare
@@ -200,12 +196,12 @@ begin
   return array(
     with entries as materialized (
       select a.spot, a.n, a.at > '-infinity' as is_timed, m.group_key,
-             -- The time of an operator's action is not a send time, so it must not pull timed entries ahead of the intake queue.
+             -- A redrive or retry has no send time. Using its due time would let timed entries pass messages that are still in the intake queue.
              coalesce(nullif(a.at, '-infinity'), a.sent_at, case when m.operation is null and m.attempt = 0 then m.due_at end, a.at) as at
         from (select ctid as spot, * from ingestion.arrivals where ctid = any (timed || immediate)) a
         left join lateral (select * from ingestion.messages where message_id = a.message_id limit 1) m on true
     ), cut as (
-      -- Timed entries beyond the quota may belong before the immediate entry `first_waiting`, so it has to wait, along with the rest of its group.
+      -- If timed entries exceed the quota, the rest may belong before later immediate ones. So each group stops at `first_waiting`.
       select *, min(n) filter (where not is_timed and at >= (select max(at) from entries where is_timed having count(*) = quota))
                   over (partition by group_key) as first_waiting
         from entries
@@ -221,8 +217,8 @@ begin
 end
 $$;
 
--- A timed entry that is several seconds overdue shows that no consumer could work, so the intake queue may have filled up. This gives its
--- consumer a few seconds to report that. Returns the end of that time, or null if `intake_lags_until` can stay as it is.
+-- If a timed entry is seconds overdue, consumers were down, and earlier messages may be in the intake queue. Returns the time until which
+-- timed entries wait for that queue's consumer to report its lag, or null if `intake_lags_until` can stay as it is.
 create or replace function ingestion.expect_intake_lag(l ingestion.lanes, oldest timestamptz, moment timestamptz) returns timestamptz
   language sql stable
   return case when l.has_intake and oldest between coalesce(l.intake_lags_until, '-infinity') and moment - interval '3 s'

@@ -38,7 +38,7 @@ begin
 end
 $$;
 
--- Discards a message during the commit, even if an attempt is running. It locks no lane, and leaves the queue to the next poll.
+-- Discards a message during the commit, even if an attempt is running. It locks no lane.
 create or replace function ingestion.cancel_at_commit(id uuid) returns void language plpgsql as $$
 declare
   actor constant text := 'system:application';
@@ -48,7 +48,7 @@ declare
   has_started boolean;
 begin
   select * into m from ingestion.messages where message_id = id for update;
-  -- If a `store` canceled a message that its own transaction settles, that transaction would be rolled back and repeated forever.
+  -- If a `store` canceled a message that its own transaction settles, the transaction would be rolled back and repeated forever.
   if m.state is distinct from 'waiting' or m.version is not null or strpos(current_setting('ingestion.settling', true), id::text) > 0 then
     return;
   end if;
@@ -71,13 +71,13 @@ begin
 end
 $$;
 
--- The transaction of a `store` settles its messages after its cancels. This locks both in ascending order, so that it cannot deadlock.
+-- A `store` that cancels messages settles its own afterward. Locking both sets now, in ascending order, prevents a deadlock.
 create or replace function ingestion.lock_for_store() returns void language plpgsql as $$
 begin
   perform from ingestion.messages where message_id = any (
     current_setting('ingestion.settling')::uuid[] || array(select (messages::json -> 0 ->> 'id')::uuid from ingestion.sends where kind = '')
   ) order by message_id for update;
-  -- The count was lost when the session was reset after each `store`.
+  -- Restore the count of calls, which the reset of the session after each `store` has cleared.
   perform set_config('ingestion.calls', count(*)::text, true) from ingestion.sends;
 end
 $$;

@@ -21,7 +21,7 @@ begin
     l := ingestion.lock_any_lane(m.lane);
     may_run := exists (
       select from ingestion.line e where e.message_id = id and (e.lease is not null or e.redelivered or e.lane <> l.name)
-         -- A job that has timed out keeps its lease for a while, but a lease allows only one start.
+         -- A job that has timed out still has its lease, but cannot start again under it.
          and (e.job_lease = e.lease and (e.job_cycle, e.job_attempt) < (m.cycle, m.attempt)
               and (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) is not true);
   elsif m.state = 'waiting' then
@@ -99,7 +99,7 @@ begin
   -- A retry outside the scheduler joins it, which turns its ticket into a wake-up. It stays outside if that ticket may be about to start it.
   if m.due_at > clock_timestamp() + (case when m.lane is null then interval '5 s' else '0' end)
      and (m.lane is not null or (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) then
-    -- Without the lock, a poll could release the previous attempt with the old time, and ignore the pending entry because of that lease.
+    -- Without the lock, a poll could ignore the new entry because the message is leased, and release that lease with the old due time.
     perform ingestion.lock_any_lane(coalesce(m.lane, own_lane));
     update ingestion.messages
        set due_at = now(), lane = coalesce(lane, own_lane), group_key = coalesce(group_key, ''),
@@ -114,7 +114,7 @@ begin
   end if;
   if has_effect then
     insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));
-    -- This lets the next caller recognize a repetition.
+    -- This lets `runMessageNow` recognize a repeated click.
     perform ingestion.note_command(id, 'made_due', (extract(epoch from now()) * 1000000)::bigint);
   end if;
 

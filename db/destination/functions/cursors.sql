@@ -1,11 +1,6 @@
--- While a transaction holds an old snapshot, vacuum removes nothing, and an index scan visits every row that was deleted since. So a poll
--- never scans from the start of an index. It starts at the cursor of its lane, whose columns the migration of table `cursors` describes.
---
--- Senders commit in any order, so their entries are found by transaction ID. All other rows are written under the lock of the lane, and
--- never below the cursor. Code that cannot promise this must call `reset_cursor`.
+-- Reads and saves the cursor, and has the scans that start at it. Tricks: inlined scan, kept order.
 
--- Returns the cursor of a lane, or one that starts at the beginning. A restored row does not count, because it has the transaction IDs of
--- another server.
+-- Returns the cursor of a lane. After a reset or a restore, it starts at the beginning. Tricks: newest first, own xmin.
 create or replace function ingestion.cursor_of(of_lane text) returns ingestion.cursors language plpgsql stable
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off
 as $$
@@ -36,7 +31,7 @@ $$;
 create or replace function ingestion.advance_cursor(c ingestion.cursors, moment timestamptz, lease_end timestamptz)
 returns ingestion.cursors language plpgsql as $$
 begin
-  -- Otherwise, the group of a job that runs for hours would hold the cursor back for that long.
+  -- Renew the old stamps of busy groups. Otherwise, a job that runs for hours would hold `busy_from` back for that long.
   if c.busy_from < moment - interval '5 s' then
     update ingestion.groups set stamp = moment where ctid = any (array(
       select ctid from ingestion.groups
@@ -62,7 +57,7 @@ $$;
 create or replace function ingestion.unseen_xids(open_xids xid8[], next_xid xid8, last_xid xid8) returns table (low xid8, high xid8)
   language sql immutable as 'select xid, xid from unnest(open_xids) xid where xid < next_xid union all select next_xid, last_xid';
 
--- Returns the pending entries that were committed or became due since the last poll, including those that it or this poll has added.
+-- Returns the unseen entries, including those that the last poll or this one has added. Tricks: index by collation, fence.
 create or replace function ingestion.unseen_entries(c ingestion.cursors, moment timestamptz)
 returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uuid) language sql stable as $$
   (select ctid, stream, at, n, message_id from ingestion.arrivals where lane = c.lane and at between c.next_at and moment order by at)
@@ -74,7 +69,7 @@ returns table (spot tid, stream integer, at timestamptz, n bigint, message_id uu
   ) e where at not between c.next_at and moment
 $$;
 
--- Returns all pending entries that are due, beginning with those that polls have left over.
+-- Returns all pending entries that are due: first the backlog, and then the unseen ones.
 create or replace function ingestion.due_entries(c ingestion.cursors, moment timestamptz)
 returns table (spot tid, n bigint, message_id uuid) language sql stable as $$
   (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n order by at, n)
@@ -85,14 +80,13 @@ returns table (spot tid, n bigint, message_id uuid) language sql stable as $$
    where at <= moment and (at = '-infinity' and n >= c.first_n or (at, n) >= (c.first_at, c.first_timed_n)) is not true
 $$;
 
--- Returns the leases of a lane that end between two times, earliest first.
+-- Returns the leases of a lane that end between two times, earliest first. Trick: index by expression.
 create or replace function ingestion.leases_of_lane(of_lane text, since timestamptz, latest timestamptz)
 returns table (spot tid, until timestamptz, lapses integer, has_job boolean) language sql stable as $$
   select ctid, case when lease is not null then until end, lapses, lease is not distinct from job_lease from ingestion.line
    where lane = of_lane and case when lease is not null then until end between since and latest order by 2
 $$;
 
--- Returns the leases of a group.
 create or replace function ingestion.leases_of_group(c ingestion.cursors, of_key text) returns setof ingestion.line language sql stable as $$
   select * from ingestion.line where lane = c.lane and group_key = of_key and lease is not null and until >= c.leases_from
 $$;
@@ -104,7 +98,7 @@ begin
 end
 $$;
 
--- Returns the row of a group, if it has one.
+-- Returns the row of a group, if it has one. Trick: newest first.
 create or replace function ingestion.find_group(c ingestion.cursors, of_key text) returns table (
   spot tid, stamp timestamptz, spans int8multirange, ready_at timestamptz, rate_used_until timestamptz,
   held_since timestamptz, held_until timestamptz, held_for text, failed_probes integer, probe_lease bigint
@@ -113,8 +107,7 @@ create or replace function ingestion.find_group(c ingestion.cursors, of_key text
    where lane = c.lane and key = of_key and stamp >= least(c.ready_from, c.busy_from) order by stamp desc limit 1
 $$;
 
--- Returns the first waiting messages of a group, in order. Each priority has its finished messages right before its waiting ones, so the
--- scan has to jump from span to span.
+-- Returns the first waiting messages of a group, in order. It scans each span separately, to skip the finished messages between them.
 create or replace function ingestion.first_waiting(of_lane text, of_key text, spans int8multirange, most bigint)
 returns table (spot tid, place bigint, until timestamptz) language sql stable as $$
   select e.* from (select unnest(spans)) s (span) cross join lateral (

@@ -1,14 +1,10 @@
--- The messages of a debounce key wait in table `debounced`, and enter the queue one at a time. See poll.sql for the lock and the planner
--- settings that the steps of a poll rely on.
---
--- A unique key is a debounce key with the opposite rule: the earlier message stays. It holds its key from its commit, so its first pending
--- entry is immediate even if it is scheduled.
+-- Debounce keys and unique keys. A unique key is taken at the commit, so its first pending entry is immediate even if the message is scheduled.
 
 create or replace function ingestion.is_unique(debounce json) returns boolean language sql immutable
   return debounce -> 'unique' is not null;
 
--- Takes messages that are due or unique, in order. A new debounced one replaces those of its key that have not started, and begins its wait.
--- The key with `cut_hash` has more pending entries, so its message does not enter the queue yet.
+-- Admits messages that have such keys, in order. A new debounced message replaces those of its key that have not started, and begins its wait.
+-- Each key's first message then enters the queue if it is due, unless the key has `cut_hash`, which means that more entries are pending.
 create or replace function ingestion.debounce(l ingestion.lanes, c ingestion.cursors, moment timestamptz, ids uuid[], cut_hash integer)
 returns void language plpgsql as $$
 declare
@@ -28,7 +24,7 @@ begin
   ), added as (
     insert into ingestion.debounced (message_id, key, since)
     select id, key, moment from given where key is not null
-     -- Merges the delayed messages with the others by time, and keeps the order within both.
+     -- Orders delayed messages among the others by due time. The running maximum keeps the order of admission within each of the two sets.
      order by case when not is_unique then max(due_at) over (partition by due_at > changed_at order by nth) end, nth
         on conflict do nothing returning n
   )
@@ -36,7 +32,7 @@ begin
   if first_new is not null and keys is not null then perform ingestion.drop_repeats(c, moment, keys, first_new); end if;
   keys := array(select distinct d.key from unnest(ids) as i (id) cross join lateral (select * from ingestion.debounced where message_id = i.id limit 1) d);
 
-  -- A poll never waits for a row. At worst, a message that is locked runs early, or runs before the one that would have replaced it.
+  -- Locked messages are skipped. At worst, one runs early, or runs before the one that would have replaced it.
   with unstarted as materialized (
     select d.message_id, d.key, d.n, d.n = max(d.n) over of_key as is_last,
            first_value(d.message_id) over (of_key order by d.n desc) as last_id,
@@ -50,7 +46,7 @@ begin
           and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
     window of_key as (partition by d.key)
   ), inherited as (
-    -- Every row conflicts. Unlike a join, this always finds them by their primary key.
+    -- The last message inherits the earliest `since` and place of its key. Trick: update by conflict.
     insert into ingestion.debounced (message_id, key, since, place)
     select message_id, key, since, place from unstarted where is_last and n >= first_new and since < moment
         on conflict (message_id) do update set since = excluded.since, place = excluded.place
@@ -92,8 +88,8 @@ begin
 end
 $$;
 
--- Drops each new message of these unique keys if another one had not ended when it was committed. That one may have ended since, because a
--- poll can come any time later. A canceled message stands for no other, and a redriven dead letter takes its turn.
+-- Drops each new message of these unique keys if another one was unfinished at its commit, even if that one has ended since. A canceled
+-- message does not count as the other one, and a redriven dead letter is never dropped.
 create or replace function ingestion.drop_repeats(c ingestion.cursors, moment timestamptz, keys uuid[], first_new bigint)
 returns void language plpgsql as $$
 declare
@@ -119,7 +115,7 @@ begin
     into replacements, locked from repeats;
   if replacements is not null then perform ingestion.mark_replaced(replacements); end if;
   if locked is null then return; end if;
-  -- A poll never waits for a row, so a later one decides.
+  -- These rows are locked, so a later poll has to decide.
   delete from ingestion.debounced where message_id = any (locked);
   insert into ingestion.arrivals (lane, at, message_id, stream)
   select c.lane, moment + interval '250 ms', id, ingestion.stream_of(moment, '', null, '{}') from unnest(locked) id;
@@ -141,7 +137,7 @@ begin
 end
 $$;
 
--- Forgets those of the messages that have ended and hold no lease, and has the next message of each key checked.
+-- Removes the messages that have ended and hold no lease from `debounced`, and adds a pending entry for the next message of each key.
 create or replace function ingestion.free_debounce_keys(of_lane text, ids uuid[]) returns void language plpgsql as $$
 declare
   c ingestion.cursors;
@@ -170,15 +166,15 @@ create or replace function ingestion.debounced_of(c ingestion.cursors, of_key uu
   select * from ingestion.debounced where key = of_key and coalesce(moved_to, n) >= c.debounced_from order by n
 $$;
 
--- Returns a new `debounced_from` for a cursor. It holds for all lanes, because a key moves with its kind. So it stays the same while another
--- lane has uncommitted rows. Call it at the end of a poll, because other lanes have to wait for the commit.
+-- Returns a new `debounced_from`, or `known` while another lane has uncommitted rows. The value covers all lanes, because a kind can change
+-- its lane. Call it at the end of a poll, because other lanes then wait for the commit. Trick: index by expression.
 create or replace function ingestion.advance_debounced(known bigint, most integer) returns bigint language plpgsql set enable_sort = off as $$
 declare
   newest bigint;
 begin
   if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
   newest := (select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 desc limit 1);
-  -- A message that waits for hours must not hold the cursor back.
+  -- Move old rows up in the index, so that a message that waits for hours does not hold the cursor back.
   update ingestion.debounced set moved_to = newest where ctid = any (array(
     select ctid from ingestion.debounced where coalesce(moved_to, n) + 0 between known and newest - 300
      order by coalesce(moved_to, n) + 0 limit most for update skip locked));

@@ -1,7 +1,7 @@
--- Keeps table `groups` consistent with the queue. See poll.sql for the lock and the planner settings that the steps of a poll rely on.
+-- Keeps table `groups` consistent with the queue.
 
--- Recomputes the rows of some groups. The arrays run in parallel, and may name a group several times. `places` lists places that are new or
--- have just lost their lease, and `new_leases` counts the leases that were just granted.
+-- Refreshes some groups. The arrays run in parallel, and may name a group several times. `places` extends its spans with places that are
+-- new or have just lost their lease. `new_leases` counts the leases that were just granted, which use up its rate.
 create or replace function ingestion.refresh_groups(l ingestion.lanes, moment timestamptz, keys text[], places bigint[], new_leases integer[])
 returns void language plpgsql as $$
 declare
@@ -9,7 +9,7 @@ declare
 begin
   if keys is null then return; end if;
   c := ingestion.cursor_of(l.name);
-  -- A clock that was set back must not put a group behind the cursor.
+  -- A clock that was set back must not put a group below the cursor.
   moment := greatest(moment, c.polled_at);
   with touched as (
     -- A span reaches from the first place of a priority to its last possible one.
@@ -25,7 +25,7 @@ begin
                 else w.spans * int8multirange(int8range(first.place, null)) end as spans,
            case when t.starts > 0 and t.key <> '' then greatest(g.rate_used_until, moment) + t.starts * l.group_spacing
                 when g.rate_used_until > moment then g.rate_used_until end as used_until,
-           -- Leases are only counted if they make a difference.
+           -- Count the leases only if the group has a limit, and a waiting message or a hold.
            case when w.width is not null and (first.place is not null or g.held_since is not null) then
              (select count(*) from ingestion.leases_of_group(c, t.key))
            end as leases
@@ -96,6 +96,6 @@ $$;
 
 drop function if exists ingestion.behind;
 
--- Whether a group holds the runs of a schedule. Such a group is ordered in any lane, and a dead letter never blocks it.
+-- Whether a group contains the runs of a schedule. A dead letter never blocks such a group.
 create or replace function ingestion.is_schedule(key text) returns boolean language sql immutable
   return starts_with(key, '(schedule) ');

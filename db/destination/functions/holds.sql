@@ -1,6 +1,5 @@
--- A handler holds its group by throwing `Unavailable` or `RetryLater`. The group starts nothing before `held_until`, and then one message
--- as a probe. Attempts that were already running do not count as probes. See poll.sql for the lock and the planner settings that the steps
--- of a poll rely on.
+-- A handler holds its group by throwing `Unavailable` or `RetryLater`. The group starts nothing before `held_until`, and then one probe.
+-- Attempts that were already running do not count as probes.
 
 -- Starts or extends the holds that handlers have asked for. Each names an unavailable service, or a delay in milliseconds. The caller must
 -- release the leases afterwards, which refreshes their groups.

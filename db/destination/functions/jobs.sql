@@ -18,7 +18,7 @@ begin
    cross join lateral (select ctid as spot from ingestion.line where message_id = j.id limit 1) found_entry
    where e.ctid = spot and e.lease is not distinct from j.lease and e.lane = l.name
      and (e.job_lease, e.job_progress) is distinct from (j.lease, j.fraction);
-  -- A probe that keeps running has reached its service, so its group need not stay held for hours.
+  -- A probe that has run for a while has evidently reached its service. End the hold now, because the job may take hours.
   select array_agg(j.id) as ids, array_agg(j.lease) as leases, array_agg(e.group_key) as keys into probes
     from unnest(ids, leases, steady) as j (id, lease, is_steady)
    cross join lateral (select * from ingestion.line where message_id = j.id limit 1) e

@@ -1,5 +1,4 @@
--- Grants, renews and ends leases. The arrays `ids` and `leases` run in parallel. See poll.sql for the lock and the planner settings that
--- the steps of a poll rely on.
+-- Grants, renews and ends leases. The arrays `ids` and `leases` run in parallel. Tricks: lateral lookup, ctid array.
 
 -- Returns the number of the leases that this poll grants. It only has to differ from earlier leases on the same message, even those
 -- of another server, so never compare two numbers by size. It has at most 15 digits, because clients read it as a float.
@@ -33,7 +32,7 @@ begin
     update ingestion.line set lease = (select ingestion.turn_number()), until = lease_end
      where ctid = any (array(select spot from chosen)) returning *
   ), filled as (
-    -- A group with a single slot, such as a held one, is not ready until its lease ends. Without a rate, that spares it the costly refresh.
+    -- A group with a single slot is now busy. Unless it has a rate, setting that here saves the cost of a refresh.
     update ingestion.groups set ready_at = null, stamp = moment, probe_lease = case when held_since is not null then (select ingestion.turn_number()) end
      where ctid = any (array(select group_spot from chosen where fills_group)) returning key
   ), others as (
@@ -68,9 +67,8 @@ begin
 end
 $$;
 
--- Releases leases, and rechecks the `changed` messages, which have none. The state of each message decides what happens. In an ordered
--- group, a retry or a blocking dead letter stays first. A changed message that is due keeps its place, too. All others leave the queue, and
--- get a pending entry if they still wait.
+-- Releases these leases. Also rechecks the messages in `changed`, which are not leased. A message keeps its place if it `stays` (a retry or
+-- blocking dead letter of an ordered group) or `is_ready` (changed and due). The others leave the queue, with a pending entry if they still wait.
 create or replace function ingestion.release_leases(l ingestion.lanes, moment timestamptz, ids uuid[], leases bigint[], changed uuid[])
 returns void language plpgsql as $$
 declare
@@ -110,7 +108,7 @@ begin
          array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
          array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
     into keys, places, deletions from looked
-   -- Without a group, the end of a lease changes nothing for the messages that wait.
+   -- Releasing a message without a group frees no group's slot, so it needs no refresh.
    where group_key <> '' or new_key <> '' or lease is null;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
   perform ingestion.free_debounce_keys(l.name, ids || changed);

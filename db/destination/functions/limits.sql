@@ -21,7 +21,7 @@ begin
    where name = l.name;
   -- Every consumer calls this when it starts, so a restart also finds rows that were edited by hand.
   perform ingestion.reset_cursor(l.name);
-  -- A start under a lower rate must not delay those under a higher one.
+  -- If the rate was raised, starts that were charged at the old rate must not delay new ones.
   update ingestion.cursors set rate_used_until = moment + wanted.burst * wanted.spacing
    where lane = of_lane and rate_used_until > moment + coalesce(wanted.burst * wanted.spacing, '0');
   if (l.ordered, l.dead_blocks, l.group_concurrency, l.group_spacing, l.group_burst) is not distinct from

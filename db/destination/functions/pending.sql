@@ -1,21 +1,19 @@
--- How messages enter the queue. A pending entry (table `arrivals`) asks a poll to check a message. A timed entry is due `at` a given time,
--- and an immediate one has the time '-infinity'. See poll.sql for the lock and the planner settings that the steps of a poll rely on.
+-- How pending entries are added and admitted.
 
--- Notifies the scheduler of changed messages. Call it in every transaction that changes messages without holding their leases.
+-- Adds pending entries for changed messages. Call it in every transaction that changes messages without holding their leases.
 create or replace function ingestion.look_again(ids uuid[]) returns void language plpgsql as $$
 begin
   insert into ingestion.arrivals (lane, at, message_id)
   select m.lane, case when m.due_at > clock_timestamp() then m.due_at else '-infinity' end, m.message_id
     from unnest(ids) with ordinality as i (id, nth)
    cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m
-   -- A job from SQL gets its entry when it is placed. An earlier one would let it pass the jobs that were sent before it.
+   -- A job from SQL is still parked. An entry in its lane would let it pass the jobs that were sent before it.
    where m.lane is not null and not ingestion.is_unplaced(m.debounce) order by i.nth;
 end
 $$;
 
--- Gives pending messages their places in the queue. Places are assigned only now, so that a transaction that commits late cannot get ahead
--- of a running message. `changed` returns the messages that already had a place, which the caller passes to `release_leases`.
--- If all fit into `room`, and nothing else is ready, those without a group are `taken` at once, which halves the work of a lane that keeps up.
+-- Admits the due entries. `changed` returns the messages that were already queued, which the caller passes to `release_leases`.
+-- If all entries fit into `room` and no group is ready, the messages without a group are leased at once, and returned in `taken`.
 create or replace function ingestion.admit_arrivals(
   inout l ingestion.lanes, inout c ingestion.cursors, moment timestamptz, room integer, lease_end timestamptz,
   out taken uuid[], out changed uuid[], out has_more boolean, out debounces integer
@@ -40,12 +38,12 @@ begin
     l.intake_lags_until := chosen.lags_until;
     update ingestion.lanes set intake_lags_until = greatest(intake_lags_until, l.intake_lags_until) where name = l.name;
   end if;
-  -- A full join cannot be a nested loop.
+  -- Trick: full join.
   with gone as (delete from ingestion.arrivals where ctid = any (spots) returning ctid as spot, message_id, at)
   select array_agg(message_id order by nth), array_agg(at order by nth) into ids, times
     from gone full join unnest(spots) with ordinality as s (spot, nth) using (spot);
   if c.backlog is not null then c := ingestion.trim_backlog(c, moment); end if;
-  -- What an ordered lane leaves over within its quota waits for the intake queue.
+  -- If an ordered lane has not used its quota, its backlog is waiting for the intake queue, and another poll would not help.
   has_more := c.backlog is not null and (not l.ordered or cardinality(spots) >= quota);
   if ids is null then return; end if;
 
@@ -57,7 +55,7 @@ begin
     select a.id, a.nth, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
            case when coalesce(e.lane, m.lane) <> of_lane then 'elsewhere'
                 when e.lease is null and not e.redelivered then 'changed'
-                -- A message whose lease is open or has ended without a release is checked when it is released.
+                -- If the message is leased or awaits a redelivery, its release will check it.
                 when e.place is not null or m.lane is null or m.state <> 'waiting' then 'ignored'
                 -- The message was postponed or replaced after this entry was added.
                 when a.at > '-infinity' and (m.due_at > moment or m.revision > 0 and m.due_at > a.at) then 'early'
@@ -100,8 +98,7 @@ begin
 end
 $$;
 
--- Puts the negated priority into the upper 16 bits of a place, so that the order of places covers it. A message in an ordered group can
--- have a priority, too, because a lane stays ordered for a while after its config has changed.
+-- Puts the negated priority into the upper 16 bits of a place. Ordered groups ignore priorities, which they can have after a change of config.
 create or replace function ingestion.place_of(l ingestion.lanes, group_key text, priority integer, place bigint) returns bigint
   language sql immutable
   return (place & ((1::bigint << 48) - 1)) - case when l.ordered and group_key <> '' then 0 else coalesce(priority, 0)::bigint << 48 end;
@@ -119,8 +116,9 @@ begin
 end
 $$;
 
--- Moves the messages that `sendIn` has sent before a kind was registered to its lane. Their pending entries keep their order. With `most`, it
--- moves only the most urgent ones, and newer messages may pass the rest. That never applies to debounced ones, which would then replace those.
+-- Moves the parked entries of a new kind to its lane, in order. With `most`, it moves only that many, highest priority first, so newer
+-- messages may pass the rest. Debounced entries all move at once, because one that came late would replace a newer message.
+-- Tricks: index by expression, index by predicate.
 create or replace function ingestion.claim_sent(of_kind text, new_lane text, most integer default null) returns void language plpgsql
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$

@@ -1,18 +1,8 @@
--- The scheduler is a second queue for each lane. It provides order, fairness, shared limits and scheduled messages.
---
--- Senders only append pending entries to table `arrivals`. A poll (function `turn`) does all the scheduling, under one lock per lane. It
--- admits pending messages to the queue (table `line`), keeps track of which `groups` are ready, and grants leases. A lease is a delivery,
--- its release is the acknowledgment, and its expiry causes a redelivery.
---
--- These tables grow from empty to millions of rows and shrink again faster than their statistics are updated. The steps of a poll therefore
--- find rows with "lateral ... limit 1" and change them by ctid: with plain joins or MERGE, the planner may scan all groups once per group.
--- They also copy the name of the lane to a variable that has the collation of the indexes, and start each scan at the lane's cursor.
---
--- Earlier releases call these functions too, so their calls must stay valid.
+-- The poll. Read docs/scheduler.md first: it defines the terms, invariants and tricks that the comments in this folder refer to.
 
 -- Polls a lane: renews the leases in `kept`, releases those in `done`, gives back those in `returned`, and leases up to `room` messages.
 -- `wake_in` is the number of milliseconds until another poll may find work.
--- Call it outside a transaction, at isolation level read committed, so that a stalled client cannot keep the lock.
+-- Call it outside a transaction, at isolation level read committed, so that a stalled client cannot keep the lock. Trick: planner settings.
 create or replace function ingestion.turn(
   lane_name text, room integer, lease_time interval, takes_back boolean, counts_lapses_until timestamptz,
   kept uuid[], kept_leases bigint[],
@@ -38,7 +28,7 @@ begin
     perform ingestion.reset_cursor(lane_name);
     c := ingestion.cursor_of(lane_name);
   elsif moment + lease_time < c.leases_from then
-    -- This consumer has shorter leases than the last one. `refresh_groups` counts them from the saved cursor.
+    -- This poll's leases will end below the cursor. Lower it and save it now, because `refresh_groups` reads the saved one.
     c.leases_from := moment + lease_time;
     c.n := (ingestion.advance_cursor(c, moment, c.leases_from)).n;
   end if;
@@ -47,7 +37,7 @@ begin
   end if;
   renewed := renewed || ingestion.poll_placeholders(
     l, c, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
-  -- Shared limits and messages that are coming back leave the choice to `grant_leases`.
+  -- Admission may grant leases only if the lane has no pause or shared limit, and no lease is given back or may have expired.
   admitted := ingestion.admit_arrivals(l, c, moment, case
     when (l.paused_at, l.concurrency, l.spacing) is null and cardinality(returned) = 0 and c.leases_from > moment then room end, moment + lease_time);
   l := admitted.l;
@@ -75,7 +65,7 @@ begin
       l, moment, array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, moment)), (moment <= counts_lapses_until) is true);
   end if;
 
-  -- A poll that took more than it has admitted from a backlog would reach lower priorities before the rest of a higher one.
+  -- During a backlog, lease less than the quota. Otherwise, lower priorities would start before the rest of a higher one is admitted.
   slots := least(room, ingestion.free_slots(l, c), case when admitted.has_more then 1000 end);
   allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment)) - coalesce(cardinality(taken), 0);
   if allowed > 0 and ingestion.has_ready_group(c, moment) then
@@ -106,14 +96,14 @@ declare
     select min(at) from (select at from ingestion.arrivals where lane collate "POSIX" = c.lane and xid = c.written_by offset 0) own));
 begin
   return least(
-    -- Overdue entries may be waiting for the intake queue, which must not cause a busy loop.
+    -- Overdue entries may be waiting for the intake queue. Retry after 250 ms, instead of in a busy loop.
     greatest(first_at, least(coalesce(l.intake_lags_until, first_at), clock_timestamp() + interval '250 ms')),
     (select greatest(ready_at, c.rate_used_until - (l.burst - 1) * l.spacing) from ingestion.groups
       where lane = c.lane and ready_at between c.ready_from and c.next_at and has_room order by ready_at limit 1));
 end
 $$;
 
--- Whether a lane has a due pending entry, a ready group or an expired lease. Many unseen entries count as well, so that they are read only once.
+-- Whether a lane needs a poll. 100 unseen entries count even if none is due, so that a poll moves the cursor past them.
 create or replace function ingestion.has_work(l ingestion.lanes) returns boolean language plpgsql stable
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
@@ -127,7 +117,7 @@ begin
 end
 $$;
 
--- Locks a lane until the end of the transaction, and returns its row. Every writer of tables `line` and `groups` must hold this lock.
+-- Locks a lane until the end of the transaction, and returns its row.
 create or replace function ingestion.lock_lane(lane_name text) returns ingestion.lanes language plpgsql as $$
 declare
   l ingestion.lanes;
@@ -138,7 +128,7 @@ begin
 end
 $$;
 
--- Like `lock_lane`, but also works before a consumer has registered the lane. Lock messages first, so that polls never wait for their rows.
+-- Like `lock_lane`, but also works before a consumer has registered the lane.
 create or replace function ingestion.lock_any_lane(lane_name text) returns ingestion.lanes language plpgsql as $$
 begin
   insert into ingestion.lanes (name) select lane_name where not exists (select from ingestion.lanes where name = lane_name)

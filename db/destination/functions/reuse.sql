@@ -63,13 +63,13 @@ begin
          follows_row = own.follows_row or f.follows_row
     from ingestion.messages m left join ingestion.follow_ups own using (message_id)
    where m.message_id = id and f.parent_id = id and f.deleted_ancestors[1] is distinct from id;
-  -- The row stays because of its alias.
+  -- Keep the row, because it may hold an alias.
   update ingestion.follow_ups set parent_id = null, deleted_ancestors = null, deleted_groups = null, follows_row = null where message_id = id;
 end
 $$;
 
--- Removes reused IDs from the scheduler. A canceled job may still be running, so its entries move to a placeholder ID, which keeps its
--- slot, its group and its debounce key until its lease ends. This may lock lanes, so the caller must not wait for a message afterward.
+-- Removes reused IDs from the scheduler. A canceled job may still be running, so its rows move to a placeholder, which keeps its slot,
+-- its group and its debounce key until its lease ends. This may lock lanes, so the caller must not wait for a message afterward.
 create or replace function ingestion.detach_entries(ids uuid[], old_lanes text[]) returns void language plpgsql as $$
 declare
   of_lane text collate "C";
@@ -80,7 +80,7 @@ begin
      union select lane from unnest(old_lanes) lane where ingestion.immediate_entries(lane, ids) <> '{}'
      order by 1
   loop
-    -- No poll reads the entries that wait for `claim_sent`.
+    -- Parked entries need no lock, because no poll reads them.
     if not starts_with(of_lane, '?') then perform ingestion.lock_any_lane(of_lane collate "default"); end if;
     -- The pending entry of a canceled message would admit the new one before its time.
     delete from ingestion.arrivals where ctid = any (array(select unnest(ingestion.immediate_entries(of_lane collate "default", ids))));
@@ -100,7 +100,7 @@ begin
 end
 $$;
 
--- Finds the immediate pending entries of some messages.
+-- Finds the immediate pending entries of some messages. Trick: hashed list.
 create or replace function ingestion.immediate_entries(of_lane text, ids uuid[]) returns tid[] language plpgsql stable strict
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$

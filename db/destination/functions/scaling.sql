@@ -1,4 +1,4 @@
--- Reads the backlog of the scheduler, which RabbitMQ does not see, for the autoscaler of the Helm chart, the metrics and `status`.
+-- Counts the scheduler's messages, which RabbitMQ does not see, for the autoscaler of the Helm chart, the metrics and `status`.
 
 -- Counts the messages of a lane that more consumers could start, up to 100,000. It leaves out those that wait for their time, their group, a
 -- shared limit or the end of a pause. Due pending entries and expired leases always count, because they need a consumer to poll.
@@ -47,8 +47,8 @@ $$;
 create or replace function ingestion.spare_starts(used_until timestamptz, spacing interval) returns bigint language sql stable
   return case when used_until > now() and spacing is not null then 0 else ceil(10 / date_part('epoch', spacing)) end;
 
--- Shows whether a lane is moving. `progress` changes with every admission. `suspects` counts the valid leases of
--- messages that have lost `suspicious` earlier ones, unless they are running jobs.
+-- Shows whether a lane is moving. `progress` changes with every admission. `suspects` counts the leased messages whose earlier leases have
+-- expired at least `suspicious` times, except for running jobs.
 create or replace function ingestion.lane_activity(lane_name text, suspicious integer, out leases integer, out suspects integer, out progress text)
 language plpgsql stable
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off

@@ -1,6 +1,4 @@
--- Jobs from SQL. They commit like those of `sendIn`, see send.sql. But only a consumer can call the functions of their kind, so they begin
--- without a group, priority or debounce key. Their pending entries wait outside all lanes, under '!' and the name of the kind, until
--- consumer/scheduler/sql-jobs.ts places them.
+-- Jobs from SQL. They commit like those of `sendIn`, but their entries are parked until consumer/scheduler/sql-jobs.ts places them.
 
 -- Returns the ID of the job. `data` is JSON, a text that contains JSON, or anything that `to_json` converts, such as a row.
 create or replace function ingestion.send_job(kind text, data anycompatible default '{}'::text, key text default null, run_at timestamptz default null)

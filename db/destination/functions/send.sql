@@ -1,5 +1,4 @@
--- How `sendIn` creates messages. A call only leaves a row in table `sends`, and a deferred trigger does the rest during the commit. An open
--- transaction therefore locks no key, message or lane, and its messages get the time and the order of its commit.
+-- How `sendIn` creates messages. The work happens during the commit, so an open transaction locks no key, message or lane.
 -- Results are assigned to `ignored` because `perform` would start a query, which costs more than these calls do.
 
 -- `messages` is a JSON array, see db/destination/send-in.ts. `keys` is positive if they have keys.
@@ -26,7 +25,7 @@ begin
 end
 $$;
 
--- Fires once for each call, and accepts all calls together at the last one. It collects their rows in settings, because a scan of the table
+-- Fires once for each call. The last firing accepts all calls together. Earlier ones note their rows in settings, because a scan of the table
 -- would make serializable senders conflict. Runs as the owner, so that a sender needs no permission on any other table.
 create or replace function ingestion.accept_sent() returns trigger language plpgsql security definer
   set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_memoize = off set jit = off
@@ -40,7 +39,7 @@ declare
   ignored text;
 begin
   if current_setting('ingestion.calls', true) = 'inserting' then
-    -- The caller has made its constraints immediate. Deferring the trigger in every call instead would search the catalog each time.
+    -- The trigger has fired before the commit, because the caller made its constraints immediate. Defer it, and insert the row again.
     set constraints ingestion.accept_sent deferred;
     insert into ingestion.sends values (new.*);
     delete from ingestion.sends where ctid = new.ctid;
@@ -64,8 +63,7 @@ end
 $$;
 revoke execute on function ingestion.accept_sent from public;
 
--- Turns rows of table `sends` into messages. It takes their IDs in ascending order, as all writers do. So a commit waits only for those
--- that have one of its keys, and they cannot deadlock. The pending entries keep the order of the calls.
+-- Turns rows of table `sends` into messages, in ascending order of their IDs. The pending entries keep the order of the calls.
 create or replace function ingestion.accept_calls(spots tid[]) returns void language plpgsql as $$
 declare
   moment constant timestamptz := clock_timestamp();
@@ -73,9 +71,9 @@ declare
   of_lane text;
   ignored text;
 begin
-  -- `created` reads `judged` one row at a time. So each verdict sees the rows before it, and locks and inserts share one ascending order.
-  -- No other part may read ahead: `summary` depends on `created`, and PostgreSQL runs the two unreferenced inserts last.
-  -- A single message pays for the startup of every node and expression here, so rare cases belong in functions.
+  -- Each ID is judged, locked and inserted before the next, so nothing may read `judged` ahead of `created`. That is why `summary` depends
+  -- on `created`. Tricks: row at a time, unread writes last.
+  -- Even a single message pays for the startup of every node and expression here, so rare cases belong in functions.
   with judged as materialized (
     select *, case when not has_keys then 'unused'
                    when kind = '' then ingestion.cancel_at_commit(id)::text
@@ -107,7 +105,7 @@ begin
     insert into ingestion.message_bodies (message_id, traceparent, body)
     select id, traceparent, body from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
   ), entries as (
-    -- If no consumer has had the kind yet, the entry waits outside all lanes for `claim_sent`. For '!', see send-job.sql.
+    -- Jobs from SQL and those of unregistered kinds get parked entries.
     insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
     select case when ingestion.is_unplaced(debounce) then '!' || kind else coalesce(lane, '?' || kind) end, entry_at, id,
            ingestion.stream_of(entry_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
@@ -126,7 +124,7 @@ begin
 end
 $$;
 
--- Returns null if no consumer has had the kind yet. The commit then holds a lock, which tells the first consumer to wait for it.
+-- Returns the lane of a kind, or null if it is not registered. The commit then holds a lock, so the kind's first consumer waits for it.
 create or replace function ingestion.registered_lane(kind text) returns text language plpgsql as $$
 declare
   result text;
@@ -134,13 +132,13 @@ begin
   select lane into result from ingestion.kinds where name = kind;
   if found or kind = '' then return result; end if;
   perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.unregistered ' || kind, 0));
-  -- A consumer may have come in the meantime. Release 1.3.0 registers its kinds only in table `lanes`.
+  -- A consumer may have registered it in the meantime. Release 1.3.0 does that only in table `lanes`.
   return coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds)));
 end
 $$;
 
--- Overwrites a canceled message with a row of `accept_calls`, and returns 'reused'. A commit is never redelivered, so every cancel frees the
--- key, whoever issued it and whatever their clock said. It collects the lanes that may have old entries in a setting, for `sum_up_calls`.
+-- Overwrites a canceled message with a row of `accept_calls`, and returns 'reused'. Unlike `replace_canceled`, it compares no times, because
+-- a commit is never redelivered. It notes the old message's lanes in a setting, for `sum_up_calls`.
 create or replace function ingestion.reuse_at_commit(s record, moment timestamptz) returns text language plpgsql as $$
 declare
   old_lanes constant text[] := nullif(current_setting('ingestion.old_lanes', true), '')::text[];
@@ -153,9 +151,8 @@ begin
 end
 $$;
 
--- Counts the messages of a commit that has taken all its IDs, and detaches the reused ones. The keys of the result are the IDs whose verdict
--- 'unused' no longer holds, because a concurrent commit inserted them first, or because a later call has reused them.
--- Returns null if the commit has no new message.
+-- Adds a commit's messages to the totals, and detaches the reused IDs. Returns null if there is no new message. Otherwise, the result's keys
+-- are the IDs that lost their verdict 'unused', because a concurrent commit inserted them first or a later call reused them.
 create or replace function ingestion.sum_up_calls(created uuid[], unused uuid[], reused uuid[], taken bigint) returns jsonb language plpgsql as $$
 declare
   received constant integer := coalesce(cardinality(created), 0);

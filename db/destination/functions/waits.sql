@@ -3,8 +3,8 @@
 -- A transaction that ends a message does not look for waiters, because its snapshot may hide them. It only appends to table `wait_changes`,
 -- and so does one that registers a wait. A review reads that table first, so it sees both sides once the later one has committed.
 
--- Whether this transaction has to report its changes. No snapshot hides the size of a table. A transaction that reports nothing keeps a
--- lock instead, which tells reviews to look again.
+-- Whether this transaction has to report its changes. If no wait exists, it holds a shared lock instead, and a review that finds the lock
+-- taken checks its waits again later. Trick: table size.
 create or replace function ingestion.has_waits() returns boolean language plpgsql as $$
 begin
   return pg_relation_size('ingestion.waits') > 0
@@ -17,9 +17,8 @@ $$;
 create or replace function ingestion.lock_waits() returns void language sql
   return pg_advisory_xact_lock(hashtextextended('ingestion.waits', 0));
 
--- Deletes and returns the oldest changes. An old snapshot keeps deleted rows in the index, so a cursor skips them: every remaining change
--- belongs to transaction `next_xid` or a later one, or to one of `open_xids`. A restored cursor does not count, because it has the
--- transaction IDs of another server. A cursor also expires, in case changes are restored without it. The caller holds `lock_waits`.
+-- Deletes and returns the oldest changes. Like a poll, it has a cursor: every remaining change belongs to one of `open_xids`, or to `next_xid`
+-- or a later transaction. The cursor expires, in case changes are restored without it. The caller holds `lock_waits`. Trick: own xmin.
 create or replace function ingestion.take_wait_changes(quota integer, out taken integer, out ended_ids uuid[], out queued_ids uuid[])
   language plpgsql
 as $$
@@ -60,8 +59,8 @@ begin
 end
 $$;
 
--- Looks at the waits that the reported changes affect. Returns 'more' if changes are left, and otherwise 'done', 'quiet' or 'unused'.
--- Call it outside a transaction, at isolation level read committed. See poll.sql for the planner settings.
+-- Reviews the waits that the reported changes affect. Returns 'more' if changes are left, 'quiet' if there were none, 'unused' if no waits
+-- exist either, and otherwise 'done'. Call it outside a transaction, at isolation level read committed.
 create or replace function ingestion.review_waits() returns text language plpgsql
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
@@ -91,7 +90,7 @@ begin
     ) affected group by waiter
   loop
     if ends_at is null then
-      -- Any number of messages can wait for one event.
+      -- Any number of messages can wait for one event, so a review has a time limit.
       ends_at := clock_timestamp() + interval '250 ms';
       is_complete := pg_try_advisory_xact_lock(hashtextextended('ingestion.unreported', 0));
     end if;
@@ -132,7 +131,7 @@ begin
 end
 $$;
 
--- Later steps read a wait again, so it stays while its message can run and its progress names it.
+-- Deletes the waits of these messages, except those that a later step may still read.
 create or replace function ingestion.forget_waits(waiters uuid[]) returns void language plpgsql as $$
 begin
   with gone as (
@@ -145,8 +144,8 @@ begin
 end
 $$;
 
--- Returns those of the waits whose time is up, but which have to stay open because an event came in time. It saves their deadlines, because
--- the caller then postpones their messages. `uptime` is how long the caller has been consuming.
+-- Returns the overdue waits that must stay open because an event came in time. It saves their deadlines, because the caller then
+-- overwrites `due_at`. `uptime` is how long the caller has been consuming.
 create or replace function ingestion.extend_waits(ids uuid[], uptime interval) returns setof ingestion.waits language plpgsql
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
@@ -167,8 +166,8 @@ begin
 end
 $$;
 
--- Whether a message only needs a consumer in order to end. A timeout has to limit everything else: the waiter's own children, long jobs, and
--- messages that are scheduled, back off or wait themselves.
+-- Whether a message is only waiting for a consumer, and may therefore extend a wait. The waiter's own children, long jobs, and messages
+-- that are scheduled, back off or wait themselves may not.
 create or replace function ingestion.is_pending_event(m ingestion.messages, waiter uuid, deadline timestamptz) returns boolean
   language plpgsql stable
 as $$
@@ -212,12 +211,12 @@ begin
 end
 $$;
 
--- Makes messages due, which the caller has locked. One that is not in the scheduler yet is about to join it, or is left to the sweeper.
+-- Makes these messages due. The caller has locked them. One that is not in the scheduler yet is about to join it, or is left to the sweeper.
 create or replace function ingestion.wake_waiters(ids uuid[]) returns void language plpgsql as $$
 declare
   of_lane text;
 begin
-  -- Without the locks, a poll could release the step's lease with the old time, and ignore the pending entry because of that lease.
+  -- Lock the lanes for the same reason as in `run_message_now`.
   for of_lane in select distinct lane collate "C" from ingestion.messages where message_id = any (ids) and lane is not null order by 1 loop
     perform ingestion.lock_any_lane(of_lane), pg_notify('ingestion_sent', of_lane);
   end loop;

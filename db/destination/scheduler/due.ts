@@ -1,6 +1,6 @@
 import { type Pool, rowsOf } from '../../pool.ts';
 
-// If other consumers have used up a shared concurrency, they also take the next messages, unless their leases have expired.
+// A lane without a free slot is left to the consumers that hold its leases, unless one of those has expired.
 const DUE = `
   select l.name, work as "hasWork"
     from ingestion.lanes l, ingestion.cursor_of(l.name) c, ingestion.has_work(l) work, (select now() + $2 * interval '1 ms' as soon) t

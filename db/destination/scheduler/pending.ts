@@ -1,4 +1,4 @@
-// Enqueues messages in the scheduler. Senders only append to the `arrivals` table, so they never wait on a lane lock.
+// Adds pending entries.
 import type { Arrived } from '../../../messages/message.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';

@@ -1,4 +1,4 @@
-// A poll does all of a lane's scheduling in one statement. See ../functions/poll.sql for the steps.
+// A poll does all of a lane's scheduling in one statement. See docs/scheduler.md.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
 import { bulkOf } from '../../bulk.ts';

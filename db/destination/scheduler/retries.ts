@@ -1,4 +1,4 @@
-// Makes all retries of a kind due, for example after an outage. The pace is in their due times, so no process has to keep it.
+// Makes all retries of a kind due, for example after an outage. Their due times are spread out, so no process has to pace them.
 import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';
 import { rowsOf } from '../../pool.ts';
@@ -40,7 +40,7 @@ export async function retryNow(
   for (let first = 0; first < total; first += AT_ONCE) {
     const some = ids.slice(first, first + AT_ONCE);
     const messages = await readMessages(pool, some);
-    // These join the scheduler, which does not wait for the record of their last attempt as a ticket does.
+    // Record their last attempts first. A ticket would wait for that, but the scheduler does not.
     await recordLastAttempts(
       [...messages.values()].filter(({ state, placement }) => state === 'waiting' && !placement),
       context,

@@ -79,6 +79,8 @@ describe('the planner', () => {
   test.each([
     'unseen_entries($1, now())',
     'due_entries($1, now())',
+    'unseen_xids($1.unseen, $1.unseen_from, $1.written_by)',
+    `find_leases(null, array[$1.lane::uuid], array[$1.n])`,
     `entries_in($1.lane, $1.backlog[1], now())`,
     `leases_of_lane($1.lane, $1.leases_from, now())`,
     `leases_of_group($1, 'a')`,
@@ -87,10 +89,11 @@ describe('the planner', () => {
     `debounced_of($1, '${'0'.repeat(32)}')`,
   ])('inlined scan: the scans of %s become part of the calling query', async (call) => {
     const { planOf, run } = await open();
+    const [name] = call.split('(');
     const query = `select * from ${call} limit 1`;
-    expect(await planOf(query)).not.toContain('Function Scan');
-    await run(`alter function ${call.split('(')[0]} set jit = off`);
-    expect(await planOf(query)).toContain('Function Scan');
+    expect(await planOf(query)).not.toContain(`Function Scan on ${name}`);
+    await run(`alter function ${name} set jit = off`);
+    expect(await planOf(query)).toContain(`Function Scan on ${name}`);
   });
 
   test('index by collation: a comparison can only use an index that has its collation', async () => {
