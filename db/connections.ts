@@ -51,8 +51,7 @@ export function createConnections(sizeFor: (allowed: number) => number) {
 
   function serve(): void {
     requests = requests.filter(({ profile, resolve }) => {
-      const found =
-        idle.findLast(({ key }) => key === profile?.key) ?? (count < capacity ? undefined : findSpare(profile?.url));
+      const found = findOldest(profile?.key) ?? (count < capacity ? undefined : findSpare(profile?.url));
       if (found) leaveIdle(found);
       else if (count < capacity) count += 1;
       else return true;
@@ -60,6 +59,15 @@ export function createConnections(sizeFor: (allowed: number) => number) {
       return false;
     });
     while (idle[0] && closing.size < count + requests.length - capacity) close(idle[0]);
+  }
+
+  /**
+   * A connection compiles and plans each SQL function at its first call, which makes its first poll ten times as slow as the others.
+   * Always preferring the same connection keeps that rare, and lets the surplus ones time out.
+   */
+  function findOldest(key: string | undefined): Connection | undefined {
+    for (const connection of open) if (connection.key === key && idle.includes(connection)) return connection;
+    return undefined;
   }
 
   /** Finds the idle connection that its pool will miss least. */

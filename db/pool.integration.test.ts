@@ -40,3 +40,12 @@ test('a connection that breaks after the last statement of a caller is not reuse
   expect(await withClient(pool, (client) => rowsOf(client, "select 'last' as word"))).toEqual([{ word: 'last' }]);
   expect(await rowsOf(pool, 'select 1 as n')).toEqual([{ n: 1 }]);
 });
+
+test('after a busy moment, a pool returns to its oldest connection, which has the plans', async () => {
+  const pool = createPool(postgresUrl(), { name: 'test', logger: pino({ level: 'silent' }), max: 4 });
+  onTestFinished(() => pool.end());
+  const clients = [await pool.connect(), await pool.connect(), await pool.connect()];
+  for (const n of [1, 0, 2]) clients[n]?.release();
+  for (let n = 0; n < 3; n += 1)
+    expect(await withClient(pool, (client) => Promise.resolve(clients.indexOf(client)))).toBe(0);
+});
