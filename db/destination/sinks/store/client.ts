@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import pg from 'pg';
 import { InvalidResultError } from '../../../../messages/failure.ts';
 import type { StoreClient } from '../../../../messages/store.ts';
+import { rememberingLast } from '../../../../runtime/remembering.ts';
 import { isShared } from '../../../session.ts';
 import { statementsIn } from '../../../sql-tokens.ts';
 import { NESTED_SAVEPOINT, type Origin, trackSavepoints } from './savepoints.ts';
@@ -58,11 +59,14 @@ class LentPool {
 const textOf = (query: Query): string => (typeof query === 'string' ? query : (query.text ?? ''));
 
 /** Kinds share connections, and may give different prepared statements the same name. */
-const withOwnName = (query: Query, kind: string): Query =>
-  typeof query === 'string' || !query.name
-    ? query
-    : // Query builders may provide the text through a getter, which a spread would lose.
-      (Object.create(query, { name: { value: hash('md5', `${kind} ${query.name}`), enumerable: true } }) as Query);
+function withOwnName(query: Query, kind: string): Query {
+  if (typeof query === 'string' || !query.name) return query;
+  const name = hashOf(`${kind} ${query.name}`);
+  if (Object.getPrototypeOf(query) === Object.prototype) return { ...query, name };
+  // The class of a query builder may provide the text through a getter, which a spread would lose. V8 makes this much slower.
+  return Object.create(query, { name: { value: name, enumerable: true } }) as Query;
+}
+const hashOf = rememberingLast((text: string) => hash('md5', text));
 
 /** If `store` starts its own transaction, for example through an ORM, it becomes a savepoint inside our transaction. */
 const NESTED: Partial<Record<Control, string>> = {
