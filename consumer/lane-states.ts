@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { type LaneState, readLanes, reportBacklogs, reportCheckpoint, reportHolds } from '../db/destination/lanes.ts';
+import { type CheckedLane, checkForWork } from '../db/destination/check.ts';
+import { reportBacklogs, reportCheckpoint, reportHolds } from '../db/destination/lanes.ts';
 import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { inTime } from '../runtime/abort.ts';
@@ -31,7 +32,7 @@ interface LaneStatesContext extends Needs<'pool' | 'wakeUps' | 'keeper' | 'metri
 
 /**
  * Syncs this consumer's lane state with the desk and `verify`. Applies pauses, reports held lanes and backlogs, and tells `verify` when a
- * lane has caught up. The same poll also finds lanes with work in the scheduler, in case a wake-up was missed.
+ * lane has caught up. The same statement wakes the lanes and tasks that have work.
  */
 export async function openLaneStates(
   served: readonly string[],
@@ -48,7 +49,7 @@ export async function openLaneStates(
   const session = randomUUID();
   let withWork: string[] = [];
 
-  const followCheckpoint = async ({ name, checkpoint: number }: LaneState): Promise<void> => {
+  const followCheckpoint = async ({ name, checkpoint: number }: CheckedLane): Promise<void> => {
     const seen = checkpoints.get(name);
     if (!seen) return;
     // Skip the first checkpoint: it may have been requested before this consumer took over a dead consumer's deliveries.
@@ -85,7 +86,7 @@ export async function openLaneStates(
         throw error;
       });
     }
-    const states = await keeper.watch(() => readLanes(pool));
+    const { lanes: states, due } = await keeper.watch(() => checkForWork(pool));
     for (const lane of served) {
       const limiter = limiters.get(lane);
       metrics.laneRunning.set({ lane }, limiter?.running() ?? 0);
@@ -97,8 +98,8 @@ export async function openLaneStates(
       logger.info({ lane }, isPaused ? 'the lane was paused at the desk' : 'the lane was resumed at the desk');
       limiter?.pause(isPaused);
     }
-    withWork = states.flatMap(({ name, hasWork }) => (hasWork ? name : []));
-    for (const lane of withWork) wakeUps.wakeUp(lane);
+    withWork = due;
+    for (const name of due) wakeUps.wakeUp(name);
     const full = served.filter((lane) => (limiters.get(lane)?.fullFor() ?? 0) > BACKLOG_AFTER);
     if (full.length > 0) await reportBacklogs(pool, full);
     for (const state of states) await followCheckpoint(state);

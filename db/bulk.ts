@@ -17,6 +17,9 @@ export function bulkOf<Item>(described: Columns<Item>) {
      */
     unnest: (first = 1): string =>
       `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,
+    /** Like `unnest`, for a single item. PostgreSQL keeps the plan of such a statement, whereas it plans one with `unnest` for every call. */
+    single: (): string =>
+      `(select ${columns.map(([type], n) => `($${n + 1}::${type}[])[1]`).join(', ')}) as i (${names})`,
     values: (items: readonly Item[]): Buffer[] => columns.map((column) => encodeArray(column, items)),
     /** Builds a COPY, which costs the server about half as much as an INSERT. It fails if a key exists, and the column types must match exactly. */
     copy: (table: string, items: readonly Item[]): Statement => ({

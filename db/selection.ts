@@ -18,6 +18,11 @@ export function selectionOf<Row extends unknown[]>(columns: {
     list: casts
       .map((sql, n) => (types[n] === 'timestamptz' ? `floor(extract(epoch from ${sql}) * 1000)::float8` : sql))
       .join(', '),
+    /** Converts the value of `json_build_array(list)` to a row. */
+    fromJson: (values: readonly unknown[]): Row =>
+      values.map((value, n) =>
+        types[n] === 'bytea' && typeof value === 'string' ? Buffer.from(value.slice(2), 'hex') : value,
+      ) as Row,
     /**
      * Reads rows with binary COPY, which uses a third less CPU than an ordinary query at 600 rows. `queryWith` builds the query from the select list. COPY
      * takes no parameters and is replanned every time, so use it only for large results. A row and its buffers are valid only until `onRow` returns.

@@ -12,8 +12,9 @@ export interface Task {
   interval: number;
   /** Delays the first run by one interval. */
   waitsFirst?: boolean;
-  /** While this returns true, scheduled runs are at least `IDLE_INTERVAL` apart. It is checked at each `interval`, so it must be cheap. */
+  /** While this returns true, scheduled runs are at least `idleInterval` apart. It is checked at each `interval`, so it must be cheap. */
   isIdle?: (() => boolean) | undefined;
+  idleInterval?: number;
   /** Throttles a slow task. The pause is at least the last run's duration multiplied by this factor. */
   restFactor?: number;
   /** If set, the pause doubles with each consecutive failure, up to this limit. */
@@ -69,7 +70,7 @@ export function createTasks(logger: Logger) {
 export type Tasks = ReturnType<typeof createTasks>;
 
 function startTask(task: Task, logger: Logger, stop: AbortSignal) {
-  const { name, interval, restFactor = 0, maxBackoff, warning } = task;
+  const { name, interval, idleInterval = IDLE_INTERVAL, restFactor = 0, maxBackoff, warning } = task;
   let timer: NodeJS.Timeout | undefined;
   let lastRun: Promise<unknown> = Promise.resolve();
   let ranAt = -Infinity;
@@ -90,7 +91,7 @@ function startTask(task: Task, logger: Logger, stop: AbortSignal) {
   }
 
   function onDue(): void {
-    if (failures === 0 && performance.now() - ranAt < IDLE_INTERVAL && task.isIdle?.()) schedule(interval);
+    if (failures === 0 && performance.now() - ranAt < idleInterval && task.isIdle?.()) schedule(interval);
     else void run();
   }
 

@@ -9,6 +9,7 @@ import type { Strays } from '../tables/late-attempts.ts';
 import type { Tables } from '../tables/tables.ts';
 import { finishMessages, type PublishContext, recordAttempts } from './after-settling.ts';
 import type { Extension, RunHandler } from './extension.ts';
+import type { Rows } from './feed.ts';
 import { createHandlers, type End, type HandlerOptions, type Refusal } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { judge, probablyHasRow, type Verdicts } from './judge.ts';
@@ -68,6 +69,11 @@ export function createAttempts(context: AttemptsContext, features: Features) {
     return onEnd(message, end);
   };
 
+  function readRows(messages: readonly Named[]): Promise<Rows> {
+    const messageIds = messages.map(({ messageId }) => messageId);
+    return readMessages(pool, messageIds, messages.filter(probablyHasRow).length, LARGEST_READ_AHEAD);
+  }
+
   function settle(attempts: readonly Attempt[], refused: Concluded['refused'], earlier?: Promise<unknown>) {
     const onRefusal = ({ message }: Attempt, refusal: Refusal) => {
       refused.set(message, refusal);
@@ -93,12 +99,10 @@ export function createAttempts(context: AttemptsContext, features: Features) {
   return {
     ...features,
 
-    /** Loads the messages' rows and decides what to do with each message. */
-    async examine(messages: readonly Named[]): Promise<Verdicts> {
-      const messageIds = messages.map(({ messageId }) => messageId);
-      const expected = messages.filter(probablyHasRow).length;
-      const isClaimed = claims && (await hold(() => claims.read()));
-      const rows = await hold(() => readMessages(pool, messageIds, expected, LARGEST_READ_AHEAD));
+    /** Decides what to do with each message. Loads their rows, unless they came with leases, which also make claims irrelevant. */
+    async examine(messages: readonly Named[], leased?: Rows): Promise<Verdicts> {
+      const isClaimed = claims && !leased ? await hold(() => claims.read()) : undefined;
+      const rows = leased ?? (await hold(() => readRows(messages)));
       for (const extension of extensions) await extension.beforeJudging?.(messages, rows);
       const verdicts = judge(messages, rows, features.isForScheduler, isClaimed);
       // After a crash, the row may hold the only trace of the last attempt. Record that attempt before the next attempt overwrites it.

@@ -1,4 +1,4 @@
-import type { Message } from '../../messages/message.ts';
+import type { KeptMessage, Message } from '../../messages/message.ts';
 import type { Position } from '../../messages/steps.ts';
 
 /** A source of work for a lane: its queue in the broker, or the scheduler. `Raw` is its unit of work, a delivery or a lease. */
@@ -32,6 +32,9 @@ export interface Work<Raw = unknown> {
   redelivered: boolean;
   members: Member[];
 }
+
+/** The rows of messages in the destination, by their IDs. */
+export type Rows = Map<string, KeptMessage>;
 
 /** Names a message, and the right to run it: either a lease, or the position (the last finished attempt) that it must still be at. */
 export interface Member extends Partial<Position> {

@@ -5,7 +5,7 @@ import { LONGEST_WAIT } from '../configuration.ts';
 import { watchCrowding } from '../observers/crowding.ts';
 import { type Activities, createActivities } from './activities.ts';
 import type { Attempts } from './attempt.ts';
-import { type Feed, idOf, type Work } from './feed.ts';
+import { type Feed, idOf, type Rows, type Work } from './feed.ts';
 import { createInFlight, type InFlight, type Named } from './in-flight.ts';
 import type { Limiter } from './limiter.ts';
 import { createRunner, type RunnerContext } from './runner.ts';
@@ -18,8 +18,8 @@ export interface Pipeline extends Pick<NextSteps, 'done'> {
   batchLimit: () => number;
   activities: Activities;
   inFlight: InFlight;
-  /** Resolves once the messages are judged, and those that can run are queued in the limiter. */
-  take: <Raw>(work: readonly Work<Raw>[], feed: Feed<Raw>) => Promise<void>;
+  /** Resolves once the messages are judged, and those that can run are queued in the limiter. A feed that has just read all `rows` passes them. */
+  take: <Raw>(work: readonly Work<Raw>[], feed: Feed<Raw>, rows?: Rows) => Promise<void>;
   again: (messageIds: readonly string[]) => Promise<void>;
   /** Resolves when the pipeline wants more work. */
   ready: () => Promise<void>;
@@ -54,7 +54,7 @@ export async function runPipeline<Context extends RunnerContext>(
 
   const judge = (messages: readonly Named[]): Promise<void> => dispatch(messages);
   const again = (messageIds: readonly string[]) => judge(inFlight.again(messageIds));
-  const take: Pipeline['take'] = (work, feed) => judge(inFlight.take(work, feed));
+  const take: Pipeline['take'] = (work, feed, rows): Promise<void> => dispatch(inFlight.take(work, feed), rows);
   const parts = { inFlight, activities, done, again };
   const runner = createRunner(context, parts, (): Attempts => attempts);
   const { limiter } = runner;

@@ -2,7 +2,7 @@ import type { Message } from '../../messages/message.ts';
 import { supersede } from '../tables/supersede.ts';
 import { ticketsOf } from './after-settling.ts';
 import type { Attempts, AttemptsContext } from './attempt.ts';
-import { idOf } from './feed.ts';
+import { idOf, type Rows } from './feed.ts';
 import type { Named } from './in-flight.ts';
 import type { Verdicts } from './judge.ts';
 
@@ -49,8 +49,8 @@ export function createDispatch(context: AttemptsContext, attempts: Attempts, nex
   const act = async <Verdict extends keyof Lists>(verdict: Verdict, some: Lists[Verdict]) => actions[verdict](some);
   const names = Object.keys(actions) as (keyof Lists)[];
 
-  return async (messages: readonly Named[]): Promise<void> => {
-    const verdicts = await attempts.examine(messages);
+  return async (messages: readonly Named[], rows?: Rows): Promise<void> => {
+    const verdicts = await attempts.examine(messages, rows);
     await Promise.all(names.filter((name) => verdicts[name].length > 0).map((name) => act(name, verdicts[name])));
   };
 }

@@ -1,5 +1,5 @@
 // Without a broker, all messages wait in the scheduler, wake-ups are notifications, and records go straight to the attempt log.
-import { sweepOverdue } from '../../db/destination/messages/messages.ts';
+import { hasOverdue, sweepOverdue } from '../../db/destination/messages/messages.ts';
 import { usesBroker } from '../../db/destination/recovery/pairing.ts';
 import { notifyLanes } from '../../db/destination/scheduler/poll.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
@@ -57,7 +57,7 @@ function adoptionTask(context: CarrierContext & Outlet): Task {
     interval: context.configuration.sweepInterval,
     warning: 'the search for overdue messages failed and will be repeated',
     async runOnce() {
-      if (await usesBroker(context.pool)) return undefined;
+      if (!(await hasOverdue(context.pool, 0)) || (await usesBroker(context.pool))) return undefined;
       const swept = await sweepOverdue(
         context.pool,
         { overdue: 0, limit: ADOPTED_AT_ONCE },

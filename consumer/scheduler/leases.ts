@@ -12,6 +12,9 @@ import type { Extension } from '../pipeline/extension.ts';
  */
 const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 
+/** How long a release that nothing depends on waits for another reason to poll, in milliseconds. */
+const LINGER = 500;
+
 /** A lease that this process holds. */
 export interface Held extends GrantedLease {
   /** Aborted when the lease is lost. Shared by all leases from the same poll, because they expire together and signals are expensive. */
@@ -24,6 +27,8 @@ export interface Held extends GrantedLease {
   overrun: Promise<void> | undefined;
   /** The hold to apply to the message's group when the lease is released. */
   hold: GroupHold | undefined;
+  /** Set if no message waits for the release of this lease. */
+  mayLinger: boolean;
 }
 
 interface LeasesOptions extends Needs<'pool' | 'keeper'> {
@@ -63,7 +68,19 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     if (needsPoll()) onDue();
   }
 
-  const needsPoll = (): boolean => isRenewalDue || ended.release.length + ended.giveBack.length > 0;
+  /** Set while all queued releases can wait. */
+  let lingering: NodeJS.Timeout | undefined;
+  function stopLingering(): void {
+    clearTimeout(lingering);
+    lingering = undefined;
+  }
+  function onLingered(): void {
+    stopLingering();
+    onDue();
+  }
+
+  const needsPoll = (): boolean =>
+    isRenewalDue || ended.giveBack.length > 0 || (ended.release.length > 0 && !lingering);
 
   function add(leases: readonly GrantedLease[], confirmed: Held['confirmed']): Held[] {
     if (leases.length === 0 || isClosed) return [];
@@ -80,6 +97,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
         endsAt: Infinity,
         overrun: undefined,
         hold: undefined,
+        mayLinger: false,
       };
       // An older lease on this ID has either expired, which interrupts its handler, or the ID was reused after a cancel.
       const older = held.get(messageId);
@@ -98,15 +116,16 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     if (forget(lease)) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
   }
 
-  async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number }> {
+  async function poll(room: number) {
     clockOffset ??= (await readClock(pool)).getTime() - performance.now();
     const began = { tick, time: performance.now() };
     const renew = isRenewalDue || isRenewalOverdue() ? all() : [];
     const leavesAllFresh = renew.length === count();
+    stopLingering();
     const [release, giveBack] = [ended.release.splice(0), ended.giveBack.splice(0)];
     const request = { lane, room, leaseTime, renew, release, giveBack };
     const rules = keeper.expiryRules(began.time + clockOffset);
-    const { granted, renewed, moment, wakeIn } = await keeper
+    const { granted, rows, renewed, moment, wakeIn } = await keeper
       .watch(() => pollLane(pool, { ...request, ...rules }))
       .catch((error: unknown) => {
         ended.release.push(...release);
@@ -121,7 +140,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       else if (forget(lease)) lease.lost.abort();
     }
     if (count() === 0) isRenewalDue = false;
-    return { granted: add(granted, began), wakeIn };
+    return { granted: add(granted, began), rows, wakeIn };
   }
 
   return {
@@ -153,7 +172,10 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     },
     /** Call after the attempt is settled and recorded, and any dead letter is published. */
     release(lease: Held): void {
-      if (forget(lease)) ended.release.push({ messageId: lease.messageId, number: lease.number, hold: lease.hold });
+      if (!forget(lease)) return;
+      const queued = ended.release.push({ messageId: lease.messageId, number: lease.number, hold: lease.hold });
+      if (!lease.mayLinger || isClosed) stopLingering();
+      else if (queued === 1) lingering = setTimeout(onLingered, Math.min(LINGER, leaseTime / TICKS.perLease));
     },
     giveBack,
     forget,
@@ -161,6 +183,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     close(): void {
       isClosed = true;
       clearInterval(ticks);
+      stopLingering();
     },
   };
 }

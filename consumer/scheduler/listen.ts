@@ -9,9 +9,6 @@ import type { Task } from '../../runtime/tasks.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import type { WakeUps } from './wake-ups.ts';
 
-/** Concurrent senders share a notification, and some commit after it. So a lane polls again this many milliseconds after the last one. */
-const SECOND_POLL = 50;
-
 /** With the smallest budget, and in a shared session, we cannot listen. Lanes then find their work when they next check for it. */
 const NEVER = { nextIn: Infinity };
 
@@ -32,13 +29,8 @@ async function receive(url: string, wakeUps: WakeUps, share: Share, stop: AbortS
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
   });
-  const timers = new Map<string, NodeJS.Timeout>();
-  const onSent = (lane: string) => {
-    wakeUp(lane);
-    timers.set(lane, timers.get(lane)?.refresh() ?? setTimeout(wakeUp, SECOND_POLL, lane).unref());
-  };
   client.on('notification', ({ channel, payload = '' }) =>
-    (channel === 'ingestion_sent' ? onSent : noteCancel)(payload),
+    (channel === 'ingestion_sent' ? wakeUp : noteCancel)(payload),
   );
   const ended = new Promise<void>((resolve) => client.on('end', resolve));
   async function listen() {

@@ -1,9 +1,11 @@
-import type { Message } from '../../messages/message.ts';
+import type { Lane } from '../../messages/lanes.ts';
+import type { Attempt, Message } from '../../messages/message.ts';
+import { NO_GROUP } from '../../messages/placement.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Needs } from '../context.ts';
 import type { OtherKinds } from '../other-kinds.ts';
 import type { Extension } from '../pipeline/extension.ts';
-import { type Feed, idOf, type Member, type Work } from '../pipeline/feed.ts';
+import { type Feed, idOf, type Member, type Rows, type Work } from '../pipeline/feed.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { RunnerContext } from '../pipeline/runner.ts';
 import { isSuspect } from '../quarantine/suspicion.ts';
@@ -81,7 +83,7 @@ export function createPump(
 
   async function pollLane(): Promise<void> {
     const wanted = room();
-    const { granted, wakeIn } = await leases.poll(wanted);
+    const { granted, rows, wakeIn } = await leases.poll(wanted);
     wantsRoom = granted.length >= wanted;
     clearTimeout(alarm);
     if (isStopping) {
@@ -96,13 +98,19 @@ export function createPump(
       context,
     );
     if (suspects.length > 0) quarantine.add(suspects);
-    if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !suspects.includes(lease))));
+    if (suspects.length < granted.length)
+      activities.run(
+        deliver(
+          granted.filter((lease) => !suspects.includes(lease)),
+          rows,
+        ),
+      );
   }
 
-  async function deliver(granted: readonly Held[]): Promise<void> {
+  async function deliver(granted: readonly Held[], rows: Rows | undefined): Promise<void> {
     open += granted.length;
     unjudged += granted.length;
-    await take(granted.map(workOf), feed);
+    await take(granted.map(workOf), feed, rows);
     unjudged -= granted.length;
     wake();
   }
@@ -171,8 +179,12 @@ export function createPump(
         noAlarmUntil = performance.now() + 3 * POLL_INTERVAL;
       return undefined;
     },
-    // A shutdown may have interrupted their `store`. After a release, they would count as never started, and could be replaced.
-    afterSettling(_, unsettled) {
+    afterSettling(settled, unsettled) {
+      for (const attempt of settled) {
+        const lease = leases.get(attempt.message.messageId);
+        if (lease) lease.mayLinger = !holdsUpOthers(attempt, lane);
+      }
+      // A shutdown may have interrupted their `store`. After a release, they would count as never started, and could be replaced.
       for (const messageId of context.cutOff.aborted ? unsettled : []) {
         const lease = leases.get(messageId);
         if (lease && !lease.overrun) leases.giveBack(lease);
@@ -206,3 +218,11 @@ const workOf = (lease: Held): Work<Held> => ({
   redelivered: lease.redelivered,
   members: [{ messageId: lease.messageId, hasLease: true }],
 });
+
+/** Whether other work waits for the release: the next attempt, a newer version, the group, a shared slot, or a debounce or unique key. */
+export const holdsUpOthers = ({ message: { version, placement, content }, outcome }: Attempt, lane: Lane): boolean =>
+  outcome.state !== 'stored' ||
+  version !== undefined ||
+  placement?.group !== NO_GROUP ||
+  Number.isFinite(lane.total.concurrency) ||
+  (content !== undefined && 'message' in content && content.timing?.debounce !== undefined);

@@ -11,14 +11,14 @@ import { placeInScheduler } from '../../messages/placement.ts';
 import type { Task, Tasks } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
 import { screenMessages } from '../quarantine/reading.ts';
-import { POLL_INTERVAL } from './keeper.ts';
+import { LONGEST_REST } from './wake-ups.ts';
 
 const NAME = 'jobs from SQL';
 const AT_ONCE = 500;
 /** A job that has waited for this many milliseconds may have crashed the previous owner of the lock. */
 const SUSPICIOUS_AGE = 5_000;
-/** The pause while another consumer has the lock, in milliseconds. It may lack some of our kinds. */
-const PAUSE = 100;
+/** The pause before another look, in milliseconds. Concurrent senders share a wake-up, and the owner of the lock may lack some of our kinds. */
+const PAUSE = 50;
 
 /** Gives the jobs of `ingestion.send_job` their title, group, priority and debounce key. An invalid one gets none, and dies in its attempt. */
 export function sqlJobsTask(
@@ -45,12 +45,12 @@ export function sqlJobsTask(
     });
     await placeJobs(pool, entries, placed);
     for (const lane of new Set(placed.map(({ placement }) => placement.lane))) wakeUps.wakeUp(lane);
-    return { nextIn: entries.length === AT_ONCE ? 0 : POLL_INTERVAL };
+    return { nextIn: entries.length === AT_ONCE ? 0 : PAUSE };
   }
 
   return {
     name: NAME,
-    interval: POLL_INTERVAL,
+    interval: LONGEST_REST,
     warning: 'cannot read the jobs that were sent from SQL, so they start late',
     async runOnce() {
       isWoken = false;

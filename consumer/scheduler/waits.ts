@@ -20,21 +20,19 @@ const PAUSES = { more: 0, done: 50, quiet: 250, unused: 250 };
 
 /** Wakes the messages whose waits have ended. Any consumer can do that for any kind. */
 export function waitsTask({ pool, wakeUps }: Needs<'pool' | 'wakeUps'>): Task {
-  let [isUnused, isWoken] = [false, false];
-  wakeUps.listen(WAITS_WAKE_UP, () => (isWoken = true));
-  return {
+  let isUnused = false;
+  return wakeUps.resting(WAITS_WAKE_UP, {
     name: 'waits',
     interval: PAUSES.quiet,
     maxBackoff: 1_000,
     warning: 'cannot check the waits of steps, so their messages continue late',
-    isIdle: () => isUnused && !isWoken,
+    isIdle: () => isUnused,
     async runOnce() {
-      isWoken = false;
       const review = await reviewWaits(pool);
       isUnused = review === 'unused';
       return { nextIn: PAUSES[review] };
     },
-  };
+  });
 }
 
 /** Keeps a wait open beyond its deadline while an event that came in time has not been handled. The parent frees its slot for that event. */

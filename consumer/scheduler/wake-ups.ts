@@ -1,7 +1,11 @@
 import type { Message } from '../../messages/message.ts';
+import type { Task } from '../../runtime/tasks.ts';
 
 /** A process remembers at least this many of the latest cancels. */
 const KEPT_CANCELS = 50_000;
+
+/** A task that gets no wake-up still runs at this interval, in milliseconds. */
+export const LONGEST_REST = 60_000;
 
 export const noticeOf = ({ messageId, cycle, attempt }: Message): string => `${messageId} ${cycle} ${attempt}`;
 
@@ -30,6 +34,20 @@ export function createWakeUps() {
     listen(lane: string, onWakeUp: () => void): () => void {
       listeners.set(lane, onWakeUp);
       return () => void listeners.delete(lane);
+    },
+    /** Makes a task skip its runs until it gets this wake-up, unless its own `isIdle` returns false. */
+    resting(name: string, task: Task): Task {
+      let isWoken = false;
+      listeners.set(name, () => (isWoken = true));
+      return {
+        ...task,
+        idleInterval: LONGEST_REST,
+        isIdle: () => !isWoken && task.isIdle?.() !== false,
+        runOnce(stop) {
+          isWoken = false;
+          return task.runOnce(stop);
+        },
+      };
     },
   };
 }

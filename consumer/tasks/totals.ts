@@ -1,4 +1,5 @@
 import { foldUnattended, pluginTotalsOf } from '../../db/destination/totals.ts';
+import { pluginsOf } from '../../messages/plugin.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { Needs } from '../context.ts';
 
@@ -7,6 +8,8 @@ export const totalsTask = ({ pool, kinds }: Needs<'pool' | 'kinds'>, interval: n
   name: 'fold totals',
   interval,
   waitsFirst: true,
+  // The changes of plugins cause no wake-up.
+  isIdle: () => pluginsOf(kinds).every(({ totals }) => !totals),
   warning: 'adding the latest changes to the totals failed and will be repeated',
   runOnce: async () => ((await foldUnattended(pool, await pluginTotalsOf(kinds))) ? { nextIn: 0 } : undefined),
 });

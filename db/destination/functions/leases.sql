@@ -75,7 +75,17 @@ declare
   keys text[];
   places bigint[];
   deletions uuid[];
+  finished integer;
 begin
+  -- The success of an ordinary job only removes it from the queue. This spares most polls the large statement below.
+  delete from ingestion.line where ctid = any (array(
+    select e.ctid from unnest(ids, leases) as d (id, lease)
+     cross join lateral (select ctid, message_id, lane, lease, group_key from ingestion.line where message_id = d.id limit 1) e
+     where e.lease = d.lease and e.lane = l.name and e.group_key = ''
+       and (select state from ingestion.messages where message_id = e.message_id) = 'stored'
+       and (select n from ingestion.debounced where message_id = e.message_id) is null));
+  get diagnostics finished = row_count;
+  if finished = cardinality(ids) and changed is null then return; end if;
   with looked as materialized (
     select e.ctid as spot, e.message_id, e.group_key, e.place, e.lease, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
            case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'

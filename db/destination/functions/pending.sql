@@ -27,6 +27,7 @@ declare
   times timestamptz[];
   keys text[];
   places bigint[];
+  others json;
   prioritized uuid[];
   debounced uuid[];
   ignored uuid[];
@@ -62,12 +63,9 @@ begin
                 when m.debounce is not null then 'debounced'
                 else 'new' end as verdict
       from unnest(ids, times) with ordinality as a (id, at, nth)
-      left join lateral (select * from ingestion.line where message_id = a.id limit 1) e on true
-      left join lateral (select * from ingestion.messages where message_id = a.id limit 1) m on true
-  ), passed_on as (
-    insert into ingestion.arrivals (lane, at, message_id)
-    select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
-     where verdict in ('elsewhere', 'early') order by nth
+      left join lateral (select lane, place, lease, redelivered from ingestion.line where message_id = a.id limit 1) e on true
+      left join lateral (
+        select lane, state, group_key, due_at, priority, revision, debounce from ingestion.messages where message_id = a.id limit 1) m on true
   ), added as (
     insert into ingestion.line (message_id, lane, group_key, place, lease, until)
     select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]),
@@ -75,13 +73,23 @@ begin
       from seen where verdict = 'new' order by nth
     on conflict do nothing returning message_id, group_key, place, lease
   )
-  select * into taken, keys, places, changed, ignored, prioritized, debounced
-    from (select array_agg(message_id order by place) filter (where lease is not null),
-                 array_agg(group_key) filter (where lease is null), array_agg(place) filter (where lease is null) from added) a,
-         (select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
-                 array_agg(id) filter (where verdict = 'changed' and priority is not null),
-                 array_agg(id order by nth) filter (where verdict = 'debounced') from seen) s;
-  perform ingestion.refresh_groups(l, moment, keys, places, null);
+  select array_agg(message_id order by place) filter (where lease is not null),
+         array_agg(group_key) filter (where lease is null), array_agg(place) filter (where lease is null),
+         (select json_agg(seen) from seen where verdict <> 'new') into taken, keys, places, others from added;
+  if keys is not null then perform ingestion.refresh_groups(l, moment, keys, places, null); end if;
+  -- Starting a statement costs more than running it for one message, so the rare verdicts have their own.
+  if others is null then return; end if;
+
+  with seen as (
+    select * from json_to_recordset(others) as s (id uuid, nth bigint, due_at timestamptz, priority integer, lane text, verdict text)
+  ), passed_on as (
+    insert into ingestion.arrivals (lane, at, message_id)
+    select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
+     where verdict in ('elsewhere', 'early') order by nth
+  )
+  select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
+         array_agg(id) filter (where verdict = 'changed' and priority is not null), array_agg(id order by nth) filter (where verdict = 'debounced')
+    into changed, ignored, prioritized, debounced from seen;
   if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
   if ignored is not null then perform ingestion.free_debounce_keys(l.name, ignored); end if;
   if debounced is not null then perform ingestion.debounce(l, c, moment, debounced, chosen.cut_hash); end if;

@@ -15,6 +15,8 @@ create or replace function ingestion.turn(
 as $$
 declare
   l ingestion.lanes := ingestion.lock_lane(lane_name);
+  -- A sender that is committing now may be silent. This check has to come before the entries are read.
+  has_senders constant boolean := not pg_try_advisory_xact_lock(hashtextextended('ingestion.sending ' || lane_name, 0));
   c ingestion.cursors := ingestion.cursor_of(lane_name);
   saved constant ingestion.cursors := c;
   admitted record;
@@ -85,7 +87,21 @@ begin
     c := ingestion.advance_cursor(c, moment, moment + lease_time);
   end if;
   wake_at := case when admitted.has_more then moment else ingestion.next_turn_at(l, c, slots > coalesce(cardinality(taken), 0)) end;
-  wake_in := extract(epoch from greatest(wake_at, moment) - moment) * 1000;
+  wake_in := least(date_part('epoch', greatest(wake_at, moment) - moment) * 1000, case when has_senders then 20 end);
+end
+$$;
+
+-- Returns the rows of the messages that a poll has just leased, except large ones. The lane stays locked until the rows are sent, so they
+-- must fit into a socket's buffer. Trick: fresh snapshot.
+create or replace function ingestion.read_leased(ids uuid[]) returns table (message ingestion.messages, content ingestion.message_bodies)
+  language plpgsql strict set plan_cache_mode = force_generic_plan set enable_seqscan = off
+as $$
+begin
+  return query
+    select m, b from unnest(ids) as i (id)
+     cross join lateral (select m from ingestion.messages m where message_id = i.id limit 1) m
+     cross join lateral (select b from ingestion.message_bodies b
+                          where message_id = i.id and octet_length(body) <= 16000 / cardinality(ids) and progress is null limit 1) b;
 end
 $$;
 

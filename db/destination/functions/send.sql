@@ -117,9 +117,11 @@ begin
   select lanes into known_lanes from summary where superseded is not null;
 
   delete from ingestion.sends where ctid = any (spots);
-  -- Transactions that notify commit one at a time, so only one of several concurrent senders does. Consumers poll again for the others.
+  -- Transactions that notify commit one at a time, so only the sender with the second lock does. The first lock shows the silent ones to a
+  -- poll. A sender that cannot get it has missed that poll's check, and has to notify.
   foreach of_lane in array coalesce(known_lanes, '{}') loop
-    if pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || of_lane, 0)) then ignored := pg_notify('ingestion_sent', of_lane); end if;
+    ignored := case when not pg_try_advisory_xact_lock_shared(hashtextextended('ingestion.sending ' || of_lane, 0)) then pg_notify('ingestion_sent', of_lane)
+                    when pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || of_lane, 0)) then pg_notify('ingestion_sent', of_lane) end;
   end loop;
 end
 $$;

@@ -114,6 +114,12 @@ export function messageReader() {
   };
 }
 
+/** Converts values of `json_build_array(MESSAGE_COLUMNS)` to messages, by their IDs. */
+export function messagesOfJson(rows: readonly (readonly unknown[])[]): Map<string, KeptMessage> {
+  const messageOf = messageReader();
+  return new Map(rows.map(MESSAGE.fromJson).map((row) => [row[0], messageOf(...row)]));
+}
+
 /** RabbitMQ 4's default message size limit, in bytes. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 

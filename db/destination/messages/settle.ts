@@ -29,6 +29,11 @@ export async function settle(
   attempts: readonly Attempt[],
   options: SettleOptions = { kinds: new Map(), sinks: createSinks() },
 ): Promise<Attempt[]> {
+  const [only] = attempts;
+  if (attempts.length === 1 && only && onlyChangesState(only, options.sinks)) {
+    const [moved] = await withClient(pool, (client) => runTogether(client, [updateMessages(attempts, Date.now())]));
+    return moved === 1 ? [only] : [];
+  }
   const settleBy = (way: Way) => {
     const began = Date.now();
     return withClient(pool, (client, keep) =>
@@ -112,6 +117,14 @@ const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
 const endsUnique = ({ message: { content }, outcome }: Attempt) =>
   outcome.state !== 'waiting' && content !== undefined && 'message' in content && content.timing?.debounce?.unique;
+
+/** Whether `write` would only update the message's row. A single such attempt, the usual job, needs no second round trip to commit. */
+function onlyChangesState(attempt: Attempt, sinks: Sinks): boolean {
+  const { message, outcome } = attempt;
+  if (message.state !== 'waiting' || message.version || outcome.state !== 'stored') return false;
+  const writesMore = outcome.keepsData ?? outcome.keptResult ?? outcome.followUps ?? sinks.statementOf(attempt);
+  return writesMore === undefined && !endsUnique(attempt);
+}
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
 /**
@@ -207,11 +220,12 @@ const outcomeSince = (began: number): Columns<Attempt> => ({
 
 function updateMessages(attempts: readonly Attempt[], began: number): Statement {
   const rows = bulkOf<Attempt>({ ...POSITION, ...outcomeSince(began) });
+  const isSingle = attempts.length === 1;
   return {
-    name: 'update_messages',
+    name: isSingle ? 'update_message' : 'update_messages',
     text: `
       update ingestion.messages m set attempt = m.attempt + 1, ${TAKES_OUTCOME}
-        from (select * from ${rows.unnest()} order by message_id) i
+        from ${isSingle ? rows.single() : `(select * from ${rows.unnest()} order by message_id) i`}
        where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt`,
     values: rows.values(attempts),
   };

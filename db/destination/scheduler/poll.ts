@@ -1,10 +1,12 @@
 // A poll does all of a lane's scheduling in one statement. See docs/scheduler.md.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
+import type { KeptMessage } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
 import { lacksCharacter } from '../../errors.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { AT_BREAKPOINT } from '../messages/claims.ts';
+import { MESSAGE_COLUMNS, messagesOfJson } from '../messages/messages.ts';
 
 /** The right to run a message. */
 export interface Lease {
@@ -42,6 +44,8 @@ export interface PollRequest {
 
 interface Poll {
   granted: GrantedLease[];
+  /** The rows of the leased messages. Undefined if they are too many or too large, or if an earlier attempt may still be running. */
+  rows: Map<string, KeptMessage> | undefined;
   /** IDs of the messages whose leases were renewed. Any other lease that we asked to renew has been lost. */
   renewed: Set<string>;
   /** The database time when the poll ran. */
@@ -52,19 +56,25 @@ interface Poll {
 
 const LEASES = bulkOf<Lease>({ id: ['uuid', ({ messageId }) => messageId], lease: ['int8', ({ number }) => number] });
 
+// The driver reads one JSON value faster than thirty columns, or than arrays.
 const POLL = `
-  select new_lease::float8, taken::text[], taken_lapses, taken_again, renewed::text[], moment, wake_in
+  select json_build_array(new_lease, taken, taken_lapses, taken_again, renewed, date_part('epoch', moment) * 1000, wake_in, (
+           select json_agg(json_build_array(${MESSAGE_COLUMNS}))
+             from ingestion.read_leased(taken) r, lateral (select (r.message).*) m,
+                  lateral (select (r.content).*, octet_length((r.content).body) as size) b
+            where cardinality(taken) <= 10 and true <> all (taken_again))) as poll
     from ingestion.turn($1, $2, $3 * interval '1 ms', $4 and not ${AT_BREAKPOINT}, $5, $6, $7, $8, $9, $10, $11, $12, $13)`;
 
-interface PollRow {
-  new_lease: number | null;
-  taken: string[] | null;
-  taken_lapses: number[] | null;
-  taken_again: boolean[] | null;
-  renewed: string[] | null;
-  moment: Date;
-  wake_in: number;
-}
+type Answer = [
+  lease: number | null,
+  taken: string[] | null,
+  expiries: number[] | null,
+  redelivered: boolean[] | null,
+  renewed: string[] | null,
+  moment: number,
+  wakeIn: number,
+  rows: unknown[][] | null,
+];
 
 /** The maximum PostgreSQL `integer`. */
 const MAX_ROOM = 2 ** 31 - 1;
@@ -84,7 +94,7 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
     delay: ['int8', ({ hold }) => hold?.delay && Math.ceil(hold.delay)],
   });
   const { lane, room, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
-  const [row] = await rowsOf<PollRow>(pool, {
+  const [row] = await rowsOf<{ poll: Answer }>(pool, {
     name: 'poll',
     text: POLL,
     values: [
@@ -96,16 +106,18 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
     ],
   });
   if (!row) throw new TypeError('a poll has returned no row');
+  const [number, taken, expiries, redelivered, renewed, moment, wakeIn, rows] = row.poll;
   return {
-    granted: (row.taken ?? []).map((messageId, n) => ({
+    granted: (taken ?? []).map((messageId, n) => ({
       messageId,
-      number: row.new_lease ?? 0,
-      redelivered: row.taken_again?.[n] ?? false,
-      expiries: row.taken_lapses?.[n] ?? 0,
+      number: number ?? 0,
+      redelivered: redelivered?.[n] ?? false,
+      expiries: expiries?.[n] ?? 0,
     })),
-    renewed: new Set(row.renewed),
-    moment: row.moment,
-    wakeIn: row.wake_in,
+    rows: rows && rows.length === taken?.length ? messagesOfJson(rows) : undefined,
+    renewed: new Set(renewed),
+    moment: new Date(moment),
+    wakeIn,
   };
 }
 

@@ -262,6 +262,21 @@ describe('the order of evaluation', () => {
     expect(await chosenAfter('_3')).toBe(3);
   });
 
+  test('fresh snapshot: a poll reads a leased message as it is then, not as it was when the statement began', async () => {
+    const { accept, idOf, column, run } = await open();
+    await accept(['_1']);
+    async function readAfter(cycle: number) {
+      await run(`declare leased cursor for select (message).cycle from read_leased('{${idOf('_1')}}')`);
+      await pool.query('update messages set cycle = $2 where message_id = $1', [idOf('_1'), cycle]);
+      const [read] = await column('fetch leased');
+      await run('close leased');
+      return read;
+    }
+    expect(await readAfter(1)).toBe(1);
+    await run('alter function read_leased stable');
+    expect(await readAfter(2)).toBe(1);
+  });
+
   test('own xmin: a cursor stays valid when its table is frozen and rewritten, but not when its row is copied', async () => {
     const { name } = await open();
     const read = () => rowsOf(pool, 'select polled_at is not null as "isValid" from cursor_of($1)', [name]);
