@@ -115,18 +115,20 @@ describe('a poll', () => {
     expect(last.wakeIn).toBeGreaterThan(60_000);
   });
 
-  test('that cannot see a sender makes it notify, even if another sender is notifying', async () => {
+  test('lets a sender stay silent beside one that notifies, except during its check for senders', async () => {
     const { kind, lane } = await openLane();
     const [poller, listener] = [await connect(), await connect()];
+    const lock = (name: string) => listener.query('select pg_advisory_lock(hashtextextended($1, 0))', [name]);
     const notified: unknown[] = [];
     listener.on('notification', ({ payload }) => notified.push(payload));
     await listener.query('listen ingestion_sent');
-    await listener.query(`select pg_advisory_lock(hashtextextended('ingestion.sent ' || $1, 0))`, [lane]);
+    await lock(`ingestion.sent ${lane}`);
+    await poller.query('begin');
+    await pollLane(poller as never, { lane, room: 1, leaseTime: HOUR });
     await sendIn(pool, kind, {});
     await pool.query(`notify ingestion_sent, 'mark'`);
 
-    await poller.query('begin');
-    await pollLane(poller as never, { lane, room: 1, leaseTime: HOUR });
+    await lock(`ingestion.sending ${lane}`);
     await sendIn(pool, kind, {});
     await eventually(() => expect(notified).toEqual(['mark', lane]));
   });

@@ -15,8 +15,9 @@ create or replace function ingestion.turn(
 as $$
 declare
   l ingestion.lanes := ingestion.lock_lane(lane_name);
-  -- A sender that is committing now may be silent. This check has to come before the entries are read.
-  has_senders constant boolean := not pg_try_advisory_xact_lock(hashtextextended('ingestion.sending ' || lane_name, 0));
+  -- A sender that is committing may be silent. Check before reading the entries, and unlock at once, or all senders would have to notify.
+  sending constant bigint := hashtextextended('ingestion.sending ' || lane_name, 0);
+  has_senders constant boolean := case when pg_try_advisory_lock(sending) then not pg_advisory_unlock(sending) else true end;
   c ingestion.cursors := ingestion.cursor_of(lane_name);
   saved constant ingestion.cursors := c;
   admitted record;
