@@ -108,10 +108,11 @@ type OpenWait = Omit<TestWait, 'timeout'> & { due: number; missing: string[] };
 /** Returns one text, which the application's type parsers leave alone. */
 const OPEN_WAIT = `
   with entries as (
-    select distinct on (nth) nth, message_id as id, coalesce(m.kind, a.kind) as kind, a.key, s.state, s.has_ended
-      from ingestion.awaited a join ingestion.awaited_states s using (wait_id, nth, choice, message_id)
-      left join ingestion.messages m using (message_id)
-     where wait_id in (select id from ingestion.open_waits where waiter = $1) order by nth, has_ended desc, s.state, choice
+    select e.nth, e.message_id as id, coalesce(m.kind, a.kind) as kind, a.key, e.state, e.has_ended
+      from ingestion.open_waits w cross join ingestion.entries_of_wait(w.id) e
+      join ingestion.awaited a on (a.wait_id, a.nth, a.choice) = (w.id, e.nth, e.choice)
+      left join ingestion.messages m on m.message_id = e.message_id
+     where w.waiter = $1
   )
   select json_build_object(
            'state', m.state, 'cycle', m.cycle, 'attempt', m.attempt, 'progress', b.progress::json,

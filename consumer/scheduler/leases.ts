@@ -12,7 +12,7 @@ import type { Extension } from '../pipeline/extension.ts';
  */
 const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 
-/** How long a release that nothing depends on waits for another reason to poll, in milliseconds. */
+/** How long a release that nothing depends on waits for another reason to poll, in milliseconds. The next tick also ends that wait. */
 const LINGER = 500;
 
 /** A lease that this process holds. */
@@ -65,20 +65,17 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       if (performance.now() > lease.endsAt) giveBack(lease);
     }
     if ((tick % TICKS.perRenewal === 0 || isRenewalOverdue()) && count() > 0) isRenewalDue = true;
+    stopLingering();
     if (needsPoll()) onDue();
   }
 
   /** Set while all queued releases can wait. */
   let lingering: NodeJS.Timeout | undefined;
-  function stopLingering(): void {
+  function stopLingering(isDue = false): void {
     clearTimeout(lingering);
     lingering = undefined;
+    if (isDue) onDue();
   }
-  function onLingered(): void {
-    stopLingering();
-    onDue();
-  }
-
   const needsPoll = (): boolean =>
     isRenewalDue || ended.giveBack.length > 0 || (ended.release.length > 0 && !lingering);
 
@@ -175,7 +172,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       if (!forget(lease)) return;
       const queued = ended.release.push({ messageId: lease.messageId, number: lease.number, hold: lease.hold });
       if (!lease.mayLinger || isClosed) stopLingering();
-      else if (queued === 1) lingering = setTimeout(onLingered, Math.min(LINGER, leaseTime / TICKS.perLease));
+      else if (queued === 1) lingering = setTimeout(stopLingering, LINGER, true);
     },
     giveBack,
     forget,

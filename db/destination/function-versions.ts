@@ -8,5 +8,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   'b96647b8855fbcfd',
   '612221577e4f36ea',
   '36e7ca7ab8a16131',
-  '3b7b25b0d885eb83',
+  'a20268c0ace21527',
 ];

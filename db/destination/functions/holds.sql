@@ -8,14 +8,11 @@ create or replace function ingestion.hold_groups(
 ) returns void language plpgsql as $$
 begin
   with asked as (
-    select e.group_key as key, array_agg(e.lease) as numbers, max(h.service) as service,
+    select e.group_key as key, array_agg(e.lease) as numbers, max(services[nth]) as service,
            -- An operator may have made the retry due since its attempt was settled.
-           max(case when m.attempt > 0 and m.due_at <= moment then 0 else h.delay end) as delay
-      from unnest(ids, leases, services, delays) as h (id, lease, service, delay)
-     cross join lateral (select * from ingestion.line where message_id = h.id limit 1) e
-      left join lateral (select * from ingestion.messages where message_id = h.id limit 1) m on true
-     where e.lease = h.lease and e.lane = c.lane and e.group_key <> '' and (h.service is not null or h.delay is not null)
-     group by 1
+           max(case when m.attempt > 0 and m.due_at <= moment then 0 else delays[nth] end) as delay
+      from ingestion.find_leases(c.lane, ids, leases) e left join lateral (select * from ingestion.messages where message_id = e.id limit 1) m on true
+     where e.group_key <> '' and (services[nth] is not null or delays[nth] is not null) group by 1
   ), known as (
     select a.*, g.stamp, g.held_since, g.held_until, g.held_for, g.failed_probes,
            g.held_since is not null and (g.probe_lease = any (a.numbers)) is not true as was_running
@@ -37,15 +34,13 @@ begin
 end
 $$;
 
--- Ends the holds of groups whose probes got through. Call it after `hold_groups`, which deals with the failed probes.
-create or replace function ingestion.end_holds(c ingestion.cursors, ids uuid[], leases bigint[]) returns void language plpgsql as $$
+-- Ends the holds whose probes are among these leases, and returns the keys of their groups. `hold_groups` deals with failed probes first.
+create or replace function ingestion.pass_probes(c ingestion.cursors, ids uuid[], leases bigint[]) returns setof text language plpgsql as $$
 begin
-  update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
+  return query update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
    where ctid = any (array(
-     select g.spot from unnest(ids, leases) as d (id, lease)
-      cross join lateral (select * from ingestion.line where message_id = d.id limit 1) e
-      cross join lateral ingestion.find_group(c, e.group_key) g
-      where e.lease = d.lease and e.lane = c.lane and e.lease = g.probe_lease));
+     select g.spot from ingestion.find_leases(c.lane, ids, leases) e, ingestion.find_group(c, e.group_key) g where e.lease = g.probe_lease))
+   returning key;
 end
 $$;
 

@@ -7,9 +7,8 @@ create or replace function ingestion.report_jobs(
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
 declare
-  l ingestion.lanes := ingestion.lock_lane(lane_name);
+  l constant ingestion.lanes := ingestion.lock_lane(lane_name);
   c constant ingestion.cursors := ingestion.cursor_of(lane_name);
-  probes record;
 begin
   update ingestion.line e
      set job_lease = j.lease, job_cycle = j.cycle, job_attempt = j.attempt, job_progress = j.fraction,
@@ -19,15 +18,8 @@ begin
    where e.ctid = spot and e.lease is not distinct from j.lease and e.lane = l.name
      and (e.job_lease, e.job_progress) is distinct from (j.lease, j.fraction);
   -- A probe that has run for a while has evidently reached its service. End the hold now, because the job may take hours.
-  select array_agg(j.id) as ids, array_agg(j.lease) as leases, array_agg(e.group_key) as keys into probes
-    from unnest(ids, leases, steady) as j (id, lease, is_steady)
-   cross join lateral (select * from ingestion.line where message_id = j.id limit 1) e
-   cross join lateral ingestion.find_group(c, e.group_key) g
-   where j.is_steady and g.probe_lease = j.lease;
-  if probes.ids is not null then
-    perform ingestion.end_holds(c, probes.ids, probes.leases);
-    perform ingestion.refresh_groups(l, clock_timestamp(), probes.keys, null, null);
-  end if;
+  perform ingestion.refresh_groups(l, clock_timestamp(), array_agg(key), null, null)
+     from ingestion.pass_probes(c, ids, array(select case when is_steady then lease end from unnest(leases, steady) as j (lease, is_steady))) key;
   return query select j.id from unnest(ids, cycles) as j (id, cycle)
    cross join lateral (select * from ingestion.messages where message_id = j.id limit 1) m
    where m.state = 'discarded' or m.version is null and m.cycle <> j.cycle;

@@ -48,23 +48,18 @@ end
 $$;
 
 -- Finds the leases that a consumer still holds.
-create or replace function ingestion.find_leases(l ingestion.lanes, ids uuid[], leases bigint[]) returns setof tid language sql stable as $$
-  select e.ctid from unnest(ids, leases) as k (id, lease) cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
-   where e.lease = k.lease and e.lane = l.name
+create or replace function ingestion.find_leases(of_lane text, ids uuid[], leases bigint[])
+returns table (spot tid, id uuid, lease bigint, group_key text, nth bigint) language sql stable as $$
+  select e.ctid, k.id, k.lease, e.group_key, k.nth from unnest(ids, leases) with ordinality as k (id, lease, nth)
+   cross join lateral (select ctid, lane, lease, group_key from ingestion.line where message_id = k.id limit 1) e where e.lease = k.lease and e.lane = of_lane
 $$;
 
 -- Extends leases, and returns the IDs of their messages. A lease that has been taken back stays lost.
 create or replace function ingestion.renew_leases(l ingestion.lanes, new_end timestamptz, ids uuid[], leases bigint[])
-returns uuid[] language plpgsql as $$
-declare
-  renewed uuid[];
-begin
+returns uuid[] language sql as $$
   with extended as (
-    update ingestion.line set until = new_end where ctid = any (array(select * from ingestion.find_leases(l, ids, leases))) returning message_id
-  )
-  select array_agg(message_id) into renewed from extended;
-  return renewed;
-end
+    update ingestion.line set until = new_end where ctid = any (array(select spot from ingestion.find_leases(l.name, ids, leases))) returning message_id
+  ) select array_agg(message_id) from extended
 $$;
 
 -- Releases these leases. Also rechecks the messages in `changed`, which are not leased. A message keeps its place if it `stays` (a retry or
@@ -79,11 +74,9 @@ declare
 begin
   -- The success of an ordinary job only removes it from the queue. This spares most polls the large statement below.
   delete from ingestion.line where ctid = any (array(
-    select e.ctid from unnest(ids, leases) as d (id, lease)
-     cross join lateral (select ctid, message_id, lane, lease, group_key from ingestion.line where message_id = d.id limit 1) e
-     where e.lease = d.lease and e.lane = l.name and e.group_key = ''
-       and (select state from ingestion.messages where message_id = e.message_id) = 'stored'
-       and (select n from ingestion.debounced where message_id = e.message_id) is null));
+    select spot from ingestion.find_leases(l.name, ids, leases) e
+     where group_key = '' and (select state from ingestion.messages where message_id = e.id) = 'stored'
+       and (select n from ingestion.debounced where message_id = e.id) is null));
   get diagnostics finished = row_count;
   if finished = cardinality(ids) and changed is null then return; end if;
   with looked as materialized (
@@ -132,7 +125,7 @@ $$;
 
 -- Ends leases that have expired, or that a consumer gives back, for example at shutdown. `counts` adds an expiry to each. Even a finished
 -- message keeps its place, because its attempt may not have been recorded.
-drop function if exists ingestion.give_back_leases, ingestion.take_back_leases;
+drop function if exists ingestion.give_back_leases, ingestion.take_back_leases, ingestion.end_holds;
 create or replace function ingestion.requeue_leases(l ingestion.lanes, moment timestamptz, spots tid[], counts boolean)
 returns void language plpgsql as $$
 declare

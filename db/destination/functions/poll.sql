@@ -23,7 +23,6 @@ declare
   admitted record;
   slots integer;
   allowed integer;
-  wake_at timestamptz;
 begin
   moment := clock_timestamp();
   if moment < c.polled_at then
@@ -55,13 +54,13 @@ begin
     c.held_from := least(c.held_from, moment);
   end if;
   if cardinality(done) > 0 and c.held_from is not null then
-    perform ingestion.end_holds(c, done, done_leases);
+    perform ingestion.pass_probes(c, done, done_leases);
   end if;
   if cardinality(done) > 0 or admitted.changed is not null then
     perform ingestion.release_leases(l, moment, done, done_leases, admitted.changed);
   end if;
   if cardinality(returned) > 0 then
-    perform ingestion.requeue_leases(l, moment, array(select * from ingestion.find_leases(l, returned, returned_leases)), false);
+    perform ingestion.requeue_leases(l, moment, array(select spot from ingestion.find_leases(l.name, returned, returned_leases)), false);
   end if;
   if takes_back and c.leases_from < moment then
     perform ingestion.requeue_leases(
@@ -77,18 +76,16 @@ begin
   end if;
   if taken is not null then
     new_lease := ingestion.turn_number();
-  end if;
-  -- A rate is charged when the lease is granted, so that there is no burst after a pause or a restart.
-  if taken is not null and l.spacing is not null then
-    c.rate_used_until := greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing;
+    -- A rate is charged when the lease is granted, so that there is no burst after a pause or a restart.
+    c.rate_used_until := coalesce(greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing, c.rate_used_until);
   end if;
 
   if admitted.debounces > 0 then c.debounced_from := ingestion.advance_debounced(c.debounced_from, admitted.debounces); end if;
   if pg_current_xact_id_if_assigned() is not null or c is distinct from saved then
     c := ingestion.advance_cursor(c, moment, moment + lease_time);
   end if;
-  wake_at := case when admitted.has_more then moment else ingestion.next_turn_at(l, c, slots > coalesce(cardinality(taken), 0)) end;
-  wake_in := least(date_part('epoch', greatest(wake_at, moment) - moment) * 1000, case when has_senders then 20 end);
+  wake_in := least(case when has_senders then 20 end, case when admitted.has_more then 0 else
+    date_part('epoch', greatest(ingestion.next_turn_at(l, c, slots > coalesce(cardinality(taken), 0)), moment) - moment) * 1000 end);
 end
 $$;
 

@@ -181,6 +181,13 @@ begin
 end
 $$;
 
+-- Returns one row for each entry of a wait. A key can stand for several IDs, of which the one whose message has come furthest counts.
+create or replace function ingestion.entries_of_wait(of_wait uuid)
+returns table (nth integer, choice integer, message_id uuid, state text, version bigint, has_ended boolean) language sql stable as $$
+  select distinct on (nth) nth, choice, message_id, state, version, has_ended from ingestion.awaited_states where wait_id = of_wait
+   order by nth, has_ended desc, state = 'stored' desc nulls last, case when not has_ended then state end, choice
+$$;
+
 -- Ends a wait if all its entries have ended, or if its time `is_up`. One snapshot decides that and provides the outcomes, so they agree.
 -- A stored message is not copied, because only an erasure can change it, and retention keeps it.
 create or replace function ingestion.end_wait(of_wait uuid, is_up boolean, culprit uuid) returns boolean language plpgsql
@@ -190,10 +197,7 @@ declare
   has_closed boolean;
 begin
   perform ingestion.lock_waits();
-  with entries as materialized (
-    select distinct on (nth) * from ingestion.awaited_states where wait_id = of_wait
-     order by nth, has_ended desc, state = 'stored' desc nulls last, choice
-  ), closed as (
+  with entries as materialized (select * from ingestion.entries_of_wait(of_wait)), closed as (
     update ingestion.waits set timed_out = not v.is_over, deadlocked_by = case when not v.is_over then culprit end
       from (select bool_and(has_ended) as is_over from entries) v
      where id = of_wait and timed_out is null and (v.is_over or is_up) returning id

@@ -8,7 +8,16 @@ import type { DeadLetterReason, KeptMessage, Message, MessageState } from '../..
 import type { Progress } from '../../../messages/steps.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 import { bulkOf } from '../../bulk.ts';
-import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
+import {
+  type Database,
+  hasRow,
+  inTransaction,
+  type Pool,
+  type PoolClient,
+  rowsOf,
+  takesLock,
+  withClient,
+} from '../../pool.ts';
 import { selectionOf } from '../../selection.ts';
 import { runTogether, type Statement } from '../../together.ts';
 import { insertAllWaiting } from './accept.ts';
@@ -136,10 +145,17 @@ export const joinBodies = (largest = LARGEST_BODY, largestReceived = MAX_BODY_BY
   `left join (${bodiesUpTo(largest, largestReceived)}) b on b.message_id = m.message_id`;
 
 /** Selects from `messages m` with the given `clauses`. Omits large bodies, because a batch of them could exhaust memory. */
-export async function selectMessages(client: PoolClient, clauses: string, values: unknown[]): Promise<KeptMessage[]> {
-  const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)} ${clauses}`;
+export const selectMessages = (client: PoolClient, clauses: string, values: unknown[]): Promise<KeptMessage[]> =>
+  queryMessages(
+    client,
+    `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)} ${clauses}`,
+    values,
+  );
+
+/** Runs a query that selects `MESSAGE_COLUMNS`. */
+export async function queryMessages(database: Database, text: string, values: unknown[]): Promise<KeptMessage[]> {
   const messageOf = messageReader();
-  return (await rowsOf<MessageColumns>(client, { rowMode: 'array', text, values })).map((row) => messageOf(...row));
+  return (await rowsOf<MessageColumns>(database, { rowMode: 'array', text, values })).map((row) => messageOf(...row));
 }
 
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });

@@ -3,9 +3,9 @@ import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
-import { lacksCharacter } from '../../errors.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { AT_BREAKPOINT } from '../messages/claims.ts';
+import { writeOrEscape } from '../messages/encoding.ts';
 import { MESSAGE_COLUMNS, messagesOfJson } from '../messages/messages.ts';
 
 /** The right to run a message. */
@@ -55,6 +55,13 @@ interface Poll {
 }
 
 const LEASES = bulkOf<Lease>({ id: ['uuid', ({ messageId }) => messageId], lease: ['int8', ({ number }) => number] });
+type Hold = GroupHold | undefined;
+const HOLDS = bulkOf<Hold>({
+  service: ['text', (hold) => hold?.service],
+  delay: ['int8', (hold) => hold?.delay && Math.ceil(hold.delay)],
+});
+const escapeHolds = (holds: Hold[]) =>
+  holds.map((one) => (one?.service ? { service: escapeUnicode(one.service) } : one));
 
 // The driver reads one JSON value faster than thirty columns, or than arrays.
 const POLL = `
@@ -80,31 +87,16 @@ type Answer = [
 const MAX_ROOM = 2 ** 31 - 1;
 
 /** Polls a registered lane. A failed poll may still have taken effect, but is safe to retry: releases are idempotent, and any granted leases will expire. */
-export function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
-  return pollWith(pool, request, String).catch((error: unknown) => {
-    if (!lacksCharacter(error)) throw error;
-    return pollWith(pool, request, escapeUnicode);
-  });
-}
-
-/** `textOf` escapes handler-supplied service names, if needed, so that the database can store them. */
-async function pollWith(pool: Pool, request: PollRequest, textOf: (service: string) => string): Promise<Poll> {
-  const holds = bulkOf<ReleasedLease>({
-    service: ['text', ({ hold }) => hold?.service && textOf(hold.service)],
-    delay: ['int8', ({ hold }) => hold?.delay && Math.ceil(hold.delay)],
-  });
+export async function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
   const { lane, room, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
-  const [row] = await rowsOf<{ poll: Answer }>(pool, {
-    name: 'poll',
-    text: POLL,
-    values: [
-      ...[lane, Math.min(room, MAX_ROOM), leaseTime, takesBack, request.countsExpiriesUntil],
-      ...LEASES.values(renew),
-      ...LEASES.values(release),
-      ...holds.values(release.some(({ hold }) => hold) ? release : []),
-      ...LEASES.values(giveBack),
-    ],
-  });
+  const valuesWith = (holds: readonly Hold[]) => [
+    ...[lane, Math.min(room, MAX_ROOM), leaseTime, takesBack, request.countsExpiriesUntil],
+    ...[...LEASES.values(renew), ...LEASES.values(release), ...HOLDS.values(holds), ...LEASES.values(giveBack)],
+  ];
+  const holds = release.some(({ hold }) => hold) ? release.map(({ hold }) => hold) : [];
+  const [row] = await writeOrEscape([holds], escapeHolds, ([some = []]) =>
+    rowsOf<{ poll: Answer }>(pool, { name: 'poll', text: POLL, values: valuesWith(some) }),
+  );
   if (!row) throw new TypeError('a poll has returned no row');
   const [number, taken, expiries, redelivered, renewed, moment, wakeIn, rows] = row.poll;
   return {

@@ -12,7 +12,7 @@ import type { KeptMessage, Message, Placement } from '../../../messages/message.
 import { lacksCharacter } from '../../errors.ts';
 import { inTransaction, isolateRefused, type Pool, rowsOf } from '../../pool.ts';
 import { byMessageId, change } from '../messages/change.ts';
-import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { joinBodies, MESSAGE_COLUMNS, queryMessages } from '../messages/messages.ts';
 import { changeGroup } from '../messages/transitions.ts';
 
 export interface Placing {
@@ -99,12 +99,8 @@ export async function collectMessages(
       where m.due_at is not null or m.died_at is not null and m.state = 'dead' group by m.lane`,
     [names, names.map(placing.lanes.of)],
   );
-  const moves = await movesAmong(
-    pool,
-    found.flatMap(({ ids }) => ids ?? []),
-    placing,
-    stop,
-  );
+  const unleased = found.flatMap(({ ids }) => ids ?? []);
+  const moves = await movesAmong(pool, unleased, placing, stop);
   if (moves.length > 0) await moveMessages(pool, moves);
   return found.every(({ ids }) => ids !== null);
 }
@@ -120,9 +116,8 @@ async function movesAmong(
 ): Promise<Move[]> {
   const read = async (some: readonly string[], largest: number): Promise<KeptMessage[]> => {
     const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(largest, largest)} where m.message_id = any ($1::uuid[])`;
-    const messageOf = messageReader();
-    const rows = await rowsOf<MessageColumns>(database, { rowMode: 'array', text, values: [some] });
-    const open = rows.map((row) => messageOf(...row)).filter(({ state }) => state === 'waiting' || state === 'dead');
+    const rows = await queryMessages(database, text, [some]);
+    const open = rows.filter(({ state }) => state === 'waiting' || state === 'dead');
     await placing.screen?.(open);
     return open;
   };

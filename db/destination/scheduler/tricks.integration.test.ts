@@ -80,7 +80,7 @@ describe('the planner', () => {
     'unseen_entries($1, now())',
     'due_entries($1, now())',
     'unseen_xids($1.unseen, $1.unseen_from, $1.written_by)',
-    `find_leases(null, array[$1.lane::uuid], array[$1.n])`,
+    `find_leases($1.lane, array[$1.lane::uuid], array[$1.n])`,
     `entries_in($1.lane, $1.backlog[1], now())`,
     `leases_of_lane($1.lane, $1.leases_from, now())`,
     `leases_of_group($1, 'a')`,

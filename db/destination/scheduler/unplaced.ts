@@ -4,7 +4,7 @@ import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { change } from '../messages/change.ts';
 import { escapeMessage, writeOrEscape } from '../messages/encoding.ts';
-import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { joinBodies, MESSAGE_COLUMNS, queryMessages } from '../messages/messages.ts';
 import { place } from '../messages/transitions.ts';
 
 /** A wake-up with this name in place of a lane tells all consumers that there are jobs to place. */
@@ -32,13 +32,8 @@ const MESSAGES = `
    where m.state = 'waiting' and ingestion.is_unplaced(m.debounce) order by i.nth`;
 
 /** Resolves with the messages that still need a place, in the order of their entries. */
-export async function readJobsOf(pool: Pool, entries: readonly Entry[]): Promise<KeptMessage[]> {
-  const values = [[...new Set(entries.map(({ id }) => id))]];
-  const messageOf = messageReader();
-  return (await rowsOf<MessageColumns>(pool, { rowMode: 'array', text: MESSAGES, values })).map((row) =>
-    messageOf(...row),
-  );
-}
+export const readJobsOf = (pool: Pool, entries: readonly Entry[]): Promise<KeptMessage[]> =>
+  queryMessages(pool, MESSAGES, [[...new Set(entries.map(({ id }) => id))]]);
 
 const REMOVE = `
   with removed as (

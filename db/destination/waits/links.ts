@@ -26,14 +26,12 @@ export interface AwaitedEntry {
 export const readAwaited = (pool: Pool, waitId: string, limit: number): Promise<AwaitedEntry[]> =>
   rowsOf(
     pool,
-    `with entries as materialized (
-       select distinct on (nth) *, (state = 'dead') is true as is_dead from ingestion.awaited_states where wait_id = $1
-        order by nth, has_ended desc, state = 'stored' desc nulls last, state, choice)
+    `with entries as materialized (select *, (state = 'dead') is true as is_dead from ingestion.entries_of_wait($1))
      select e.message_id as "messageId", coalesce(j.kind, a.kind) as kind, j.title, a.key, coalesce(j.state, 'unknown') as state, has_ended as "hasEnded",
             (select json_build_object('total', count(*), 'ended', count(*) filter (where has_ended),
                                       'blocking', count(*) filter (where is_dead and not has_ended)) from entries) as counts
        from (select * from entries order by is_dead and not has_ended desc, has_ended, is_dead desc, nth limit $2) e
-      cross join lateral (select * from ingestion.awaited where (wait_id, nth, choice) = (e.wait_id, e.nth, e.choice) limit 1) a
+      cross join lateral (select * from ingestion.awaited where (wait_id, nth, choice) = ($1, e.nth, e.choice) limit 1) a
        left join lateral (select * from ingestion.jobs where id = e.message_id limit 1) j on true
       order by is_dead and not has_ended desc, has_ended, is_dead desc, e.nth`,
     [waitId, limit],
