@@ -4,7 +4,7 @@ import type { Config } from '../config/define.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 
 export const consumer = new Command('consumer')
-  .description('runs a consumer, which processes messages; start several to process more at once')
+  .description('runs a consumer, which processes background jobs and messages; start several to process more at once')
   .option('--lanes <names>', 'processes only these lanes, separated by commas, such as payments')
   .option('--until-idle', 'processes what is due and exits; needs broker: false')
   .option('--max-time <time>', 'with --until-idle, exits within this time, such as 50s')

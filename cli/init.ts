@@ -5,9 +5,10 @@ import { openProject } from './project.ts';
 import { isError } from '../runtime/errors.ts';
 
 export const init = new Command('init')
-  .description('writes a config that fits this project, with an example or for a database')
+  .description('writes a config and a first job for this application, or a project that copies a database')
   .option('--docker', 'also writes a Dockerfile and a Compose file, with the sources in the config')
-  .option('--no-broker', 'writes a config that runs on PostgreSQL alone, without RabbitMQ')
+  .option('--broker', 'writes an example with RabbitMQ (default in a folder without code, and with --docker)')
+  .option('--no-broker', 'writes an example that runs on PostgreSQL alone (default in an application)')
   .option('--from <url>', 'attaches the tables of this PostgreSQL database, and writes a config that copies them')
   .optionsGroup('Options for --from:')
   .option('--to <url>', 'the destination (default: DESTINATION_DATABASE_URL, or a database that start creates)')
@@ -17,20 +18,20 @@ export const init = new Command('init')
   .option('-y, --yes', 'does not ask for confirmation')
   .option('--take-over', 'copies tables that another project has published, which must not run again')
   .option('--allow-publications', 'continues although a publication of logical replication will include our tables')
-  .action(async ({ from, broker, ...options }: Partial<FromOptions> & { broker: boolean }, command: Command) => {
+  .action(async ({ from, broker, ...options }: Partial<FromOptions> & { broker?: boolean }, command: Command) => {
     if (from === undefined) {
       const stray = command.options.find((one) => one.attributeName() in options && one.long !== '--docker');
       if (stray) command.error(`error: option '${stray.flags}' needs --from`);
       const { initProject } = await import('./init/project.ts');
-      process.stdout.write(await initProject(process.cwd(), { broker }));
+      process.stdout.write(await initProject(process.cwd(), { broker, docker: options.docker }));
     } else {
-      if (!broker) command.error('error: --from attaches tables, which needs RabbitMQ. Remove --no-broker');
+      if (broker === false) command.error('error: --from attaches tables, which needs RabbitMQ. Remove --no-broker');
       const { initFrom } = await import('./init/from.ts');
       if (!(await initFrom(process.cwd(), { ...options, from }))) return;
     }
     if (!options.docker) return;
     const { initDocker } = await import('./init/docker.ts');
-    process.stdout.write(`\n${await initDocker(process.cwd(), await readProject(broker))}`);
+    process.stdout.write(`\n${await initDocker(process.cwd(), await readProject(broker ?? true))}`);
   });
 
 /** Falls back to an empty project if the config fails to load, since it may need packages or variables that aren't set up yet. */

@@ -14,7 +14,9 @@ import {
 const load = () => import('./desk/messages.ts');
 
 export const messages = refusingMistakes(
-  new Command('messages').description('finds and shows messages in any state, and cancels or runs waiting ones'),
+  new Command('messages').description(
+    'finds and shows jobs and messages in any state, and cancels or runs waiting ones',
+  ),
 ).addHelpText('afterAll', EXIT_CODES);
 
 withLimit(subcommand(messages, 'list', 'lists messages by kind and state'))

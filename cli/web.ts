@@ -8,7 +8,7 @@ async function run(): Promise<void> {
 }
 
 export const web = new Command('web')
-  .description('runs the web process: live page, dead-letter desk, and HTTP API of your kinds of messages')
+  .description('runs the web process: the dashboard, the dead-letter desk, and the HTTP API of your kinds')
   .action(run);
 
 /** Legacy name for `web`. This is a separate command because Commander would list an alias in the help. */

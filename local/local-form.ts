@@ -114,7 +114,9 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const { env, settings } = first;
     const project = history.isLeaving ? { ...first.project, kinds: new KindsByName(config.kinds) } : first.project;
     if (history.isLeaving) screen.say('RabbitMQ starts once more, to check that it holds no messages.');
-    await findPostgres();
+    const { databases, attemptLog, servers: all } = servicesOf(project, hasMongod);
+    const inPostgres = [...databases, ...(!hasMongod && all.includes(attemptLog) ? [attemptLog] : [])];
+    if (inPostgres.some((database) => ownUrlOf(database, env) === undefined)) await findPostgres();
     const needed = servicesOf(project).shared.map(({ program }) => program);
     if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });
@@ -123,7 +125,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const parts = serverParts({ env: forServers, settings, screen }, project, ports, hasMongod);
     // Check all databases before making any changes, so that data written by a newer release stays intact if we refuse to start.
     await Promise.all(parts.map(async ({ check }) => checkStore((await check?.()) ?? '', env)));
-    savePassword();
+    if (parts.length > 0) savePassword();
     history.noteStart();
     await startAll(parts, servers, stop);
   };

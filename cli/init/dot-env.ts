@@ -30,13 +30,13 @@ export async function planSecrets(folder: string, urls: Readonly<Record<string, 
   return () => appendToEnvFile(join(folder, '.env'), lines.join(''));
 }
 
-/** Generates a source API token in `.env`, unless a token exists or Git tracks the file. Resolves with the message to print, if any. */
-export async function saveSourceToken(folder: string): Promise<string | undefined> {
-  if (savedSettings(folder).SOURCE_API_TOKEN) return undefined;
+/** Generates a source API token in `.env`, unless a token exists or Git tracks the file. Resolves with the lines to print. */
+export async function saveSourceToken(folder: string): Promise<string[]> {
+  if (savedSettings(folder).SOURCE_API_TOKEN) return [];
   if (await isTracked(folder))
-    return 'did not generate SOURCE_API_TOKEN, because Git tracks .env: set it before you add a source';
+    return ['did not generate SOURCE_API_TOKEN, because Git tracks .env: set it before you add a source'];
   appendToEnvFile(join(folder, '.env'), `SOURCE_API_TOKEN=${randomBytes(32).toString('hex')}\n`);
-  return 'generated SOURCE_API_TOKEN in .env, which protects the APIs of sources';
+  return ['generated SOURCE_API_TOKEN in .env, which protects the APIs of sources'];
 }
 
 const isTracked = async (folder: string): Promise<boolean> =>

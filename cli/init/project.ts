@@ -4,9 +4,10 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findConfig, readManifest } from '../../config/toolchain.ts';
 import { saveSourceToken } from './dot-env.ts';
+import { planJob } from './job.ts';
 import { layoutOf } from './layout.ts';
 
-/** The starter project template. */
+/** The example with RabbitMQ or Docker. */
 const EXAMPLE = fileURLToPath(new URL('../../examples/own-kind/', import.meta.url));
 const CONFIG = 'ingestion.config.ts';
 const KIND = ['kinds/reading.ts', 'kinds/reading.sql'];
@@ -38,15 +39,31 @@ Then send a first message from another terminal:
     -d '{"sensor": "cellar", "celsius": 11.5, "at": "2026-12-19T18:00:00Z"}'
 `;
 
+interface ProjectOptions {
+  /** By default, only a folder without code gets RabbitMQ. */
+  broker?: boolean | undefined;
+  docker?: boolean | undefined;
+  env?: NodeJS.ProcessEnv;
+}
+
 /** Creates a project in `folder`, or adds an example to an existing one. Resolves with the message to print. */
-export async function initProject(folder: string, { broker = true } = {}): Promise<string> {
+export async function initProject(folder: string, options: ProjectOptions = {}): Promise<string> {
+  const { broker = true, docker, env = process.env } = options;
   const config = findConfig(folder);
   const advice = broker ? '' : '. To run without RabbitMQ, it needs broker: false. See docs/without-broker.md';
   if (config !== undefined) return `${indented([...(await ignoreFiles(folder)), keptText(config) + advice])}\n`;
-  const { isNew, create, said } = await prepare(folder);
+  const { layout, create, said } = await prepare(folder);
+  // A Compose file runs a database of its own, so its example takes messages over HTTP.
+  if (!docker && !(options.broker ?? layout.isNew)) {
+    const job = await planJob(resolve(folder), layout, env);
+    for (const [file, text] of Object.entries(job.files)) await create(file, text);
+    await create(CONFIG, job.config);
+    return `${indented(said)}\n${job.next}`;
+  }
+  said.push(...(await saveSourceToken(folder)));
   const read = (file: string) => readFile(join(EXAMPLE, file), 'utf8');
   for (const file of KIND) await create(file, await read(file));
-  if (isNew) await create('send.ts', await read(broker ? 'send.ts' : 'post.ts'));
+  if (layout.isNew) await create('send.ts', await read(broker ? 'send.ts' : 'post.ts'));
   // Write the config last, because a rerun skips everything else once it exists.
   await create(CONFIG, (await read(CONFIG)).replace(/^(?= {2}kinds:)/m, broker ? '' : NO_BROKER));
   return `${indented(said)}\n${NEXT}`;
@@ -55,6 +72,7 @@ export async function initProject(folder: string, { broker = true } = {}): Promi
 /** Like `initProject`, but for a database copy. */
 export async function initCopyProject(folder: string, config: string, saveSecrets: () => void): Promise<string> {
   const { create, said } = await prepare(folder);
+  said.push(...(await saveSourceToken(folder)));
   saveSecrets();
   said.push('saved the connection settings in .env');
   await create(CONFIG, config);
@@ -66,7 +84,8 @@ const keptText = (file: string): string => `${file} exists and was left as it is
 
 /** Does what every project needs. Resolves with a function that writes a template, and with the lines to print. */
 async function prepare(folder: string) {
-  const { isNew, pathOf, translate } = layoutOf(resolve(folder));
+  const layout = layoutOf(resolve(folder));
+  const { isNew, pathOf, translate } = layout;
   const said: string[] = [];
   const create = async (template: string, text: string) => {
     const file = pathOf(template);
@@ -80,9 +99,7 @@ async function prepare(folder: string) {
     await create('tsconfig.json', `${JSON.stringify(TSCONFIG, null, 2)}\n`);
   }
   said.push(...(await ignoreFiles(folder)));
-  const aboutToken = await saveSourceToken(folder);
-  if (aboutToken !== undefined) said.push(aboutToken);
-  return { isNew, create, said };
+  return { layout, create, said };
 }
 
 /** Sets `"type": "module"`, in place of the `commonjs` that `npm init` writes. */

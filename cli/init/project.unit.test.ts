@@ -53,7 +53,7 @@ test('existing files are completed or left alone, and the user is told which', a
   await write({ ...own, 'package.json': manifest });
   await mkdir(join(folder, 'kinds'));
   await write({ 'kinds/reading.ts': 'mine' });
-  const said = await initProject(folder);
+  const said = await initProject(folder, { broker: true });
   expect(await contents()).toMatchObject({
     'package.json': manifest,
     'tsconfig.json': own['tsconfig.json'],
@@ -101,8 +101,65 @@ test('an unreadable package.json is an error, and nothing is written', async () 
   expect(Object.keys(await contents())).toEqual(['package.json']);
 });
 
-test('an application without a broker gets that line in its own dialect', async () => {
+const URL = 'postgres://ana:hunter2@db.test:5432/app';
+
+test('an application gets a job on its own database, in its own dialect, and no secret is written or printed', async () => {
+  const own = {
+    'server.js': '',
+    '.env': `DATABASE_URL=${URL}\n`,
+    'package.json': '{"dependencies":{"knex":"3","pg":"8"}}',
+  };
+  await write(own);
+  const said = await initProject(folder, { env: {} });
+  const files = await contents();
+  expect(files).toMatchObject(own);
+  expect(files['ingestion.config.js']).toMatch(/module.exports = [^]+ process.env.DATABASE_URL,[^]+ broker: false,/);
+  expect(files['send-welcome.js']).toContain("const { knex } = require('knex');");
+  expect(said).toContain('postgres://ana:***@db.test:5432/app (DATABASE_URL in .env)');
+  expect(said).toMatch(/npx order-ingestion start[^]+ node --env-file=.env send-welcome.js\n/);
+  expect(JSON.stringify([said, { ...files, '.env': '' }])).not.toContain('hunter2');
+});
+
+test.each<[Record<string, string>, NodeJS.ProcessEnv, string]>([
+  [{ '.env': `DATABASE_URL=${URL}` }, { DATABASE_URL: `${URL}2` }, 'app2 (DATABASE_URL in the environment)'],
+  [{ '.env': `DATABASE_URL=${URL}\nDESTINATION_DATABASE_URL=${URL}2` }, {}, 'app2 (DESTINATION_DATABASE_URL in .env)'],
+  [{ '.env': `TEST_DB=${URL}2\nAPP_DB=${URL}` }, {}, 'app (APP_DB in .env)'],
+  [{ '.env': `DATABASE_URL=${URL}`, '.env.local': `DATABASE_URL=${URL}2` }, {}, 'First move DATABASE_URL to .env'],
+  [{ '.env': `ONE=${URL}\nTWO=${URL}2` }, {}, 'several PostgreSQL URLs: ONE, TWO'],
+  [{ '.env': 'DATABASE_URL=postgres://${HOST}/app' }, {}, 'refers to other variables'],
+  [{ '.env': 'DATABASE_URL=mysql://db.test/app' }, { OTHER_PROJECT: URL }, 'start will run its own PostgreSQL'],
+])('with %j and %j, init says: %s', async (files, env, text) => {
+  await write(files);
+  expect(await initProject(folder, { broker: false, env })).toContain(text);
+});
+
+test.each([
+  ['"prisma-client"\noutput = "../generated"', '@prisma/adapter-pg', "PrismaClient } from './generated/client'"],
+  [
+    '"prisma-client-js"\n}\ndatasource db {\nurl = env("DATABASE_URL")',
+    'prisma',
+    "PrismaClient } from '@prisma/client'",
+  ],
+  ['"prisma-client"\noutput = "../generated"', '@prisma/adapter-neon', "Pool } from 'pg'"],
+])('the sender follows the Prisma generator %j with %s', async (generator, other, text) => {
+  await mkdir(join(folder, 'prisma'));
+  await write({
+    'prisma/schema.prisma': `generator client {\nprovider = ${generator}\n}`,
+    'package.json': JSON.stringify({ dependencies: { '@prisma/client': '*', [other]: '*' } }),
+    'tsconfig.json': '{}',
+  });
+  await initProject(folder, { env: { DATABASE_URL: URL } });
+  expect((await contents())['send-welcome.ts']).toContain(text);
+});
+
+test.each([
+  [{ broker: true }, false],
+  [{ docker: true }, false],
+  [{ docker: true, broker: false }, true],
+])('with %j, an application gets the example that takes readings', async (options, isAlone) => {
   await write({ 'server.js': '' });
-  await initProject(folder, { broker: false });
-  expect((await contents())['ingestion.config.js']).toMatch(/module.exports = [^]+\n {2}broker: false,\n/);
+  await initProject(folder, options);
+  const { 'ingestion.config.js': config = '' } = await contents();
+  expect(config).toContain('kinds: [reading]');
+  expect(config.includes('broker: false')).toBe(isAlone);
 });

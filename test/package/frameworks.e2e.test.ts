@@ -91,7 +91,7 @@ test.each([
       env,
     );
     await app.run(`npm install ${tarball} ${packages} reflect-metadata@0.2.2 rxjs@7.8.2 @types/node@20.19.43`);
-    await app.run('order-ingestion init');
+    await app.run('order-ingestion init --broker');
     await app.copyExample('nestjs');
     if (manifest.jest) {
       await app.run(`find src -name '*.ts' -exec sed -i.old "s/\\.js';/';/" {} +`);
@@ -133,7 +133,7 @@ test('Next.js with pnpm: routes and an action send in development and after a bu
   await app.run(
     `npx --yes pnpm@12.31.0 add --ignore-scripts --store-dir ${dirname(tarball)}/store ${tarball} ${NEXT_PACKAGES}`,
   );
-  await app.run('order-ingestion init');
+  await app.run('order-ingestion init --broker');
   await app.copyExample('nextjs');
   const config = join(app.folder, 'ingestion.config.ts');
   const withReading = (await readFile(config, 'utf8')).replace('[welcome]', '[welcome, reading]');

@@ -1,5 +1,5 @@
 import { chmod, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { stopLeftovers, untilReady } from '../../local/services/process.ts';
 import { readRunningSettings } from '../../runtime/data-folder.ts';
@@ -90,21 +90,23 @@ test.each<[string, Files, string, string]>([
   async (_, files, command, config) => {
     const database = await createDestination();
     onTestFinished(() => database.drop());
-    const app = await createApplication(
-      files,
-      { DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
-      installed.folder,
-    );
+    const app = await createApplication(files, { DATABASE_URL: database.url }, installed.folder);
     const contents = () => Promise.all(Object.keys(files).map((name) => readFile(join(app.folder, name), 'utf8')));
     const before = await contents();
     expect(await app.run('order-ingestion init')).toContain(`created ${config}\n`);
     expect(await contents()).toEqual(before);
+    // Keep the job's config under another name, so that both examples are compiled.
+    await app.run(`mv ${config} ${config.replace('ingestion', 'job')} && order-ingestion init --broker`);
     // TypeScript 7 has dropped this way of resolving modules.
     const version = JSON.stringify(files).includes('node10') ? '6' : undefined;
     if (command === BUILT) await compileProject(app.folder, { version });
     expect(await app.run(command)).toBe('it runs');
     if (command === BUILT) await app.run('node dist/ingestion.config.*js');
-    await app.run('order-ingestion migrate');
+    await app.run('DESTINATION_DATABASE_URL=$DATABASE_URL ATTEMPT_LOG_URL=$DATABASE_URL order-ingestion migrate');
     expect(await queryOnce(database.url, 'select sensor from readings')).toEqual([]);
+
+    await app.run(`mv ${config.replace('ingestion', 'job')} ${config}`);
+    await app.run(`node ${command === BUILT ? 'dist' : dirname(config)}/send-welcome.*js`);
+    expect(await app.run('order-ingestion consumer --until-idle')).toContain('Welcome, ana@example.com!');
   },
 );

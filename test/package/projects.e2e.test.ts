@@ -111,8 +111,10 @@ test('init --no-broker runs without Erlang, and keeps its data when it gets a br
       await untilReady(launcher, () => Promise.resolve('BALANCE_URL' in read()), 300_000);
       const running = read();
       const file = join(ROOT, 'node_modules/.bin/tsx');
-      await runToEnd({ name: 'send.ts', file, args: ['send.ts'], cwd: project, env: { PATH, ...running } });
-      const logged = 'select from readings r join ingestion_log.attempts a on a.message_id::text = r.message_id::text';
+      const args = ['--env-file=.local/running.env', 'send-welcome.ts'];
+      await runToEnd({ name: 'send-welcome.ts', file, args, cwd: project, env: { PATH } });
+      const logged = `select from ingestion.messages m join ingestion_log.attempts a on a.message_id::text = m.message_id::text
+                      where m.state = 'stored'`;
       await eventually(async () =>
         expect(await queryOnce(running.DESTINATION_DATABASE_URL ?? '', logged)).toHaveLength(total),
       );
