@@ -5,7 +5,7 @@ import type { StoreClient } from '../../../../messages/store.ts';
 import { rememberingLast } from '../../../../runtime/remembering.ts';
 import { isShared } from '../../../session.ts';
 import { statementsIn } from '../../../sql-tokens.ts';
-import { NESTED_SAVEPOINT, type Origin, trackSavepoints } from './savepoints.ts';
+import { HAS_HOOKS, NESTED_SAVEPOINT, type Origin, trackSavepoints } from './savepoints.ts';
 import { type Control, controlOf } from './statements.ts';
 
 type Query = string | (Partial<pg.QueryConfig> & { submit?: unknown });
@@ -93,6 +93,10 @@ export interface Loan {
   revoke: () => void;
 }
 
+const OVERLAP =
+  'transactions in store must not overlap with each other or with other statements, because the rollback of one has also undone the others. Await each transaction, and use only its own client inside it' +
+  (HAS_HOOKS ? '' : '. On Bun, a transaction that is rolled back must also await nothing but its statements');
+
 /** Lends a connection to a single `store` call. Statements run sequentially. */
 export function lend(connection: pg.ClientBase, kind = ''): Loan {
   let last: Promise<unknown> = Promise.resolve();
@@ -171,7 +175,7 @@ export function lend(connection: pg.ClientBase, kind = ''): Loan {
     hasSetConstraints: false,
     faultOfTransactions() {
       if (savepoints.hasLostWork())
-        return 'transactions in store must not overlap with each other or with other statements, because the rollback of one has also undone the others. Await each transaction, and use only its own client inside it';
+        return OVERLAP;
       return depth > 0 && !isAborted
         ? 'store returned while one of its transactions was open. Await each transaction, and end it with commit or rollback'
         : undefined;

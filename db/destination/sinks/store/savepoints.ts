@@ -6,6 +6,12 @@ import { savepointsIn } from './statements.ts';
 /** The savepoint that stands for a `begin` of `store`. */
 export const NESTED_SAVEPOINT = 'ingestion_nested';
 
+/**
+ * Bun never calls the hooks, so code that has waited for anything but a statement seems not to have awaited its savepoint. That errs on the
+ * safe side: more rollbacks are refused, and none is missed.
+ */
+export const HAS_HOOKS = process.versions.bun === undefined;
+
 export interface Origin {
   /** Statements are numbered from 1, in the order in which they run. */
   number: number;
@@ -57,7 +63,7 @@ export function trackSavepoints() {
     hasRolledBackSender: () => hasRolledBackSender,
     /** Call this synchronously when `store` calls `send`. */
     noteSend(): void {
-      for (const one of open) one.hasSent ||= (results?.awaited() ?? 0) >= one.number;
+      for (const one of open) one.hasSent ||= !HAS_HOOKS || (results?.awaited() ?? 0) >= one.number;
     },
     /** Call this synchronously when `store` sends a statement. */
     originOf: (client: object | undefined): Origin => ({
