@@ -25,7 +25,11 @@ const TOOLING = [
   'test/faults/checker/*.unit.test.ts',
 ];
 /** These install the software of others, and depend more on its versions than on our changes. */
-const THIRD_PARTY = ['test/package/frameworks.e2e.test.ts', 'plugins/queues/dead-letters/celery.e2e.test.ts', 'test/e2e/bun.e2e.test.ts'];
+const THIRD_PARTY = [
+  'test/package/frameworks.e2e.test.ts',
+  'plugins/queues/dead-letters/celery.e2e.test.ts',
+  'test/e2e/bun.e2e.test.ts',
+];
 
 const QUICK = { maxWorkers: QUICK_AT_ONCE, sequence: { groupOrder: 0 } };
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };

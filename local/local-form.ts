@@ -114,9 +114,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const { env, settings } = first;
     const project = history.isLeaving ? { ...first.project, kinds: new KindsByName(config.kinds) } : first.project;
     if (history.isLeaving) screen.say('RabbitMQ starts once more, to check that it holds no messages.');
-    const { databases, attemptLog, servers: all } = servicesOf(project, hasMongod);
-    const inPostgres = [...databases, ...(!hasMongod && all.includes(attemptLog) ? [attemptLog] : [])];
-    if (inPostgres.some((database) => ownUrlOf(database, env) === undefined)) await findPostgres();
+    await findPostgres();
     const needed = servicesOf(project).shared.map(({ program }) => program);
     if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });

@@ -8,6 +8,7 @@ import { openFeed } from '../../apis/web/feed/client.fixture.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { SUCCESS } from '../../local/services/process.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
+import { queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { SIGNING_SECRET } from '../harness/secret.ts';
@@ -73,11 +74,13 @@ test.skipIf(status !== 0).each([{ broker: false }, { broker: true }])(
       ...(broker && { RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management }),
     };
     const app = await createApplication(filesOf(broker), env, home);
-    await app.run(`mkdir node_modules && ln -s ${ROOT} node_modules/order-ingestion && ln -s ${ROOT}/node_modules/pg node_modules`);
+    await app.run(
+      `mkdir node_modules && ln -s ${ROOT} node_modules/order-ingestion && ln -s ${ROOT}/node_modules/pg node_modules`,
+    );
     await system.endput('create table effects (way text)');
     const states = async () => {
-      const rows = await system.endput('select title, state from messages');
-      return Object.fromEntries(rows.map(({ title, state }) => [String(title), state]));
+      const rows = await queryOnce<{ title: string; state: string }>(endput, 'select title, state from ingestion.messages');
+      return Object.fromEntries(rows.map(({ title, state }) => [title, state]));
     };
     const startConsumer = () => app.serve(`${CLI} consumer`, 'CONSUMER_HTTP_PORT');
 

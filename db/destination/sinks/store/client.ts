@@ -174,8 +174,7 @@ export function lend(connection: pg.ClientBase, kind = ''): Loan {
     misuse: undefined,
     hasSetConstraints: false,
     faultOfTransactions() {
-      if (savepoints.hasLostWork())
-        return OVERLAP;
+      if (savepoints.hasLostWork()) return OVERLAP;
       return depth > 0 && !isAborted
         ? 'store returned while one of its transactions was open. Await each transaction, and end it with commit or rollback'
         : undefined;
