@@ -79,7 +79,10 @@ test.skipIf(status !== 0).each([{ broker: false }, { broker: true }])(
     );
     await system.endput('create table effects (way text)');
     const states = async () => {
-      const rows = await queryOnce<{ title: string; state: string }>(endput, 'select title, state from ingestion.messages');
+      const rows = await queryOnce<{ title: string; state: string }>(
+        endput,
+        'select title, state from ingestion.messages',
+      );
       return Object.fromEntries(rows.map(({ title, state }) => [title, state]));
     };
     const startConsumer = () => app.serve(`${CLI} consumer`, 'CONSUMER_HTTP_PORT');
