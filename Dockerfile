@@ -18,7 +18,7 @@ RUN --mount=type=cache,target=/root/.npm \
 FROM packages AS build
 # The compiler builds a clone. It also loads a config that Node cannot run, such as one with enums.
 RUN --mount=type=cache,target=/root/.npm \
-  npm install --prefix /build --ignore-scripts "esbuild@$(node -p 'require("./package.json").optionalDependencies.esbuild')"
+  npm install --prefix /build --ignore-scripts "esbuild@$(node -p 'const p = require("./package.json"); (p.optionalDependencies ?? p.suggestedDependencies).esbuild')"
 COPY . .
 # The published package contains `dist`. A clone has to be built.
 RUN [ -e dist ] || node --input-type=module -e 'await (await import("/build/package/build/build.ts")).buildPrograms()'

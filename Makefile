@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-matrix test-all test-docker servers servers-stop lint format bench soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-matrix test-all test-docker servers servers-stop lint format bench soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -23,8 +23,11 @@ sample: ## inserts 200 orders into each source and publishes them
 balance: ## checks that every row is accounted for; exit code 0: yes, 1: no, 2: orders are still in progress, 3: unknown
 	@npm run --silent balance
 
-package: ## builds order-ingestion-VERSION.tgz, which your own project installs
+package: ## builds order-ingestion-VERSION.tgz and order-ingestion-light-VERSION.tgz; your own project installs one of them
 	@npm run --silent package
+
+light-tag: ## commits the light tarball under the tag light-VERSION, for installations from a Git URL
+	@npm run --silent light-tag
 
 check: ## runs make lint and the unit tests
 	@npm run --silent check

@@ -25,6 +25,7 @@ import type {
 } from './plugins/queues/dead-letters/options.ts';
 import { adaptConfig, adaptKinds } from './plugins/preset/adapt.ts';
 import { originOf } from './plugins/preset/source.ts';
+import { requireFullEdition } from './runtime/edition.ts';
 import type { ConsumerHandle, HostUser, IdleResult, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 import { refuseInBundle, requireFilesInBundle } from './runtime/package-files.ts';
@@ -193,6 +194,7 @@ export const runStorefront = runWeb;
 /** Runs the relay that publishes every attempt to Kafka. See `runConsumer`. */
 export async function runKafkaRelay(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   checkArguments('runKafkaRelay', { env: [env, ENV], config: [config, CONFIG] });
+  requireFullEdition('Kafka');
   refuseInBundle('runKafkaRelay');
   requireBroker(config.kinds, 'The Kafka relay');
   const { runKafkaRelay: run } = await import('./kafka-relay/process.ts');

@@ -27,6 +27,7 @@ const TOOLING = [
 /** These install the software of others, and depend more on its versions than on our changes. */
 const THIRD_PARTY = [
   'test/package/frameworks.e2e.test.ts',
+  'test/package/light-sources.e2e.test.ts',
   'plugins/queues/dead-letters/celery.e2e.test.ts',
   'test/e2e/bun.e2e.test.ts',
 ];

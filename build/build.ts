@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };
 import { replaceFile } from '../runtime/replace-file.ts';
 import { unlessCurrent } from './last-build.ts';
+import { librariesOf, type Library, noticesOf } from './libraries.ts';
 
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const DIST = join(ROOT, 'dist');
@@ -30,15 +31,32 @@ const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'post.ts', 'kinds/reading.ts'
  * with the output file names. Files from earlier builds are kept, because running processes may still load them.
  */
 export async function buildPrograms(): Promise<string[]> {
-  const assets = [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
-  const outputs = await unlessCurrent(LAST_BUILD, [ROOT, ...assets].join(), () => bundle(assets));
+  const assets = await listAssets();
+  const outputs = await unlessCurrent(LAST_BUILD, [ROOT, ...assets].join(), () => bundle(assets, FULL));
   return outputs.map((path) => relative(DIST, path));
 }
 
 export const LAST_BUILD = join(ROOT, 'node_modules', '.cache', 'last-build.json');
 
-async function bundle(assets: readonly string[]) {
-  const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
+export const listAssets = async () => [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
+
+interface Edition {
+  dist: string;
+  /** The packages that are not bundled. */
+  external: string[];
+  define?: Record<string, string>;
+  plugins?: Plugin[];
+  /** Libraries that are shipped without passing through the bundler. */
+  libraries?: Library[];
+}
+
+const FULL: Edition = {
+  dist: DIST,
+  // TypeBox is bundled, because it consists of hundreds of small files.
+  external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter((name) => name !== 'typebox'),
+};
+
+export async function bundle(assets: readonly string[], { dist, external, define, plugins = [], libraries = [] }: Edition) {
   const sql = await Promise.all(
     assets
       .filter((path) => path.endsWith('.sql'))
@@ -46,44 +64,43 @@ async function bundle(assets: readonly string[]) {
       .map(async (path) => [path, await readFile(join(ROOT, path), 'utf8')]),
   );
   const { outputFiles, metafile } = await build({
-    ...{ absWorkingDir: ROOT, entryPoints: { ...ENTRY_POINTS, cli: 'cli/main.ts' }, outdir: DIST, write: false },
-    // Code splitting lets each command load only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
+    ...{ absWorkingDir: ROOT, entryPoints: { ...ENTRY_POINTS, cli: 'cli/main.ts' }, outdir: dist, write: false },
+    // Code splitting lets each command load only what it needs.
     ...{ bundle: true, splitting: true, chunkNames: 'chunks/[name]-[hash]' },
-    external: packages.filter((name) => name !== BUNDLED),
+    external,
     ...{ platform: 'node', format: 'esm', target: 'node20.19', logLevel: 'warning' },
     // Source maps let stack traces point to the original files. The source code itself is not shipped.
     ...{ sourcemap: true, sourcesContent: false },
     banner: { js: REQUIRE_CHECK },
     define: {
+      ...define,
       'import.meta.url': 'urlOfSource',
       urlOfChunk: 'import.meta.url',
       EMBEDDED_SQL: JSON.stringify(JSON.stringify(sql)),
     },
     metafile: true,
-    plugins: [PLACES],
+    plugins: [...plugins, PLACES],
   });
-  const copyOf = async (from: string, to = from) => ({
-    path: join(DIST, to),
-    contents: await readFile(join(ROOT, from)),
-  });
-  const copies = [...assets.map((path) => copyOf(path)), copyOf(join('node_modules', BUNDLED, 'license'), LICENSE)];
-  const files = [...(await Promise.all(copies)), ...outputFiles];
+  // The name of an input can end with the attributes of its import.
+  const sources = Object.keys(metafile.inputs).map((name) => join(ROOT, name.replace(/ with \{.*/, '')));
+  const bundled = await librariesOf(sources.filter((path) => relative(ROOT, path).includes('node_modules')));
+  const notices = Object.entries(noticesOf([...bundled, ...libraries])).map(([path, text]) => ({
+    path: join(dist, path),
+    contents: Buffer.from(text),
+  }));
+  const copies = assets.map(async (path) => ({ path: join(dist, path), contents: await readFile(join(ROOT, path)) }));
+  const files = [...(await Promise.all(copies)), ...notices, ...outputFiles];
   // Write chunks before the entry points that import them, because other processes may be building or starting concurrently.
-  const isAtTop = ({ path }: { path: string }) => Number(dirname(path) === DIST);
+  const isAtTop = ({ path }: { path: string }) => Number(dirname(path) === dist);
   for (const { path, contents } of files.toSorted((a, b) => isAtTop(a) - isAtTop(b))) {
     const old = await readFile(path).catch(() => undefined);
     if (old?.equals(contents)) continue;
     await mkdir(dirname(path), { recursive: true });
-    await replaceFile(path, contents, path === join(DIST, 'cli.js') ? 0o777 : 0o666);
+    await replaceFile(path, contents, path === join(dist, 'cli.js') ? 0o777 : 0o666);
   }
-  // The name of an input can end with the attributes of its import.
-  const sources = Object.keys(metafile.inputs).map((name) => name.replace(/ with \{.*/, ''));
-  const inputs = [...sources, ...assets, 'build/build.ts', 'package.json', 'tsconfig.json'];
-  return { inputs: inputs.map((path) => join(ROOT, path)), outputs: files.map(({ path }) => path) };
+  const others = [...assets, 'build/build.ts', 'build/libraries.ts', 'package.json', 'tsconfig.json'];
+  return { inputs: [...sources, ...others.map((path) => join(ROOT, path))], outputs: files.map(({ path }) => path) };
 }
-
-const BUNDLED = 'typebox';
-const LICENSE = `LICENSE-${BUNDLED}`;
 
 async function assetsIn(folder: string): Promise<string[]> {
   const entries = await readdir(join(ROOT, folder), { recursive: true, withFileTypes: true });
@@ -94,7 +111,7 @@ async function assetsIn(folder: string): Promise<string[]> {
 /** In an ESM bundle, esbuild replaces `require` with a stub that throws. This banner fails with a clear error before any dependency hits the stub. */
 const REQUIRE_CHECK = `if (typeof require === 'function') try { require('node:os'); } catch { throw new Error('order-ingestion needs require in an ESM bundle. Bundle as CommonJS, or add the banner from its docs/embedding.md'); }`;
 
-const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
+export const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
 
 const PLACES: Plugin = {
   name: 'places',

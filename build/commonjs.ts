@@ -6,12 +6,12 @@ import { replaceFile } from '../runtime/replace-file.ts';
 import { DIST, ENTRY_POINTS } from './build.ts';
 
 /** Converts the built entry points and every chunk that they import. Resolves with the output file names. */
-export async function buildCommonJs(): Promise<string[]> {
+export async function buildCommonJs(dist = DIST): Promise<string[]> {
   const files = new Map([['chunks/require.cjs', REQUIRE]]);
   const modules = new Set(Object.keys(ENTRY_POINTS));
   // This loop also visits modules that are added to the set while it runs.
   for (const name of modules) {
-    const source = (await readFile(join(DIST, `${name}.js`), 'utf8')).replaceAll(IMPORT, (_, path: string) => {
+    const source = (await readFile(join(dist, `${name}.js`), 'utf8')).replaceAll(IMPORT, (_, path: string) => {
       modules.add(join(name, '..', path));
       return `${path}.cjs`;
     });
@@ -25,7 +25,7 @@ export async function buildCommonJs(): Promise<string[]> {
   }
   for (const [name, source] of Object.entries(ENTRY_POINTS))
     files.set(`${name}.d.cts`, `${SHARED_TYPES}\nexport * from './${source.replace(/ts$/, 'js')}';\n`);
-  for (const [name, text] of files) await replaceFile(join(DIST, name), text);
+  for (const [name, text] of files) await replaceFile(join(dist, name), text);
   return [...files.keys()];
 }
 

@@ -15,6 +15,7 @@ import { importQueue } from './import-queue.ts';
 import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
 import { groups, lanes } from './lanes.ts';
+import { libraries } from './libraries.ts';
 import { logs } from './logs.ts';
 import { messages, schedules } from './messages.ts';
 import { migrate } from './migrate.ts';
@@ -52,6 +53,7 @@ const COMMANDS = [
     recovery,
     deskUser,
     token,
+    libraries,
   ],
 ];
 for (const command of COMMANDS) program.addCommand(command);

@@ -6,6 +6,7 @@ import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { faultOfAddress, STRAY_PERCENT } from '../runtime/url-login.ts';
 import { expiryOf } from './expiry.ts';
+import { adaptOlderDriver } from './older-driver.ts';
 import { usePasswordFunction } from './password.ts';
 
 /** The URL's TLS parameters do not work with the server or on this machine. The error message suggests a fix. */
@@ -51,6 +52,7 @@ export class Client extends pg.Client {
     });
     this.#parameters = parameters;
     this.#unreadable = unreadable;
+    adaptOlderDriver(this);
     usePasswordFunction(this, url, config.connectionTimeoutMillis || undefined);
     // An error can arrive together with the handshake or another response, before a pool or caller has added its listener. Ignoring the event keeps
     // the process alive, and the next statement fails instead.
@@ -64,7 +66,7 @@ export class Client extends pg.Client {
   override connect(callback?: unknown): Promise<pg.Client> | undefined {
     const connecting = this.#unreadable
       ? Promise.reject(this.#unreadable)
-      : super.connect().catch((error: unknown) => {
+      : super.connect().then(() => this, (error: unknown) => {
           throw explain(error, `${this.host}:${this.port}`, this.#parameters);
         });
     if (callback === undefined) return connecting;

@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { SOURCE_CONNECTIONS } from '../tables/capture/pool.ts';
 import { findLogUrl } from '../db/attempt-log/choose.ts';
+import { requireMongodb } from '../db/attempt-log/open.ts';
 import { isLogInDestination } from '../db/destination/budgets.ts';
 import { CONNECTIONS } from '../db/pool.ts';
 import { exposureOfSource } from '../apis/http/exposure.ts';
@@ -16,6 +17,7 @@ import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { LOG_SCHEMA, LOG_STORE } from '../db/attempt-log/postgres.ts';
 import { DESTINATION_SCHEMA, destinationStore, OLDEST_DESTINATION } from '../db/destination/prepare.ts';
 import { addressOf } from '../local/services/node-program.ts';
+import { requireFullEdition } from '../runtime/edition.ts';
 import { inTime } from '../runtime/abort.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
@@ -169,8 +171,10 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
       // The check of the destination reports why it cannot be asked.
       const url = await findLogUrl(consumer, { logger }).catch(() => consumer.attemptLogUrl);
       // Loads only the drivers that are used.
-      if (url.startsWith('mongodb'))
+      if (url.startsWith('mongodb')) {
+        requireMongodb();
         return (await import('./mongodb.ts')).checkMongodb(report, env, { url, ttl, logger });
+      }
       const setting =
         !given.ATTEMPT_LOG_URL && url === consumer.destinationUrl ? 'DESTINATION_DATABASE_URL' : 'ATTEMPT_LOG_URL';
       return checkPostgres(report, env, {
@@ -203,6 +207,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const kafka: Check = {
     subject: 'Kafka',
     run: async (report) => {
+      requireFullEdition('Kafka');
       refuseInBundle('the Kafka client');
       return (await import('./kafka.ts')).checkKafka(report, env, KAFKA_URL);
     },

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { hasBroker, KindsByName } from '../messages/message-kind.ts';
 import { parseDuration } from '../runtime/configuration.ts';
 import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folder.ts';
+import { IS_LIGHT } from '../runtime/edition.ts';
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
 import { STRICT_VARIABLE } from '../runtime/options.ts';
 import { overriding, withBothNames } from '../runtime/released-names.ts';
@@ -23,7 +24,7 @@ import {
   servicesOf,
   settingsOf,
 } from './layout.ts';
-import { serverParts } from './local-servers.ts';
+import { needsPostgres, serverParts } from './local-servers.ts';
 import { apiTokenIn, type Launch, writeRunning } from './running.ts';
 import type { Service } from './service.ts';
 import { nodeProgram, startServer } from './services/node-program.ts';
@@ -51,7 +52,7 @@ interface Version {
 export function localForm({ config, savePassword, screen, stop, watch, inspect, onReady, ...launch }: Launch) {
   const { folder, SERVERS_PASSWORD: password } = launch.settings;
   const names = chooseNames(config, (name) => existsSync(join(folder, name, 'data')));
-  const hasMongod = findOnPath('mongod', launch.env.PATH) !== undefined;
+  const hasMongod = !IS_LIGHT && findOnPath('mongod', launch.env.PATH) !== undefined;
   const history = readBrokerHistory(folder, hasBroker(config.kinds), launch.env);
   const servers: Supervised[] = [];
   const processes: Supervised[] = [];
@@ -114,7 +115,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const { env, settings } = first;
     const project = history.isLeaving ? { ...first.project, kinds: new KindsByName(config.kinds) } : first.project;
     if (history.isLeaving) screen.say('RabbitMQ starts once more, to check that it holds no messages.');
-    await findPostgres();
+    if (needsPostgres(project, env, hasMongod)) await findPostgres();
     const needed = servicesOf(project).shared.map(({ program }) => program);
     if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });

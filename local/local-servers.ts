@@ -20,6 +20,12 @@ export function connectionsFor(consumers: number, budget?: number): number {
 /** A server to supervise. PostgreSQL servers also have a `check` function, which reads their storage format before they start. */
 type ServerPart = Part & { check?: () => Promise<string> };
 
+/** Whether we have to run PostgreSQL, because the user has not supplied all databases. */
+export function needsPostgres(project: Project, env: NodeJS.ProcessEnv, hasMongod: boolean): boolean {
+  const { databases, servers } = servicesOf(project, hasMongod);
+  return [...databases, LOG_IN_POSTGRES].some((one) => servers.includes(one) && ownUrlOf(one, env) === undefined);
+}
+
 /** Defines the servers a project needs when running without Docker. `ports` maps setting names to ports. */
 export function serverParts(
   { env, settings, screen }: Pick<Launch, 'env' | 'settings' | 'screen'>,

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, mkdirSync, readdirSync, renameSync, statSyn
 import { join } from 'node:path';
 import { stripVTControlCharacters, styleText } from 'node:util';
 import { dataFolder } from '../runtime/data-folder.ts';
-import { createPrettifier } from '../runtime/logger.ts';
+import { canPrettify, createPrettifier } from '../runtime/logger.ts';
 import { createProgress } from '../runtime/progress.ts';
 import { commandLine } from './command-line.ts';
 import { versionsOf, withoutRowValues } from './log-files.ts';
@@ -32,7 +32,8 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
   const isTerminal = output.isTTY && process.env.TERM !== 'dumb';
   const isColored = isTerminal && !process.env.NO_COLOR;
   // Our processes log JSON and we pretty-print it here, so containers behave the same whether or not they were started from a terminal.
-  const prettify = isTerminal && LOG_FORMAT !== 'json' ? createPrettifier() : (line: string) => [line];
+  const isPretty = isTerminal && LOG_FORMAT !== 'json';
+  const prettify = isPretty ? createPrettifier() : (line: string) => [line];
   const logs = logFolder(folder);
   mkdirSync(logs, { recursive: true });
   for (const file of readdirSync(logs).map((name) => join(logs, name)))
@@ -45,6 +46,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
   output.on('error', onGone);
   const progress = createProgress(output);
   const { say } = progress;
+  if (isPretty && !canPrettify()) say('The logs are JSON. To format them, run npm install --save-dev pino-pretty');
 
   const showLog = ({ text, isRoutine }: { text: string; isRoutine: boolean }) => {
     if (!isRoutine || !hidesRoutine) say(text);

@@ -38,6 +38,8 @@ function loadPretty(): typeof import('pino-pretty') | undefined {
   }
 }
 
+export const canPrettify = (): boolean => loadPretty() !== undefined;
+
 /** Formats JSON log lines like `LOG_FORMAT=pretty`. Other lines pass through unchanged. */
 export function createPrettifier(): (line: string) => string[] {
   const prettify = loadPretty()?.prettyFactory(PRETTY);

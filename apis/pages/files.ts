@@ -5,13 +5,15 @@ import { fileURLToPath } from 'node:url';
 import compress from '@fastify/compress';
 import files from '@fastify/static';
 import type { FastifyInstance, FastifyReply } from 'fastify';
+import { IS_LIGHT } from '../../runtime/edition.ts';
+import { PACKAGE_URL } from '../../runtime/package-files.ts';
 import { ADD_SLASH, IMPORT_MAP, type Pages } from './markup.ts';
 
 /** The folder with the pages' scripts and styles. They are served unchanged, without a build step. */
 export const PAGE_FOLDER = fileURLToPath(new URL('browser', import.meta.url));
 
 /** The lit-html package folder, served at `/lit-html/` to match the import map. */
-export const LIT_HTML_FOLDER = dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
+export const LIT_HTML_FOLDER = IS_LIGHT ? fileURLToPath(new URL('libraries/lit-html', PACKAGE_URL)) : dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
 

@@ -137,7 +137,7 @@ describe('a project from init --docker', () => {
   beforeAll(async () => {
     mkdirSync(project);
     await terminal.run('make -C ../clone package');
-    await terminal.run('npm init -y && npm install --prefer-offline ../clone/order-ingestion-*.tgz');
+    await terminal.run('npm init -y && npm install --prefer-offline ../clone/order-ingestion-[0-9]*.tgz');
     await terminal.run('npx order-ingestion init --docker');
     edit(join(project, 'ingestion.config.ts'), (text) =>
       text.replace('kinds:', `compose: 'docker-compose.yml', kinds:`),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { inject } from 'vitest';
 import { passOver } from '../../apis/web/access/first-operator.ts';
 import { buildCommonJs } from '../../build/commonjs.ts';
+import { LIGHT_TARBALL, packLight } from '../../build/light.ts';
 import { buildTypes } from '../../build/types.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { DATA_FOLDER_VARIABLE, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
@@ -37,6 +38,19 @@ export async function packPackage(): Promise<string> {
     await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', to);
   });
   return join(folder, `${manifest.name}-${manifest.version}.tgz`);
+}
+
+/** Like `packPackage`, for the light edition, which reuses its types. */
+export async function packLightPackage(): Promise<string> {
+  await packPackage();
+  return join(await sharedFolder('packed-light', async (to) => void (await packLight(to))), LIGHT_TARBALL);
+}
+
+/** Installs the light edition beside other packages, and resolves with their folder. Fails if one of them asks for another Node. */
+export async function installLight(others: readonly string[]): Promise<string> {
+  const tarball = await packLightPackage();
+  const flags = ['--save-exact', '--engine-strict', '--prefer-offline', '--no-audit', '--no-fund'];
+  return sharedFolder('installed-light', (to) => npm(to, 'install', '--prefix', to, tarball, ...others, ...flags));
 }
 
 /** Installs the packed package once for each test run, as users do. Projects in its folder can import it, and need unique names. */

@@ -3,6 +3,7 @@ import { Redis } from 'ioredis';
 import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { ServerUnavailableError } from '../../../tables/read/inlet.ts';
+import { requireRedis } from '../local/redis-url.ts';
 import { CodedError, isError, reasonOf } from '../../../runtime/errors.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -79,6 +80,7 @@ const isReplica = (error: unknown): boolean => isError(error) && /READONLY|MASTE
 
 /** Creates a client that reconnects if the connection drops or the server turns out to be a replica. */
 export function connectToRedis(url: string, system: string, logger: Logger): Redis {
+  requireRedis();
   // Fail fast, so that clients find out quickly about a Redis outage.
   const redis = new Redis(url, {
     connectionName: system,
