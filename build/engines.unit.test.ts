@@ -24,12 +24,13 @@ const allowsOldest = (range = '*'): boolean =>
 
 const refusing = (paths: Iterable<string>) => [...paths].filter((path) => !allowsOldest(packages[path]?.engines?.node));
 
-test('all dependencies of the light edition allow our oldest Node', () => {
+test('the light edition consists of at most 40 packages, which all allow our oldest Node', () => {
   const paths = new Set(Object.keys(LIGHT_DEPENDENCIES).map((name) => `node_modules/${name}`));
   for (const path of paths)
     for (const name of Object.keys(packages[path]?.dependencies ?? {}))
       paths.add(`${path}/node_modules/${name}` in packages ? `${path}/node_modules/${name}` : `node_modules/${name}`);
   expect(paths).toContain('node_modules/thread-stream');
+  expect(paths.size + 1).toBeLessThanOrEqual(40);
   expect(refusing(paths)).toEqual([]);
 });
 

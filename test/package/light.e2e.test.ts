@@ -40,9 +40,9 @@ async function refusalOf(app: Awaited<ReturnType<typeof create>>, command: strin
 test('it stays small, and uses the copies of the application', async () => {
   const { packages } = JSON.parse(await readFile(join(folder, 'package-lock.json'), 'utf8')) as { packages: object };
   const paths = Object.keys(packages).filter((path) => path !== '');
-  expect(paths.length).toBeLessThanOrEqual(40);
+  expect(paths).toContain('node_modules/order-ingestion');
   expect(paths.filter((path) => path.includes('order-ingestion/'))).toEqual([]);
-  const megabytes = await (await create()).run('du -smA ../node_modules 2>/dev/null || du -sm ../node_modules');
+  const megabytes = await (await create()).run('du -sm ../node_modules');
   expect(parseInt(megabytes, 10)).toBeLessThanOrEqual(50);
 });
 
