@@ -53,10 +53,15 @@ interface Edition {
 const FULL: Edition = {
   dist: DIST,
   // TypeBox is bundled, because it consists of hundreds of small files.
-  external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter((name) => name !== 'typebox'),
+  external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter(
+    (name) => name !== 'typebox',
+  ),
 };
 
-export async function bundle(assets: readonly string[], { dist, external, define, plugins = [], libraries = [] }: Edition) {
+export async function bundle(
+  assets: readonly string[],
+  { dist, external, define, plugins = [], libraries = [] }: Edition,
+) {
   const sql = await Promise.all(
     assets
       .filter((path) => path.endsWith('.sql'))

@@ -7,8 +7,8 @@ import { LIGHT_TARBALL, packLight, tagLight } from './light.ts';
 if (process.argv[2] === 'tag') {
   if (!existsSync(join(ROOT, LIGHT_TARBALL))) throw new Error(`${LIGHT_TARBALL} is missing. Run make package first`);
   const tag = await tagLight(join(ROOT, LIGHT_TARBALL), ROOT);
-  console.log(`Created the tag ${tag}. To publish it, run git push origin ${tag}`);
+  process.stdout.write(`Created the tag ${tag}. To publish it, run git push origin ${tag}\n`);
 } else {
   await packLight(ROOT);
-  console.log(LIGHT_TARBALL);
+  process.stdout.write(`${LIGHT_TARBALL}\n`);
 }

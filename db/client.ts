@@ -66,9 +66,12 @@ export class Client extends pg.Client {
   override connect(callback?: unknown): Promise<pg.Client> | undefined {
     const connecting = this.#unreadable
       ? Promise.reject(this.#unreadable)
-      : super.connect().then(() => this, (error: unknown) => {
-          throw explain(error, `${this.host}:${this.port}`, this.#parameters);
-        });
+      : super.connect().then(
+          () => this,
+          (error: unknown) => {
+            throw explain(error, `${this.host}:${this.port}`, this.#parameters);
+          },
+        );
     if (callback === undefined) return connecting;
     // Pools use the callback form.
     const done = callback as Connected;

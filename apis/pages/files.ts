@@ -13,7 +13,9 @@ import { ADD_SLASH, IMPORT_MAP, type Pages } from './markup.ts';
 export const PAGE_FOLDER = fileURLToPath(new URL('browser', import.meta.url));
 
 /** The lit-html package folder, served at `/lit-html/` to match the import map. */
-export const LIT_HTML_FOLDER = IS_LIGHT ? fileURLToPath(new URL('libraries/lit-html', PACKAGE_URL)) : dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
+export const LIT_HTML_FOLDER = IS_LIGHT
+  ? fileURLToPath(new URL('libraries/lit-html', PACKAGE_URL))
+  : dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
 

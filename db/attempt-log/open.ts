@@ -5,7 +5,10 @@ import type { AttemptLog } from './attempt-log.ts';
 
 /** With a broker, MongoDB is the default, so users may get here without having chosen it. */
 export const requireMongodb = (): void =>
-  requireFullEdition('MongoDB for the attempt log', 'set ATTEMPT_LOG_URL to a PostgreSQL database, such as the destination');
+  requireFullEdition(
+    'MongoDB for the attempt log',
+    'set ATTEMPT_LOG_URL to a PostgreSQL database, such as the destination',
+  );
 
 /**
  * Connects lazily. `ttl` is in milliseconds. If `migrates` is false, `prepare` rejects while a PostgreSQL log has pending migrations.

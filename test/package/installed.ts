@@ -20,7 +20,7 @@ const PORTS = { consumer: 'CONSUMER_HTTP_PORT', storefront: 'WEB_HTTP_PORT', sou
 const npm = (cwd: string, ...args: string[]) => runToEnd({ name: `npm ${args[0] ?? ''}`, file: 'npm', args, cwd });
 
 /** Resolves with a folder that all workers of this run share. The first caller fills it, and the others wait. */
-async function sharedFolder(name: string, fill: (folder: string) => Promise<void>): Promise<string> {
+async function sharedFolder(name: string, fill: (folder: string) => Promise<unknown>): Promise<string> {
   const folder = join(inject('services').folder, name);
   const errorFile = `${folder}.error`;
   if (await mkdir(folder).then(() => true, passOver('EEXIST')))
@@ -43,7 +43,7 @@ export async function packPackage(): Promise<string> {
 /** Like `packPackage`, for the light edition, which reuses its types. */
 export async function packLightPackage(): Promise<string> {
   await packPackage();
-  return join(await sharedFolder('packed-light', async (to) => void (await packLight(to))), LIGHT_TARBALL);
+  return join(await sharedFolder('packed-light', packLight), LIGHT_TARBALL);
 }
 
 /** Installs the light edition beside other packages, and resolves with their folder. Fails if one of them asks for another Node. */

@@ -29,6 +29,10 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
   await Promise.all([web.stop(), consumer.stop(), pool.end()]);
   console.log(JSON.stringify({ result, state, hasSettings: idle === '10', failing }));`;
 
-export const APPLICATION: Files = { 'package.json': { type: 'module' }, 'ingestion.config.js': CONFIG, 'main.js': PROGRAM };
+export const APPLICATION: Files = {
+  'package.json': { type: 'module' },
+  'ingestion.config.js': CONFIG,
+  'main.js': PROGRAM,
+};
 
 export const FINDINGS = JSON.stringify({ result: { n: 42 }, state: 'stored', hasSettings: true, failing: [] });

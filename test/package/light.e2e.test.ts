@@ -49,19 +49,27 @@ test('it stays small, and uses the copies of the application', async () => {
 test('it runs jobs and the dashboard, and exports traces', async () => {
   const collector = await startTraceCollector();
   onTestFinished(collector.close);
-  const app = await create({ DESTINATION_DATABASE_URL: await newDatabase(), OTEL_EXPORTER_OTLP_ENDPOINT: collector.url });
+  const app = await create({
+    DESTINATION_DATABASE_URL: await newDatabase(),
+    OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
+  });
   expect(await app.run('node main.js')).toContain(FINDINGS);
   expect(collector.spans.map(({ kind }) => kind)).toContain('CONSUMER');
 });
 
-test.skipIf(!pgbouncer)(`it works behind a pooler in transaction mode${pgbouncer ? '' : ' (SKIPPED: PgBouncer is not installed)'}`, async () => {
-  const app = await create({ DESTINATION_DATABASE_URL: await startPgbouncer('transaction') });
-  expect(await app.run('node main.js')).toContain(FINDINGS);
-});
+test.skipIf(!pgbouncer)(
+  `it works behind a pooler in transaction mode${pgbouncer ? '' : ' (SKIPPED: PgBouncer is not installed)'}`,
+  async () => {
+    const app = await create({ DESTINATION_DATABASE_URL: await startPgbouncer('transaction') });
+    expect(await app.run('node main.js')).toContain(FINDINGS);
+  },
+);
 
 test('it works with RabbitMQ', async () => {
   const [vhost, url] = await Promise.all([createVhost(installedBroker()), newDatabase()]);
-  onTestFinished(async () => void (await vhost.delete()));
+  onTestFinished(async () => {
+    await vhost.delete();
+  });
   const broker = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl };
   const app = await create({ ...broker, DESTINATION_DATABASE_URL: url, ATTEMPT_LOG_URL: url });
   expect(await app.run('node main.js')).toContain(FINDINGS);
@@ -81,7 +89,11 @@ test('what it leaves out is refused at the start, with what to install', async (
   const app = await create(
     {
       ...{ DESTINATION_DATABASE_URL: url, SOURCE_DATABASE_URL: url, REDIS_URL: `redis://${unused}` },
-      ...{ RABBITMQ_URL: `amqp://${unused}`, RABBITMQ_MANAGEMENT_URL: `http://${unused}`, KAFKA_URL: `kafka://${unused}` },
+      ...{
+        RABBITMQ_URL: `amqp://${unused}`,
+        RABBITMQ_MANAGEMENT_URL: `http://${unused}`,
+        KAFKA_URL: `kafka://${unused}`,
+      },
       ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', KAFKA_RELAY_HTTP_PORT: '0' },
     },
     {
@@ -113,7 +125,10 @@ test('its CommonJS form serves the dashboard', async () => {
       console.log('status', (await fetch(web.url + '/docs/static/index.css')).status);
       await web.stop();
     });`;
-  const app = await create({ DESTINATION_DATABASE_URL: await newDatabase() }, { 'package.json': {}, 'main.cjs': script });
+  const app = await create(
+    { DESTINATION_DATABASE_URL: await newDatabase() },
+    { 'package.json': {}, 'main.cjs': script },
+  );
   expect(await app.run('node main.cjs')).toContain('status 200');
 });
 
