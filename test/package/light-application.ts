@@ -5,7 +5,7 @@ const CONFIG = `import { defineConfig, defineKind, Type } from 'order-ingestion'
   export const double = defineKind({ name: 'double', data: Type.Object({ n: Type.Number() }), handle: ({ n }) => ({ n: 2 * n }) });
   export const note = defineKind({ name: 'note', data: Type.Object({}), handle: () => ({}), async store(_, { client }) {
     await client.query('select $1::json', [{ n: 1n }]).catch(() => undefined);
-    await client.query("create table notes as select current_setting('tcp_keepalives_idle') as idle");
+    await client.query("create table notes as select current_setting('lock_timeout') as timeout");
   } });
   export default defineConfig({ kinds: [double, note], broker: Boolean(process.env.RABBITMQ_URL), keep: { result: '1d' } });`;
 
@@ -19,7 +19,7 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
   const pool = new pg.Pool({ connectionString: process.env.DESTINATION_DATABASE_URL });
   const { result } = await outcome(pool, await sendIn(pool, double, { n: 21 }), { wait: '2m' });
   const { state } = await outcome(pool, await sendIn(pool, note, {}), { wait: '2m' });
-  const [{ idle }] = (await pool.query('select * from notes')).rows;
+  const [{ timeout }] = (await pool.query('select * from notes')).rows;
   const paths = ['/', '/desk', '/lit-html/lit-html.js', '/lit-html/directives/repeat.js', '/docs', '/docs/json', '/docs/static/swagger-ui-bundle.js', '/metrics'];
   const failing = [];
   for (const path of paths) {
@@ -27,7 +27,7 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
     if (!(await response.text()) || !response.ok) failing.push(path);
   }
   await Promise.all([web.stop(), consumer.stop(), pool.end()]);
-  console.log(JSON.stringify({ result, state, hasSettings: idle === '10', failing }));`;
+  console.log(JSON.stringify({ result, state, hasSettings: timeout === '20s', failing }));`;
 
 export const APPLICATION: Files = {
   'package.json': { type: 'module' },

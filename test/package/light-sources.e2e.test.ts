@@ -22,9 +22,10 @@ test.each([
   const login = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
   const app = await createApplication(APPLICATION, { ...login, DESTINATION_DATABASE_URL: url });
   await app.run('git init -q clone; cd clone; git config user.name test; git config user.email test@example.com');
+  await app.run('cd clone; git checkout -qb trunk; git commit -q --allow-empty -m first');
   const clone = join(app.folder, 'clone');
   const tag = await tagLight(tarball, clone);
-  expect(await app.run('cd clone; git status --short; git branch')).toBe('');
+  expect(await app.run('cd clone; git status --short; git branch; git ls-tree HEAD')).toBe('* trunk');
   await app.run(`${install} pg pino ${isGit ? `git+file://${clone}#${tag}` : tarball}`);
   expect(await app.run('node main.js')).toContain(FINDINGS);
 });
