@@ -125,8 +125,6 @@ async function readSwaggerUi(): Promise<Library> {
   return { name: 'swagger-ui-dist', version, license: 'Apache-2.0', text };
 }
 
-const EMPTY_MAP = `sourceMappingURL=data:application/json;base64,${btoa('{"version":3,"sources":[""],"mappings":"A"}')}`;
-
 const BUNDLING: Plugin = {
   name: 'bundling',
   setup(compiler) {
@@ -153,9 +151,5 @@ const BUNDLING: Plugin = {
       const folder = `require('node:url').fileURLToPath(new URL('${copy}', ${base}))`;
       return { contents: (await readFile(path, 'utf8')).replaceAll('__dirname', folder) };
     });
-    // An empty source map keeps a library out of ours, which would otherwise double in size.
-    compiler.onLoad({ filter: /node_modules.*\.[cm]?js$/ }, async ({ path }) => ({
-      contents: `${await readFile(path, 'utf8')}\n//# ${EMPTY_MAP}`,
-    }));
   },
 };
