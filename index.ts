@@ -16,7 +16,7 @@ import {
 import type { ShortRun } from './consumer/until-idle/run.ts';
 import type { StoreSteps } from './plugins/preset/migrate.ts';
 import type { Finding } from './doctor/finding.ts';
-import type { Kinds } from './messages/message-kind.ts';
+import type { AnyKind, Kinds } from './messages/message-kind.ts';
 import type {
   DeadLettersOptions,
   ImportOptions,
@@ -25,6 +25,7 @@ import type {
 } from './plugins/queues/dead-letters/options.ts';
 import { adaptConfig, adaptKinds } from './plugins/preset/adapt.ts';
 import { originOf } from './plugins/preset/source.ts';
+import { configOfList, isList } from './plugins/preset/without-config.ts';
 import { requireFullEdition } from './runtime/edition.ts';
 import type { ConsumerHandle, HostUser, IdleResult, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
@@ -33,6 +34,7 @@ import { checkArguments, NAME, optional, STRING, STRINGS } from './runtime/argum
 import {
   CONFIG,
   CONFIG_OR_KINDS,
+  CONFIG_OR_LIST,
   CONSUMER_OPTIONS,
   DESK_OPTIONS,
   ENV,
@@ -70,13 +72,25 @@ export type RunningServer = Running & Address;
 export type RunningWeb = RunningServer & { intake?: Address };
 
 /**
+ * Starts a consumer for these kinds on PostgreSQL alone, and resolves once it is consuming. Rejects with a `ConfigurationError` if the
+ * database cannot be used. `query` makes the handle a client for `sendIn` and `outcome`. Call `stop` to let your program end.
+ */
+export function startConsumer(
+  kinds: readonly AnyKind[],
+  options?: ConsumerOptions,
+): Promise<RunningConsumer & { query(text: string, values?: unknown[]): Promise<{ rows: Record<string, unknown>[] }> }>;
+/**
  * Starts a consumer inside your application, and resolves once it is consuming. Waits for unavailable servers unless `options.signal` is
  * aborted. Rejects with a `ConfigurationError` if the settings are invalid. Your application remains responsible for signal handling and
  * process exit, so call `stop` during shutdown.
  */
-export async function startConsumer(config: Config, options: ConsumerOptions = {}): Promise<RunningConsumer> {
-  checkArguments('startConsumer', { config: [config, CONFIG], options: [options, CONSUMER_OPTIONS] });
-  const service = await consumerOf(config, options);
+export function startConsumer(config: Config, options?: ConsumerOptions): Promise<RunningConsumer>;
+export async function startConsumer(
+  given: Config | readonly AnyKind[],
+  options: ConsumerOptions = {},
+): Promise<RunningConsumer> {
+  checkArguments('startConsumer', { config: [given, CONFIG_OR_LIST], options: [options, CONSUMER_OPTIONS] });
+  const service = await (isList(given) ? consumerOfList(given, options) : consumerOf(given, options));
   const isUnguarded = process.env.NEXT_RUNTIME !== undefined && !process.env.NEXT_MANUAL_SIG_HANDLE;
   return embed(isUnguarded ? { ...service, warnings: [...service.warnings, NEXT_EXITS] } : service, options);
 }
@@ -103,15 +117,29 @@ async function consumerOf(config: Config, options: ConsumerOptions, shortRun?: S
   return consumerService(env, adaptKinds(config.kinds), config.listeners, { ...own, shortRun });
 }
 
+async function consumerOfList(kinds: readonly AnyKind[], options: ConsumerOptions) {
+  const config = configOfList(kinds);
+  const url = await requireDatabase(config, options);
+  const { withQuery } = await import('./db/destination/lent-client.ts');
+  return withQuery(await consumerOf(config, options), url);
+}
+
+const requireDatabase = async (config: Config, options: StartOptions) =>
+  (await import('./doctor/before-start.ts')).requireDatabase(environmentFor(config, options), options);
+
+/** Starts a private dashboard for these kinds on a free port. Anyone who opens `loginUrl` is an operator until it stops. See `startConsumer`. */
+export function startWeb(kinds: readonly AnyKind[], options?: StartOptions): Promise<RunningWeb & { loginUrl: string }>;
 /** Starts the web process inside your application, on a separate port. See `startConsumer`. */
-export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
-  checkArguments('startWeb', { config: [config, CONFIG], options: [options, START_OPTIONS] });
+export function startWeb(config: Config, options?: StartOptions): Promise<RunningWeb>;
+export async function startWeb(given: Config | readonly AnyKind[], options: StartOptions = {}): Promise<RunningWeb> {
+  checkArguments('startWeb', { config: [given, CONFIG_OR_LIST], options: [options, START_OPTIONS] });
   refuseInBundle('startWeb');
+  const hasLoginLink = isList(given);
+  const config = hasLoginLink ? configOfList(given) : given;
+  if (hasLoginLink) await requireDatabase(config, options);
   const { webService } = await import('./apis/web/process.ts');
-  return embed(
-    webService(environmentFor(config, options), adaptKinds(config.kinds), configFor(config, options)),
-    options,
-  );
+  const own = { ...configFor(config, options), hasLoginLink };
+  return embed(webService(environmentFor(config, options), adaptKinds(config.kinds), own), options);
 }
 
 export type { HostUser };

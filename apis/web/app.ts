@@ -117,9 +117,9 @@ export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] =
   return webPages(sampleOf(kinds), additions, lacks);
 }
 
-/** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy or host handles logins. */
-function withLoginNoted(pages: Pages, { reading, outside }: LoginServices['login'], isMounted = false): Pages {
-  const by = isMounted ? 'host' : 'sso';
+/** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy, a host or a link handles logins. */
+function withLoginNoted(pages: Pages, { reading, outside, hasLink }: LoginServices['login'], isMounted = false): Pages {
+  const by = isMounted ? 'host' : hasLink ? 'link' : 'sso';
   const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ` data-login="${by}"` : ''}`;
   const html = Object.entries(pages.html).map(
     ([path, markup]) => [path, markup.replace('<body', `<body${notes}`)] as const,

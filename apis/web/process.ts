@@ -52,6 +52,7 @@ import { createFeed } from './feed/feed.ts';
 import { createFeedClients, feedTasks } from './feed/socket.ts';
 import type { Authenticator } from './access/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './access/first-operator.ts';
+import { createLoginLink } from './access/link.ts';
 import { createPasswords } from './access/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
@@ -72,6 +73,8 @@ interface WebConfig {
   warnings?: readonly string[];
   notify?: readonly ConfiguredChannel[];
   sources?: Readonly<Record<string, ConfiguredSource>>;
+  /** Replaces passwords with a link that is valid until the service stops. */
+  hasLoginLink?: boolean;
 }
 
 /** Runs a web process for the given kinds until it is stopped. If the settings are invalid, prints the errors and sets exit code 1. */
@@ -86,7 +89,7 @@ export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebCo
   }
 }
 
-type Addresses = Address & { intake?: Address };
+type Addresses = Address & { intake?: Address; loginUrl?: string };
 
 /** Options for mounting the web process in a host application instead of listening on a port. */
 interface Mount {
@@ -106,9 +109,11 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
   checkChannels(channels);
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
+  const link = config.hasLoginLink ? createLoginLink() : undefined;
+  const outside = (mount ?? link)?.authenticator;
   const login = {
     ...configuration.login,
-    ...(mount && ({ reading: 'private', outside: mount.authenticator } as const)),
+    ...(outside && ({ reading: 'private', outside, hasLink: link !== undefined } as const)),
   };
   const { stopTimeout, destinationUrl, maxAttempts, rabbitmq, secretsFolder } = configuration;
 
@@ -120,8 +125,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const registry = createMetricsRegistry({}, host);
     const metrics = createWebMetrics(registry, kinds);
     const passwords = createPasswords();
-    // A mounted desk has no password login, so there is no need to persist a signing secret.
-    const signingSecret = mount
+    // Without a password login, there is no need to persist a signing secret.
+    const signingSecret = outside
       ? randomUUID()
       : (configuration.signingSecret ?? (await readSigningSecret(secretsFolder)));
 
@@ -223,7 +228,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
         await learnHiddenFields(pool, kinds);
         hasJoined = true;
         await transport.approve?.();
-        if (!mount) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
+        if (!outside) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
       },
       onState: (reason) => {
         if (notReady !== undefined) notReady = reason;
@@ -274,7 +279,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);
     if (exposure) logger.warn(exposure);
     mount?.serve(app);
-    const address = mount ? { url: '', port: 0 } : addressOf(app.server);
+    const own = mount ? { url: '', port: 0 } : addressOf(app.server);
+    const address = { ...own, ...(link && { loginUrl: link.urlAt(own.url) }) };
     if (!configuration.intake) return address;
     await once(intake.listen(configuration.intake), 'listening');
     logger.info(`the intake port serves webhooks at ${addressOf(intake).url}`);

@@ -28,6 +28,10 @@ export const CONFIG_OR_KINDS = rule(
   `${CONFIG.expected} or kindsOf`,
   (value) => CONFIG.accepts(value) || isKinds(value),
 );
+export const CONFIG_OR_LIST = rule(
+  `${CONFIG.expected} or a list of kinds`,
+  (value) => CONFIG.accepts(value) || Array.isArray(value),
+);
 export const ENV = rule(
   'environment variables, such as process.env',
   (value) => OBJECT.accepts(value) && !CONFIG.accepts(value),

@@ -12,6 +12,8 @@ export interface LoginOptions {
   loginsPerMinute: number;
   /** Authenticates users who logged in through a proxy or the host application. */
   outside?: Authenticator | undefined;
+  /** True if `outside` checks the token of a login link. */
+  hasLink?: boolean;
 }
 
 /**

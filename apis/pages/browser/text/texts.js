@@ -226,6 +226,10 @@ export const texts = {
     'Log in to the application first, or ask for access.',
     'Entre primeiro no aplicativo, ou peça acesso.',
   ],
+  'login.link': [
+    'To log in, open the whole link that your program has printed. It changes with each start.',
+    'Para entrar, abra o link completo que seu programa mostrou. Ele muda a cada inicialização.',
+  ],
   'login.no-role': [
     'Your account has no access. Ask an administrator.',
     'Sua conta não tem acesso. Fale com um administrador.',

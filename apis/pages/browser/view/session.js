@@ -13,6 +13,16 @@ import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 /** Flags set by the server. `isPrivate`: reading requires a login. `hasOutsideLogin`: a proxy or host application handles logins. */
 export const isPrivate = () => document.body.dataset.reading === 'private';
 const hasOutsideLogin = () => document.body.dataset.login !== undefined;
+const hasLoginLink = () => document.body.dataset.login === 'link';
+
+/** Moves the token of a login link from the address bar to the local storage. Returns false if the address has none. */
+function takeLoginLink() {
+  const token = hasLoginLink() && /^#token=([\w-]+)$/.exec(location.hash)?.[1];
+  if (!token) return false;
+  remember(DESK_TOKEN, token);
+  history.replaceState(null, '', location.pathname + location.search);
+  return true;
+}
 
 /** The minimum time between renewals, in milliseconds. Without it, a session near its maximum age would be renewed in a tight loop. */
 const LEAST_PAUSE = 10_000;
@@ -32,8 +42,8 @@ function createSession({ clock, everySecond }, onAnonymous) {
   let usedAt = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let lookingAgain;
-  /** True if the host application handles logins, or if the last user came through single sign-on. */
-  let isFromOutside = document.body.dataset.login === 'host';
+  /** True if the host application or a link handles logins, or if the last user came through single sign-on. */
+  let isFromOutside = document.body.dataset.login === 'host' || hasLoginLink();
   /** @type {Set<(how: Change) => void>} */
   const listeners = new Set();
 
@@ -72,6 +82,11 @@ function createSession({ clock, everySecond }, onAnonymous) {
 
   for (const sign of ['pointerdown', 'keydown'])
     document.addEventListener(sign, () => (usedAt = performance.now()), { passive: true, capture: true });
+  takeLoginLink();
+  // Pasting the link into an open tab does not load the page again.
+  window.addEventListener('hashchange', () => {
+    if (takeLoginLink()) location.reload();
+  });
   // Another tab logged in or out.
   window.addEventListener('storage', ({ key }) => {
     if (key === storageKey(DESK_TOKEN)) void look();
@@ -123,7 +138,8 @@ export function withSession(page, login) {
   const { text } = page.text;
   function askIfPrivate() {
     if (!isPrivate()) return;
-    if (session.isFromOutside()) page.notices.show('session', { tone: 'info', text: text('login.outside') });
+    const advice = hasLoginLink() ? text('login.link') : text('login.outside');
+    if (session.isFromOutside()) page.notices.show('session', { tone: 'info', text: advice });
     else void askLogin(text('login.private'));
   }
   const session = createSession(page, askIfPrivate);

@@ -1,0 +1,13 @@
+import { defineKind, outcome, sendIn, startConsumer, Type } from 'order-ingestion';
+
+const greet = defineKind({
+  name: 'greet',
+  data: Type.Object({ name: Type.String() }),
+  handle: ({ name }) => `Hello, ${name}!`,
+});
+
+const consumer = await startConsumer([greet], { databaseUrl: process.env.DATABASE_URL });
+const id = await sendIn(consumer, greet, { name: 'Ada' });
+const { result, error } = await outcome(consumer, id, { wait: '30s' });
+console.log(result ?? error);
+await consumer.stop();
