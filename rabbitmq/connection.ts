@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { type Channel, type ChannelModel, connect, credentials } from 'amqplib';
+import type { Channel, ChannelModel } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { isDebugged } from '../runtime/debugger.ts';
@@ -100,6 +100,8 @@ function explainRefusal(error: unknown): string {
 }
 
 async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
+  // Processes without a broker never load the driver.
+  const { connect, credentials } = await import('amqplib');
   const target = new URL(url);
   target.searchParams.set('heartbeat', String(isDebugged() ? 0 : options.heartbeat));
   const login = loginIn(target);

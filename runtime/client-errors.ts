@@ -1,7 +1,9 @@
 // Responses to requests that never reach a route. Shared by all our HTTP servers.
-import { maxHeaderSize, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { responseTimeout } from './response-timeout.ts';
+
+// See `lifecycle.ts` for why this is not an import.
+const { maxHeaderSize, STATUS_CODES } = process.getBuiltinModule('node:http');
 
 export const limitOf = (bytes: number): string => `the limit of ${bytes / 1024} KiB (${bytes} bytes)`;
 
