@@ -65,15 +65,23 @@ test('the dashboard serves only those who have its link, and creates no user or 
     expect(await statusOf(path, { 'x-desk-token': 'a'.repeat(43) }), path).toBe(401);
     expect(await statusOf(path, { ...token, host: 'rebound.example' }), path).toBe(403);
   }
+  // This job lacks a name, so it dies.
+  await queryOnce(url, `select ingestion.send_job('greet', '{}')`);
+  const untilDead = (cycle: number) =>
+    eventually(async () =>
+      expect(await queryOnce(url, `select cycle from ingestion.messages where state = 'dead'`)).toEqual([{ cycle }]),
+    );
+  await untilDead(0);
   const redrive = (headers: object) =>
     fetch(`${origin}/v0/dead-letters/redrive`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', ...headers },
-      body: JSON.stringify({ selection: { filter: {} } }),
+      body: JSON.stringify({ selection: { filter: { kind: 'greet' } } }),
     }).then(({ status }) => status);
   expect(await redrive({})).toBe(401);
   expect(await redrive({ ...token, origin: 'https://other.example' })).toBe(403);
   expect(await redrive({ ...token, origin })).toBe(202);
+  await untilDead(1);
   expect(await queryOnce(url, 'select from ingestion.users')).toEqual([]);
   expect(await readdir(cwd)).toHaveLength(3);
 });
@@ -87,7 +95,7 @@ test.skipIf(!CHROMIUM)('the link logs in, leaves the address bar, and leads to t
   const { page } = await openPage(browser, link.href);
   await page.locator('.who-name').waitFor();
   expect(page.url()).toBe(`${link.origin}/`);
-  const [job] = await queryOnce(url, 'select id from ingestion.jobs');
+  const [job] = await queryOnce(url, 'select id from ingestion.jobs where result is not null');
   await page.evaluate(`location.hash = 'message=${String(job?.id)}'`);
   await eventually(async () => expect(await page.getByRole('dialog').textContent()).toMatch(/Ada[^]*Hello, Ada!/));
 });
