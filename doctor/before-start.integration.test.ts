@@ -40,3 +40,13 @@ describe.each([
     await expect(start(url)).rejects.toThrow('this database is used with RabbitMQ');
   });
 });
+
+test('the handle of such a consumer runs statements, but refuses a transaction that it could not keep', async () => {
+  const consumer = await startConsumer([note], { databaseUrl: await urlOf(createDestination), env: {} });
+  try {
+    expect((await consumer.query('select $1::int as n', [1])).rows).toEqual([{ n: 1 }]);
+    await expect(consumer.query('BEGIN')).rejects.toThrow('pass a client of your database library to sendIn');
+  } finally {
+    await consumer.stop();
+  }
+});
