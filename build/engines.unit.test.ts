@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import manifest from '../package.json' with { type: 'json' };
-import { LIGHT_DEPENDENCIES } from './light.ts';
+import { LIGHT_DEPENDENCIES, LIGHT_ENGINES } from './light.ts';
 
 interface Locked {
   dev?: boolean;
@@ -16,27 +16,27 @@ const rankOf = (version: string): number => {
   const [major = 0, minor = 0, patch = 0] = (version.match(/\d+/g) ?? []).map(Number);
   return major * 1e6 + minor * 1e3 + patch;
 };
-const OLDEST = rankOf(manifest.engines.node);
 
 /** Each alternative of a range begins at its first version. Only `>=` and `*` reach into later major versions. */
-const allowsOldest = (range = '*'): boolean =>
-  range.split('||').some((one) => rankOf(one) <= OLDEST && (/[>*]/.test(one) || OLDEST - rankOf(one) < 1e6));
+const allows = (rank: number, range = '*'): boolean =>
+  range.split('||').some((one) => rankOf(one) <= rank && (/[>*]/.test(one) || rank - rankOf(one) < 1e6));
 
-const refusing = (paths: Iterable<string>) => [...paths].filter((path) => !allowsOldest(packages[path]?.engines?.node));
+const refusing = (paths: Iterable<string>, { node }: { node: string }) =>
+  [...paths].filter((path) => !allows(rankOf(node), packages[path]?.engines?.node));
 
-test('the light edition consists of at most 40 packages, which all allow our oldest Node', () => {
+test('the light edition consists of at most 40 packages, which all allow its oldest Node', () => {
   const paths = new Set(Object.keys(LIGHT_DEPENDENCIES).map((name) => `node_modules/${name}`));
   for (const path of paths)
     for (const name of Object.keys(packages[path]?.dependencies ?? {}))
       paths.add(`${path}/node_modules/${name}` in packages ? `${path}/node_modules/${name}` : `node_modules/${name}`);
   expect(paths).toContain('node_modules/thread-stream');
   expect(paths.size + 1).toBeLessThanOrEqual(40);
-  expect(refusing(paths)).toEqual([]);
+  expect(refusing(paths, LIGHT_ENGINES)).toEqual([]);
 });
 
-test('the manual names each dependency of the full package that asks for a newer Node', () => {
-  const paths = refusing(Object.keys(packages).filter((path) => !packages[path]?.dev));
-  const manual = readFileSync(new URL('../docs/editions.md', import.meta.url), 'utf8');
-  const named = /^\* .*`EBADENGINE`(.*)/m.exec(manual)?.[1]?.match(/(?<=`)[\w@/-]+(?=`)/g);
-  expect(paths.map((path) => path.replace(/.*node_modules\//, ''))).toEqual(named);
+test('the full package asks for the Node that its dependencies ask for', () => {
+  const paths = Object.keys(packages).filter((path) => path !== '' && !packages[path]?.dev);
+  expect(refusing(paths, manifest.engines)).toEqual([]);
+  // If this fails, both editions can have the same `engines`.
+  expect(refusing(paths, LIGHT_ENGINES)).not.toEqual([]);
 });

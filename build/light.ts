@@ -21,6 +21,9 @@ export const LIGHT_DEPENDENCIES = {
   'prom-client': '^15.0.0',
 };
 
+/** The oldest Node on which our code runs. The full package declares a newer one, because some of its dependencies do. */
+export const LIGHT_ENGINES = { node: '>=20.19' };
+
 /** These become empty modules. The code that uses them calls `requireFullEdition` first. */
 const LEFT_OUT = /^(mongodb|@platformatic\/kafka|ioredis|fflate)$/;
 
@@ -85,6 +88,7 @@ async function buildLight(folder: string): Promise<void> {
   const omitted = ['scripts', 'workspaces', 'devDependencies', 'optionalDependencies', 'allowScripts'];
   const light = {
     ...Object.fromEntries(Object.entries(manifest).filter(([key]) => !omitted.includes(key))),
+    engines: LIGHT_ENGINES,
     dependencies: LIGHT_DEPENDENCIES,
     // The Dockerfile reads these. As optional peers, they would conflict with other versions in an application.
     suggestedDependencies: manifest.optionalDependencies,

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { LIGHT_ENGINES } from '../../build/light.ts';
 import { parse } from 'yaml';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
 import { orderLauncherSettings } from '../../config/order-settings.ts';
@@ -190,9 +191,8 @@ describe('README.md', () => {
     expect(readme.text.split('\n').length).toBeLessThanOrEqual(180);
   });
 
-  test('asks for the Node version in package.json', () => {
-    const { engines } = JSON.parse(read('package.json')) as { engines: { node: string } };
-    expect(readme.text).toContain(`Node ${engines.node.replace('>=', '')} or newer`);
+  test('asks for the oldest Node version that runs the code', () => {
+    expect(readme.text).toContain(`Node ${LIGHT_ENGINES.node.replace('>=', '')} or newer`);
   });
 
   test('names the Node versions that the linter supports', () => {
