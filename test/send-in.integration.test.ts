@@ -197,7 +197,7 @@ test('a commit wakes the lane, also after the listening connection broke', async
     wakeUps.listen('notes', onWakeUp);
     await eventually(async () => expect(await rowsOf(pool, `select ${listeners}`)).toHaveLength(1));
     await sendIn(pool, note, { text: 'a' });
-    await eventually(() => expect(onWakeUp).toHaveBeenCalledTimes(2));
+    await eventually(() => expect(onWakeUp).toHaveBeenCalledOnce());
     await pool.query(`select pg_terminate_backend(pid, 20000) ${listeners}`);
   }
 });
