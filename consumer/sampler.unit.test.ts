@@ -1,19 +1,19 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { deleteClaims, writeClaims } from '../db/destination/messages/claims.ts';
-import { reportRunning } from '../db/destination/running.ts';
+import * as claims from '../db/destination/messages/claims.ts';
+import * as states from '../db/destination/running.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import { CLAIM_INTERVAL } from './claims.ts';
 import { createSampler } from './sampler.ts';
 
-vi.mock('../db/destination/messages/claims.ts', { spy: true });
-vi.mock('../db/destination/running.ts', { spy: true });
-
 function openSampler() {
   vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  for (const write of [writeClaims, deleteClaims, reportRunning]) vi.mocked(write).mockReset().mockResolvedValue();
+  onTestFinished(() => void vi.useRealTimers().restoreAllMocks());
+  // `vi.mock` would miss the modules that an earlier test file of this worker has loaded.
+  vi.spyOn(claims, 'writeClaims').mockResolvedValue();
+  vi.spyOn(claims, 'deleteClaims').mockResolvedValue();
+  vi.spyOn(states, 'reportRunning').mockResolvedValue();
   const configuration = { leaseTime: 30_000, rabbitmq: { heartbeat: 10 } };
   const pool = {} as unknown as Pool;
   const { sampler } = createSampler({ pool, logger: pino({ level: 'silent' }), configuration });
@@ -26,8 +26,8 @@ function openSampler() {
   };
 }
 const messageOf = (messageId: string) => ({ messageId, cycle: 0, attempt: 0 }) as Message;
-const claimed = () => vi.mocked(writeClaims).mock.calls.map(([, , { attempts }]) => attempts);
-const reported = () => vi.mocked(reportRunning).mock.calls.map(([, , ids]) => ids);
+const claimed = () => vi.mocked(claims.writeClaims).mock.calls.map(([, , { attempts }]) => attempts);
+const reported = () => vi.mocked(states.reportRunning).mock.calls.map(([, , ids]) => ids);
 
 test('only attempts that two samples find cost a statement, and leased ones are not claimed', async () => {
   const sample = openSampler();
@@ -36,12 +36,12 @@ test('only attempts that two samples find cost a statement, and leased ones are 
     await sample(...messages);
   expect(reported()).toEqual([['delivered', 'leased'], []]);
   expect(claimed()).toEqual([['delivered 0 0 '], ['delivered 0 0 ']]);
-  expect(deleteClaims).toHaveBeenCalledOnce();
+  expect(claims.deleteClaims).toHaveBeenCalledOnce();
 });
 
 test('a report that hangs does not delay the claims', async () => {
   const sample = openSampler();
-  vi.mocked(reportRunning).mockReturnValue(new Promise(() => undefined));
+  vi.mocked(states.reportRunning).mockReturnValue(new Promise(() => undefined));
   const slow = messageOf('delivered');
   for (let n = 0; n < 4; n += 1) await sample(slow);
   expect([reported().length, claimed().length]).toEqual([1, 3]);
