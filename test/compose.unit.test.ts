@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { TProperties } from 'typebox';
+import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { listSourceApis } from '../apis/web/configuration.ts';
@@ -153,8 +154,8 @@ function environmentOf(service: Service, given: Record<string, string> = {}): Re
 function placesOf(...programs: string[]): string[] {
   const files = new Set(programs);
   for (const file of files)
-    for (const [, imported = ''] of read(file).matchAll(/ (?:from |import\()'(\.[^']+\.ts)'/g))
-      files.add(join(dirname(file), imported));
+    for (const { fileName } of ts.preProcessFile(read(file)).importedFiles)
+      if (/^\..*\.ts$/.test(fileName)) files.add(join(dirname(file), fileName));
   return [...new Set([...files].map((file) => file.split('/')[0] ?? ''))];
 }
 

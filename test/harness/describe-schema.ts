@@ -76,7 +76,7 @@ const inRows = (columns: readonly string[]): string[] =>
 const FUNCTIONS = `
   select pg_get_functiondef(oid) as line from pg_proc
    where pronamespace = $1::regnamespace
-     and $2 = exists (select from pg_type t where typrelid <> 0 and (t.oid = prorettype or t.oid = any (proargtypes)))
+     and $2 = exists (select from pg_type t where typrelid <> 0 and (t.oid = prorettype or t.oid = any (coalesce(proallargtypes, proargtypes))))
    order by proname`;
 
 const TYPES = `
