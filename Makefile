@@ -62,7 +62,7 @@ format: ## formats every file
 BENCHMARKS := scale pages peers ordered intake copy groups triggers jobs sizing retention
 CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error WHAT must be empty or one of: $(BENCHMARKS)))
 
-bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see docs/orders/benchmarks.md
+bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see bench/README.md
 	@$(CHECK_WHAT)npm run --silent bench$(WHAT:%=-%) && npm run --silent bench-figures
 
 # Earlier releases had a target for each benchmark.
@@ -70,7 +70,7 @@ bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects 
 $(BENCHMARKS:%=bench-%):
 	@$(MAKE) --no-print-directory bench WHAT=$(@:bench-%=%)
 
-faults: ## injects every fault while processing 20,000 orders, takes hours; results in docs/orders/benchmarks.md
+faults: ## injects every fault while processing 20,000 orders, takes hours; results in bench/README.md
 	@npm run --silent faults && npm run --silent reliability-table
 
 soak: ## processes orders at a steady rate for 20 minutes, with failures, to detect slowdowns and memory leaks

@@ -51,9 +51,9 @@ describe('the documents', () => {
     const read = (file: string) => readFileSync(file, 'utf8');
     expect(read('README.md')).toBe(withSummary(read('README.md')));
     expect(read('docs/performance.md')).toBe(withPerformance(read('docs/performance.md')));
-    const document = read('docs/orders/benchmarks.md');
+    const document = read('bench/README.md');
     expect(document).toBe(withResults(document));
-    expect(read('docs/orders/benchmarks.svg')).toBe(chartOf(latestRun()));
+    expect(read('bench/benchmarks.svg')).toBe(chartOf(latestRun()));
   });
 
   it('name each machine once, and do not repeat the tables of docs/performance.md', () => {

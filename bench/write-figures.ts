@@ -7,7 +7,7 @@ const rewrite = (path: string, change: (text: string) => string) => {
   const file = join(import.meta.dirname, '..', path);
   writeFileSync(file, change(readFileSync(file, 'utf8')));
 };
-rewrite('docs/orders/benchmarks.md', withResults);
+rewrite('bench/README.md', withResults);
 rewrite('docs/performance.md', withPerformance);
 rewrite('README.md', withSummary);
-rewrite('docs/orders/benchmarks.svg', () => chartOf(latestRun()));
+rewrite('bench/benchmarks.svg', () => chartOf(latestRun()));

@@ -70,7 +70,7 @@ describe('the table of addresses', () => {
     };
     const table = addressTable(addresses({}, place)).map(narrow);
     const [, shown = ''] =
-      /Everything is ready \(.*\)\.\n\n([^]*?) {2}\.\.\.\n/.exec(readFileSync('docs/orders/README.md', 'utf8')) ?? [];
+      /Everything is ready \(.*\)\.\n\n([^]*?) {2}\.\.\.\n/.exec(readFileSync('demo/README.md', 'utf8')) ?? [];
     const lines = shown.trimEnd().split('\n').map(narrow);
     expect(lines.length).toBeGreaterThan(3);
     expect(lines).toEqual(table.slice(0, lines.length));

@@ -142,7 +142,7 @@ function optionsOf(args: string[]) {
   return values;
 }
 
-/** Reads the options, which docs/orders/benchmarks.md describes. Throws if one is invalid. */
+/** Reads the options, which bench/README.md describes. Throws if one is invalid. */
 export function planOf(args: string[]) {
   const values = optionsOf(args);
   const numberOf = (option: keyof typeof values, fallback: number) => {

@@ -119,11 +119,11 @@ describe.each(documents)('$path', (document) => {
 
 test.each(benchmarks)('the benchmark %s has a script and is documented', (name) => {
   expect(scripts).toHaveProperty(`bench-${name}`);
-  expect(read('docs/orders/benchmarks.md')).toContain(`| \`make bench WHAT=${name}\` |`);
+  expect(read('bench/README.md')).toContain(`| \`make bench WHAT=${name}\` |`);
 });
 
 test('the manual lists every port with its default', () => {
-  const rows = ['docs/getting-started.md', 'docs/orders/README.md']
+  const rows = ['docs/getting-started.md', 'demo/README.md']
     .map(documentAt)
     .flatMap(rowsOf)
     .filter(([, , variables = '']) => /^`\w+_PORT`/.test(variables));
@@ -141,8 +141,8 @@ test('the manual lists every port with its default', () => {
   for (const [name, port] of documented) expect(port, name).toBe(settings.get(name) ?? portsOfCompose.get(name));
 });
 
-test('docs/orders/README.md lists the Compose files and profiles', () => {
-  const operations = documentAt('docs/orders/README.md');
+test('demo/README.md lists the Compose files and profiles', () => {
+  const operations = documentAt('demo/README.md');
   const profiles = Object.values((parse(compose, { merge: true }) as { services: object }).services).flatMap(
     (service) => (service as { profiles?: string[] }).profiles ?? [],
   );
@@ -172,7 +172,7 @@ describe('docs/operations.md', () => {
     );
     const source = files.join('\n').replaceAll(/'\s*\+\s*'/g, '');
     // Numbers and `...` stand for variable parts. The message that quotes a variable comes from Docker Compose.
-    const parts = [operations, documentAt('docs/orders/README.md')]
+    const parts = [operations, documentAt('demo/README.md')]
       .flatMap((page) => tableOf(page, 'what you see', 'what to do'))
       .flatMap(([seen = '']) => spansOf(seen))
       .filter((span) => span.includes(' ') && !span.includes('"'))

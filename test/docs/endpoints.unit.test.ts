@@ -27,7 +27,7 @@ test('documents only name endpoints that exist', async () => {
   const named = documents.flatMap((document) =>
     codeOf(document).flatMap((code) => endpointsIn(code).map((endpoint) => `${document.path}: ${endpoint}`)),
   );
-  expect(named).toContain('docs/orders/README.md: POST /v0/process/run');
-  expect(named).toContain('docs/orders/README.md: POST /v0/orders/import');
+  expect(named).toContain('demo/README.md: POST /v0/process/run');
+  expect(named).toContain('demo/README.md: POST /v0/orders/import');
   expect(named.filter((one) => !there.includes(one.slice(one.indexOf(': ') + 2)))).toEqual([]);
 });

@@ -21,7 +21,7 @@ test.each(shipped)('$path links only to files in the installed package', (docume
 });
 
 test('the index lists every page of the manual', () => {
-  const listed = ['docs/README.md', 'docs/orders/README.md'].flatMap((index) => linksOf(documentAt(index)));
+  const listed = ['docs/README.md', 'demo/README.md'].flatMap((index) => linksOf(documentAt(index)));
   const pages = documents.map(({ path }) => path).filter((path) => path.startsWith('docs/'));
   expect(pages.filter((page) => !listed.some(({ path }) => path === page))).toEqual([]);
 });

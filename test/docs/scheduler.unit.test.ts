@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { documentAt, read, ROOT, spansOf, tableOf } from './documents.ts';
 
-const page = documentAt('docs/scheduler.md');
+const page = documentAt('contributing/scheduler.md');
 const FOLDER = 'db/destination/scheduler';
 const tricks = tableOf(page, 'trick').map(([name = '']) => name);
 

@@ -5,11 +5,11 @@ import { MATRIX } from './matrix.ts';
 import { withClusterMeasurements, withMeasurements } from './reliability-table.ts';
 import { readResults } from './results.ts';
 
-const document = readFileSync('docs/orders/benchmarks.md', 'utf8');
+const document = readFileSync('bench/README.md', 'utf8');
 const results = readResults();
 const names = MATRIX.map(({ name }) => name);
 
-describe('docs/orders/benchmarks.md', () => {
+describe('bench/README.md', () => {
   it('contains the results of make faults; update it with npm run reliability-table', () => {
     expect(document).toBe(withMeasurements(document, results, MATRIX));
   });

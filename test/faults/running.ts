@@ -31,7 +31,7 @@ const SETTINGS = {
 
 /** The environment that a fault needs. */
 export interface Scene {
-  /** Also used in the table of docs/orders/benchmarks.md. */
+  /** Also used in the table of bench/README.md. */
   name: string;
   /** Additional settings of the consumers. The table lists them. */
   settings?: Record<string, string>;

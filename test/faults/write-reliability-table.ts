@@ -1,4 +1,4 @@
-/** `npm run reliability-table`: writes the results of `make faults` to docs/orders/benchmarks.md. */
+/** `npm run reliability-table`: writes the results of `make faults` to bench/README.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readClusterMeasurements } from './cluster-results.ts';

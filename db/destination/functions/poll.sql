@@ -1,4 +1,4 @@
--- The poll. Read docs/scheduler.md first: it defines the terms, invariants and tricks that the comments in this folder refer to.
+-- The poll. Read contributing/scheduler.md first: it defines the terms, invariants and tricks that the comments in this folder refer to.
 
 -- Polls a lane: renews the leases in `kept`, releases those in `done`, gives back those in `returned`, and leases up to `room` messages.
 -- `wake_in` is the number of milliseconds until another poll may find work.

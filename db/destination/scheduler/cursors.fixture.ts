@@ -1,4 +1,4 @@
-// Checks that nothing is written below a cursor (see docs/scheduler.md). It reads whole tables, and calls no function of the scheduler.
+// Checks that nothing is written below a cursor (see contributing/scheduler.md). It reads whole tables, and calls no function of the scheduler.
 import { expect } from 'vitest';
 import type { Database } from '../../pool.ts';
 

@@ -1,4 +1,4 @@
-// A poll does all of a lane's scheduling in one statement. See docs/scheduler.md.
+// A poll does all of a lane's scheduling in one statement. See contributing/scheduler.md.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
 import type { KeptMessage } from '../../../messages/message.ts';

@@ -1,4 +1,4 @@
-// The behavior of PostgreSQL that the scheduler relies on. docs/scheduler.md explains each trick under the name that its test has here.
+// The behavior of PostgreSQL that the scheduler relies on. contributing/scheduler.md explains each trick under the name that its test has here.
 // Most tests end with a control, which removes the trick and expects the opposite. All changes of the schema are rolled back.
 import { randomUUID } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
