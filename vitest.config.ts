@@ -4,7 +4,7 @@ import { AT_ONCE, QUICK_AT_ONCE } from './test/harness/at-once.ts';
 import { LongestFirst } from './test/longest-first.ts';
 
 const ANYWHERE =
-  '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
+  '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,site,test}/**/*';
 /** The integration tests of `make test`: a message's way from its sender to its result or the desk, and the main job. */
 const CORE = [
   'consumer/{crashes,follow-ups}.integration.test.ts',

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { anchorOf } from '../../site/pages.ts';
 
 /** The root folder of the repository. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -12,17 +13,22 @@ export interface Document {
   text: string;
 }
 
-/** All hand-written Markdown files, starting with those in the root folder. */
-export const documents: Document[] = ['', 'docs/', 'docs/orders/', 'examples/rabbitmq-tour/']
-  .flatMap((folder) =>
-    readdirSync(`${ROOT}/${folder}`)
-      .filter((name) => name.endsWith('.md'))
-      .map((name) => `${folder}${name}`),
-  )
-  .map((path) => ({ path, text: read(path) }));
+const markdownIn = (folder: string, recursive: boolean): string[] =>
+  readdirSync(join(ROOT, folder), { recursive, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => join(folder, name));
+
+/** All Markdown files, starting with those in the root folder. */
+export const documents: Document[] = [
+  ...['', 'upgrading', 'contributing', 'demo', 'bench', 'examples/rabbitmq-tour'].flatMap((at) => markdownIn(at, false)),
+  ...markdownIn('docs', true),
+].map((path) => ({ path, text: read(path) }));
+
+export const isForUsers = (path: string): boolean => path === 'README.md' || path.startsWith('docs/');
+export const isGenerated = ({ text }: Document): boolean => text.startsWith('<!-- Generated ');
 
 /** These pages describe the demonstration, or explain the names of earlier releases. */
-export const ABOUT_ORDERS = /^(docs\/orders\/.*|docs\/glossary\.md|docs\/upgrading\.md|CHANGELOG\.md)$/;
+export const ABOUT_ORDERS = /^((demo|bench|upgrading|docs\/orders|docs\/reference)\/.*|docs\/upgrading\.md|CHANGELOG\.md)$/;
 
 export function documentAt(path: string): Document {
   const found = documents.find((document) => document.path === path);
@@ -44,21 +50,35 @@ export const linksOf = ({ path, text }: Document): { path: string; anchor: strin
     return { path: file === '' ? path : join(dirname(path), file), anchor };
   });
 
-/** A fenced code block, with the source from the `code:` comment above it, if any. */
+/** A fenced code block. */
 export interface Block {
   language: string;
   code: string;
+  /** The number of the code's first line in the document. */
+  line: number;
+  /** The file that the block repeats, from a `code:` comment above it. */
   source: string | undefined;
+  /** Declarations that the block needs but does not show, from a `given:` comment above it. */
+  given: string | undefined;
+  isGenerated: boolean;
 }
 
-export function blocksOf({ text }: Document): Block[] {
-  const blocks = text.matchAll(/(?:<!-- code: (\S+) -->\n)?^( *)```(\w*)\n([\s\S]*?)^ *```$/gm);
-  return [...blocks].map(([, source, indent = '', language = '', code = '']) => ({
-    source,
+export function blocksOf(document: Document): Block[] {
+  const { text } = document;
+  const blocks = text.matchAll(/(?:<!-- (code|given): (.+) -->\n)?^( *)```(\w*)\n([\s\S]*?)^ *```$/gm);
+  return [...blocks].map(({ index, 1: label, 2: comment, 3: indent = '', 4: language = '', 5: code = '' }) => ({
     language,
     code: code.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
+    line: text.slice(0, index).split('\n').length + (label ? 2 : 1),
+    source: label === 'code' ? comment : undefined,
+    given: label === 'given' ? comment : undefined,
+    isGenerated: isGenerated(document),
   }));
 }
+
+/** The text of a document without its code, comments and the targets of its links. */
+export const proseOf = ({ text }: Document): string =>
+  text.replaceAll(/^ *```[\s\S]*?^ *```$|<!--.*?-->|`[^`]*`|\]\([^)]*\)/gm, '').replaceAll(/\s+/g, ' ');
 
 /** All code in a document: code spans, and fenced blocks except those in the language `without`. */
 export function codeOf(document: Document, without?: string): string[] {
@@ -86,10 +106,11 @@ export function tableOf(document: Document, ...heading: string[]): string[][] {
 /** The anchors that GitHub generates for the headings of a document. */
 export function anchorsOf({ text }: Document): string[] {
   const withoutBlocks = text.replaceAll(/^ *```[\s\S]*?^ *```$/gm, '');
-  return [...withoutBlocks.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
-      .replaceAll(' ', '-'),
-  );
+  const seen = new Map<string, number>();
+  return [...withoutBlocks.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => {
+    const anchor = anchorOf(heading);
+    const earlier = seen.get(anchor) ?? 0;
+    seen.set(anchor, earlier + 1);
+    return earlier === 0 ? anchor : `${anchor}-${earlier}`;
+  });
 }

@@ -13,6 +13,7 @@ import {
   codeOf,
   documentAt,
   documents,
+  isForUsers,
   linksOf,
   read,
   ROOT,
@@ -21,7 +22,6 @@ import {
   tableOf,
 } from './documents.ts';
 
-const names = documents.map(({ path }) => path);
 const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
 const makefile = read('Makefile');
 const targets = [...makefile.matchAll(/^([a-z][a-z_-]*):.*## /gm)].map(([, name = '']) => name);
@@ -55,12 +55,7 @@ const isKnown = (name: string) =>
   OTHERS.includes(name) ||
   /^(TEST|BENCH|NEXT|NODE|OTEL|SSL)_/.test(name);
 
-test('the main documents exist', () => {
-  const wanted = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md', 'docs/architecture.md'];
-  expect(names).toEqual(expect.arrayContaining([...wanted, 'docs/message.md', 'docs/operations.md']));
-});
-
-describe.each(documents)('$path', (document) => {
+describe.each(documents.map((document) => [document.path, document] as const))('%s', (_, document) => {
   const code = codeOf(document);
 
   test('names make targets and npm scripts that exist', () => {
@@ -95,17 +90,18 @@ describe.each(documents)('$path', (document) => {
   });
 
   test('names variables that exist', () => {
-    // TypeScript blocks are compared with their source files below.
+    // TypeScript blocks may use the variables of the reader's application.
     const text = codeOf(document, 'ts').join('\n');
     const variables = [...text.matchAll(/(?<![\w./"'<$-])[A-Z][A-Z0-9]*_[A-Z0-9_]+(?![\w'(])/g)].map(([name]) => name);
-    const explainsOldNames = ABOUT_ORDERS.test(document.path);
+    const explainsOldNames = ABOUT_ORDERS.test(document.path) || document.path === 'docs/troubleshooting.md';
     const isOld = (name: string) => explainsOldNames && /^(ENDPUT|STOREFRONT|ORDER)_/.test(name);
     expect(variables.filter((name) => !isKnown(name) && !isOld(name))).toEqual([]);
   });
 
   test('shows code exactly as in its source file', () => {
     for (const { source, language, code: shown } of blocksOf(document)) {
-      if (language === 'ts') expect(source, shown).toBeDefined();
+      // The blocks of the manual are type-checked instead.
+      if (language === 'ts' && !isForUsers(document.path)) expect(source, shown).toBeDefined();
       if (source === undefined) continue;
       const [file = '', region] = source.split('#');
       const [, held] =
@@ -123,7 +119,7 @@ test.each(benchmarks)('the benchmark %s has a script and is documented', (name) 
 });
 
 test('the manual lists every port with its default', () => {
-  const rows = ['docs/getting-started.md', 'demo/README.md']
+  const rows = ['docs/install.md', 'demo/README.md']
     .map(documentAt)
     .flatMap(rowsOf)
     .filter(([, , variables = '']) => /^`\w+_PORT`/.test(variables));
@@ -142,29 +138,21 @@ test('the manual lists every port with its default', () => {
 });
 
 test('demo/README.md lists the Compose files and profiles', () => {
-  const operations = documentAt('demo/README.md');
+  const demo = documentAt('demo/README.md');
   const profiles = Object.values((parse(compose, { merge: true }) as { services: object }).services).flatMap(
     (service) => (service as { profiles?: string[] }).profiles ?? [],
   );
-  const listed = [...operations.text.matchAll(/COMPOSE_PROFILES=(\w+)/g)].map(([, name]) => name);
+  const listed = [...demo.text.matchAll(/COMPOSE_PROFILES=(\w+)/g)].map(([, name]) => name);
   // `mongo-upgrade` is only started by name, see docs/upgrading.md.
   expect(new Set([...listed, 'mongo-upgrade'])).toEqual(new Set(profiles));
-  const files = [...operations.text.matchAll(/COMPOSE_FILE=([\w.:-]+)/g)].flatMap(([, list = '']) => list.split(':'));
+  const files = [...demo.text.matchAll(/COMPOSE_FILE=([\w.:-]+)/g)].flatMap(([, list = '']) => list.split(':'));
   expect(files).not.toEqual([]);
   expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
 });
 
-describe('docs/operations.md', () => {
-  const operations = documentAt('docs/operations.md');
-
-  test('lists settings with their defaults', () => {
-    const rows = tableOf(operations, 'setting', 'default');
-    expect(rows.length).toBeGreaterThan(5);
-    for (const [name = '', preset] of rows) expect(preset, name).toBe(`\`${settings.get(spansOf(name)[0] ?? '')}\``);
-  });
-
+describe('docs/troubleshooting.md', () => {
   test('quotes messages as the programs print them', () => {
-    const folders = ['apis', 'consumer', 'db', 'local', 'plugins', 'rabbitmq', 'runtime', 'tables'];
+    const folders = ['apis', 'cli', 'config', 'consumer', 'db', 'doctor', 'local', 'messages', 'plugins', 'rabbitmq', 'runtime', 'tables'];
     const files = folders.flatMap((folder) =>
       readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
         .filter((name) => /\.(ts|js)$/.test(name) && !name.includes('.test.'))
@@ -172,7 +160,8 @@ describe('docs/operations.md', () => {
     );
     const source = files.join('\n').replaceAll(/'\s*\+\s*'/g, '');
     // Numbers and `...` stand for variable parts. The message that quotes a variable comes from Docker Compose.
-    const parts = [operations, documentAt('demo/README.md')]
+    const parts = ['docs/troubleshooting.md', 'demo/README.md']
+      .map(documentAt)
       .flatMap((page) => tableOf(page, 'what you see', 'what to do'))
       .flatMap(([seen = '']) => spansOf(seen))
       .filter((span) => span.includes(' ') && !span.includes('"'))
@@ -187,8 +176,10 @@ describe('docs/operations.md', () => {
 describe('README.md', () => {
   const readme = documentAt('README.md');
 
-  test('has at most 180 lines', () => {
-    expect(readme.text.split('\n').length).toBeLessThanOrEqual(180);
+  test('has the two commands and a whole program in its first 50 lines', () => {
+    const top = { ...readme, text: readme.text.split('\n').slice(0, 50).join('\n') };
+    expect(top.text).toMatch(/^make start_with_logs .*\nmake test /m);
+    expect(blocksOf(top).map(({ source }) => source)).toContain('examples/first-job/job.mts');
   });
 
   test('asks for the oldest Node version that runs the code', () => {

@@ -1,0 +1,43 @@
+// The structure of the manual, which docs/README.md defines for readers of the repository, the site and llms.txt alike.
+import { posix } from 'node:path';
+
+export interface Page {
+  title: string;
+  /** Relative to the root of the repository. */
+  path: string;
+}
+
+export interface Section {
+  title: string;
+  pages: Page[];
+}
+
+/** Released errors and alerts name these files. Each one only says where its topic is now. */
+export const SIGNPOSTS: readonly string[] = [
+  'docs/architecture.md',
+  'docs/message.md',
+  'docs/orders/benchmarks.md',
+  'docs/orders/kind.md',
+  'docs/rabbitmq.md',
+  'docs/tables.md',
+  'docs/without-broker.md',
+];
+
+/** The sections of the index. A page is a list item that begins with a link. */
+export function pagesOf(index: string): Section[] {
+  const sections = index.split(/^## /m).map((text) => ({
+    title: text.slice(0, text.indexOf('\n')),
+    pages: [...text.matchAll(/^(?:\*|\d+\.) \[([^\]]+)\]\(([^)#]+\.md)\)/gm)].map(([, title = '', path = '']) => ({
+      title,
+      path: posix.join('docs', path),
+    })),
+  }));
+  return sections.slice(1).filter(({ pages }) => pages.length > 0);
+}
+
+/** The anchor that GitHub gives a heading. */
+export const anchorOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+    .replaceAll(' ', '-');
