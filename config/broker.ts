@@ -4,7 +4,7 @@ import { ConfigurationError, readConfiguration } from '../runtime/configuration.
 import { destinationSettings } from '../runtime/settings.ts';
 
 const needsBroker = (what: string, remedy?: string): string =>
-  `${what} needs RabbitMQ, but the config has broker: false. Remove that line${remedy ? `, or ${remedy}` : ''}. See docs/without-broker.md`;
+  `${what} needs RabbitMQ, but the config has broker: false. Remove that line${remedy ? `, or ${remedy}` : ''}. See docs/rabbitmq/adding.md`;
 
 /** The kinds have not been validated yet. */
 export function faultsOfBroker(broker: unknown, kinds: readonly (AnyKind | undefined)[], sources: object): string[] {

@@ -45,7 +45,7 @@ async function findFault(client: pg.Client, schemas: readonly string[]): Promise
   if (denied) {
     const { name, exists, role, database } = denied;
     return exists
-      ? `role ${role} may not use the schema ${name}. Connect as the role that has created it, or see docs/operations.md#separate-roles`
+      ? `role ${role} may not use the schema ${name}. Connect as the role that has created it, or see docs/database.md#separate-roles`
       : `role ${role} may not create the schema ${name}. Connect as the database's owner, or have the owner run: grant create on database ${database} to ${role}`;
   }
   const hasBroker = await usesBroker(client).catch((error: unknown) => {

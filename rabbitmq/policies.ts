@@ -33,7 +33,7 @@ export async function readPolicies({ get, vhost }: Management): Promise<Policy[]
 
 export const UNCHECKED =
   'the policies of RabbitMQ cannot be checked without its management API. Make sure that none of them lets our queues drop messages: ' +
-  'see "Policies" in docs/rabbitmq.md';
+  'see "Policies" in docs/rabbitmq/broker.md';
 
 /** Returns a function that logs a topology's policy conflicts. Each conflict is logged only once, even across reconnects. */
 export function createPolicyCheck(management: Management): (topology: Topology, logger: Logger) => Promise<void> {

@@ -58,7 +58,7 @@ interface ProjectOptions {
 export async function initProject(folder: string, options: ProjectOptions = {}): Promise<string> {
   const { broker = true, docker, env = process.env } = options;
   const config = findConfig(folder);
-  const advice = broker ? '' : '. To run without RabbitMQ, it needs broker: false. See docs/without-broker.md';
+  const advice = broker ? '' : '. To run without RabbitMQ, it needs broker: false. See docs/rabbitmq/adding.md';
   if (config !== undefined) return `${indented([...(await ignoreFiles(folder)), keptText(config) + advice])}\n`;
   const { layout, create, said } = await prepare(folder);
   // A Compose file runs a database of its own, so its example takes messages over HTTP.

@@ -14,7 +14,7 @@ const CHECK_INTERVAL = 1_000;
 export function createShortRun(kinds: Kinds, maxTime: string | undefined, option: string) {
   if (hasBroker(kinds))
     throw new ConfigurationError(
-      'a consumer can only run until it is idle if the config has broker: false, because it cannot see what is due in RabbitMQ. See docs/without-broker.md',
+      'a consumer can only run until it is idle if the config has broker: false, because it cannot see what is due in RabbitMQ. See docs/jobs/consumers.md',
     );
   const limit = maxTime === undefined ? Infinity : readMaxTime(maxTime, option);
   let deadline = Infinity;

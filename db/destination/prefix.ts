@@ -28,7 +28,7 @@ export function faultOfChange(remembered: string, { prefix, previous }: PrefixSe
   return (
     `this process has ${describePrefix(prefix)}, but its destination database is used with ${describePrefix(remembered)}. Give all ` +
     'processes the same prefix. To change it, let the queues run empty, stop all processes, and start them with ' +
-    `RABBITMQ_PREVIOUS_PREFIX=${remembered || NO_PREFIX}. See "Sharing a virtual host" in docs/rabbitmq.md`
+    `RABBITMQ_PREVIOUS_PREFIX=${remembered || NO_PREFIX}. See "Sharing a virtual host" in docs/rabbitmq/broker.md`
   );
 }
 

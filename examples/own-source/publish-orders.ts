@@ -5,7 +5,7 @@ import { v5 as uuidv5 } from 'uuid';
 
 // Publishes orders of a system without a source API. Reads one JSON object per line from standard input:
 //   {"id": 1, "product": "Tea", "price": "2.55", "created_at": "2026-01-16T17:51:41Z"}
-// It only depends on the message format in docs/message.md, so it could be written in any language.
+// It only depends on the message format in docs/rabbitmq/format.md, so it could be written in any language.
 
 // #region publisher
 /** Generated once with uuidgen. The same order always gets the same ID, so publishing it again has no effect. */

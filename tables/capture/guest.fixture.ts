@@ -33,7 +33,7 @@ export function useServer(): void {
 
 export const crashServer = (): Promise<void> => server.kill().then(server.start);
 
-/** A database of the role `app`. The role `clerk` has the permissions that docs/tables.md recommends for a source. */
+/** A database of the role `app`. The role `clerk` has the permissions that docs/tables/production.md recommends for a source. */
 export async function createApplication(sql: string, options = '') {
   const name = `shop_${++databases}`;
   const maker = await connect('postgres', 'postgres');

@@ -9,7 +9,7 @@ import { withChannel } from '../../harness/vhosts.ts';
 import type { Fault } from '../fault.ts';
 import type { Running } from '../running.ts';
 
-/** The largest body that consumers accept, in bytes. See docs/message.md. */
+/** The largest body that consumers accept, in bytes. See docs/rabbitmq/format.md. */
 const MAX = 256 * 1024;
 /** The sizes of unreadable bodies. The broker also accepts those above the limit. */
 const BODIES = [1, 2, 3, 10, 100, 1_000, 10_000, 100_000, MAX - 1, MAX, MAX + 1, 1024 * 1024];
