@@ -13,7 +13,7 @@ const LEVELS = [
 ];
 /** Code that a user could have written. */
 const USER_CODE = ['demo/kinds/', 'demo/payment-provider/', 'examples/', 'kinds/'];
-const NOT_SHIPPED = [...USER_CODE, 'bench/', 'build/', 'demo/', 'test/', '[^/]+\\.config\\.[jt]s$', '\\.'];
+const NOT_SHIPPED = [...USER_CODE, 'bench/', 'build/', 'demo/', 'site/', 'test/', '[^/]+\\.config\\.[jt]s$', '\\.'];
 const ENTRY_POINTS = ['(index|client)\\.ts$', 'testing/index\\.ts$', 'plugins/webhooks/index\\.ts$'];
 
 const TESTS = '\\.(test|fixture)\\.[jt]s$';
@@ -82,7 +82,7 @@ export default {
     },
   ],
   options: {
-    exclude: ['node_modules', '^(\\.local|coverage|dist)/', '^test/releases/\\d'],
+    exclude: ['node_modules', '^(\\.local|coverage|dist|site/dist)/', '^test/releases/\\d'],
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     detectJSDocImports: true,

@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-matrix test-all test-docker servers servers-stop lint format bench soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-matrix test-all test-docker servers servers-stop lint format docs docs-serve bench soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -58,6 +58,12 @@ lint: ## checks the format, style and types of all files
 
 format: ## formats every file
 	@npm run --silent format
+
+docs: ## generates docs/reference from the code, and builds the manual as a site in site/dist
+	@npm run --silent docs
+
+docs-serve: docs ## also shows the site at http://127.0.0.1:4173
+	@npm run --silent docs-serve
 
 BENCHMARKS := scale pages peers ordered intake copy groups triggers jobs sizing retention
 CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error WHAT must be empty or one of: $(BENCHMARKS)))

@@ -25,13 +25,15 @@ export const SIGNPOSTS: readonly string[] = [
 
 /** The sections of the index. A page is a list item that begins with a link. */
 export function pagesOf(index: string): Section[] {
-  const sections = index.split(/^## /m).map((text) => ({
-    title: text.slice(0, text.indexOf('\n')),
-    pages: [...text.matchAll(/^(?:\*|\d+\.) \[([^\]]+)\]\(([^)#]+\.md)\)/gm)].map(([, title = '', path = '']) => ({
-      title,
-      path: posix.join('docs', path),
-    })),
-  }));
+  const sections = index
+    .split(/^## /m)
+    .map((text) => ({
+      title: text.slice(0, text.indexOf('\n')),
+      pages: [...text.matchAll(/^(?:\*|\d+\.) \[([^\]]+)\]\(([^)#]+\.md)\)/gm)].map(([, title = '', path = '']) => ({
+        title,
+        path: posix.join('docs', path),
+      })),
+    }));
   return sections.slice(1).filter(({ pages }) => pages.length > 0);
 }
 

@@ -152,7 +152,20 @@ test('demo/README.md lists the Compose files and profiles', () => {
 
 describe('docs/troubleshooting.md', () => {
   test('quotes messages as the programs print them', () => {
-    const folders = ['apis', 'cli', 'config', 'consumer', 'db', 'doctor', 'local', 'messages', 'plugins', 'rabbitmq', 'runtime', 'tables'];
+    const folders = [
+      'apis',
+      'cli',
+      'config',
+      'consumer',
+      'db',
+      'doctor',
+      'local',
+      'messages',
+      'plugins',
+      'rabbitmq',
+      'runtime',
+      'tables',
+    ];
     const files = folders.flatMap((folder) =>
       readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
         .filter((name) => /\.(ts|js)$/.test(name) && !name.includes('.test.'))

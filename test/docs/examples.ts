@@ -29,7 +29,9 @@ function asStatements(code: string, hoisted: Set<string>): string {
   let result = code;
   for (const statement of ts.createSourceFile('block.ts', code, ts.ScriptTarget.Latest, true).statements.toReversed()) {
     const text = statement.getText();
-    let changed = text.replace(/^export default (?!(async )?function|class)/, 'void ').replace(/^export (default )?/, '');
+    let changed = text
+      .replace(/^export default (?!(async )?function|class)/, 'void ')
+      .replace(/^export (default )?/, '');
     if (ts.isImportDeclaration(statement)) for (const one of importsOf(statement)) hoisted.add(one);
     if (ts.isImportDeclaration(statement) || ts.isExportDeclaration(statement) || ts.isModuleDeclaration(statement))
       changed = blank(text);
@@ -57,7 +59,10 @@ const isOfFramework = ({ source = '' }: Block): boolean => /^examples\/(nestjs|n
 const MISPLACED_MODIFIER = 1184;
 
 /** Returns a function that lists the errors in the TypeScript blocks of one of these documents. */
-export function exampleChecker(documents: Document[], isExample: (block: Block) => boolean): (path: string) => string[] {
+export function exampleChecker(
+  documents: Document[],
+  isExample: (block: Block) => boolean,
+): (path: string) => string[] {
   const fileOf = (path: string) => join(ROOT, 'test/docs', `${path.replaceAll('/', '-')}.ts`);
   const blocks = new Map(
     documents.map((document) => [

@@ -1,0 +1,63 @@
+import { readFileSync } from 'node:fs';
+import { anchorOf, pagesOf, SIGNPOSTS } from '../pages.ts';
+
+/**
+ * VitePress is only installed to build the site, so its types are not available to the linter.
+ * @typedef {(...args: unknown[]) => string} Render
+ * @typedef {{ render: Render, renderer: { rules: { code_inline: Render } } }} Markdown
+ */
+
+const sections = pagesOf(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'));
+/** @type {(path: string) => string} */
+const linkOf = (path) => `/${path.replace(/README\.md$|\.md$/, '')}`;
+// Without this, a link to settings.env would be treated as a link to a page.
+process.env.VITE_EXTRA_EXTENSIONS = 'env';
+
+/**
+ * Old releases and signposts would push the answers out of the first results.
+ * @type {(path: string) => boolean}
+ */
+const isSearched = (path) => !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index)/.test(path);
+
+export default {
+  title: 'order-ingestion',
+  description: 'Background jobs on PostgreSQL, messages from RabbitMQ, and copies of tables.',
+  lang: 'en-US',
+  srcDir: '.staged',
+  outDir: 'dist',
+  head: [['link', { rel: 'icon', href: 'data:,' }]],
+  ignoreDeadLinks: 'localhostLinks',
+  markdown: {
+    anchor: { slugify: anchorOf },
+    // GitHub gives no meaning to braces, and neither may the site.
+    attrs: { disable: true },
+    /** @param {Markdown} markdown */
+    config({ renderer: { rules } }) {
+      const render = rules.code_inline;
+      rules.code_inline = (...args) => render(...args).replace('<code', '<code v-pre');
+    },
+  },
+  themeConfig: {
+    nav: [
+      { text: 'Jobs', link: '/docs/jobs/', activeMatch: '^/docs/jobs/' },
+      { text: 'RabbitMQ', link: '/docs/rabbitmq/', activeMatch: '^/docs/rabbitmq/' },
+      { text: 'Tables', link: '/docs/tables/', activeMatch: '^/docs/tables/' },
+      { text: 'Reference', link: '/docs/reference/api/client', activeMatch: '^/docs/reference/' },
+      { text: 'llms.txt', link: '/llms.txt', target: '_self' },
+    ],
+    sidebar: sections.map(({ title, pages }, index) => ({
+      text: title,
+      collapsed: index > 0,
+      items: pages.map(({ title: text, path }) => ({ text, link: linkOf(path) })),
+    })),
+    outline: [2, 3],
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        /** @type {(text: string, env: { relativePath: string }, markdown: Markdown) => string} */
+        _render: (text, env, markdown) => (isSearched(env.relativePath) ? markdown.render(text, env) : ''),
+      },
+    },
+  },
+};
