@@ -1,23 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { anchorOf, pagesOf, SIGNPOSTS } from '../pages.ts';
 
-/**
- * VitePress is only installed to build the site, so its types are not available to the linter.
- * @typedef {(...args: unknown[]) => string} Render
- * @typedef {{ render: Render, renderer: { rules: { code_inline: Render } } }} Markdown
- */
+type Render = (...args: unknown[]) => string;
+/** VitePress is only installed to build the site, so its own types are not available to the linter. */
+interface Markdown {
+  render: Render;
+  renderer: { rules: { code_inline: Render } };
+}
 
 const sections = pagesOf(readFileSync(new URL('../../docs/README.md', import.meta.url), 'utf8'));
-/** @type {(path: string) => string} */
-const linkOf = (path) => `/${path.replace(/README\.md$|\.md$/, '')}`;
+const linkOf = (path: string) => `/${path.replace(/README\.md$|\.md$/, '')}`;
 // Without this, a link to settings.env would be treated as a link to a page.
 process.env.VITE_EXTRA_EXTENSIONS = 'env';
 
-/**
- * Old releases and signposts would push the answers out of the first results.
- * @type {(path: string) => boolean}
- */
-const isSearched = (path) => !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index)/.test(path);
+/** Old releases and signposts would push the answers out of the first results. */
+const isSearched = (path: string) => !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index)/.test(path);
 
 export default {
   title: 'order-ingestion',
@@ -31,8 +28,7 @@ export default {
     anchor: { slugify: anchorOf },
     // GitHub gives no meaning to braces, and neither may the site.
     attrs: { disable: true },
-    /** @param {Markdown} markdown */
-    config({ renderer: { rules } }) {
+    config({ renderer: { rules } }: Markdown) {
       const render = rules.code_inline;
       rules.code_inline = (...args) => render(...args).replace('<code', '<code v-pre');
     },
@@ -55,8 +51,8 @@ export default {
       provider: 'local',
       options: {
         detailedView: true,
-        /** @type {(text: string, env: { relativePath: string }, markdown: Markdown) => string} */
-        _render: (text, env, markdown) => (isSearched(env.relativePath) ? markdown.render(text, env) : ''),
+        _render: (text: string, env: { relativePath: string }, markdown: Markdown) =>
+          isSearched(env.relativePath) ? markdown.render(text, env) : '',
       },
     },
   },
