@@ -18,17 +18,17 @@ async function lanesThatMayHang(size: number): Promise<number> {
 }
 
 test('the manual states how many connections each process opens', async () => {
-  const manual = read('docs/operations.md').replaceAll(/\s+/g, ' ');
+  const manual = read('docs/database.md').replaceAll(/\s+/g, ' ');
   for (const statement of [
-    `| consumer | ${BUDGETS.consumer}, or`,
-    `| web process | ${BUDGETS.web}, or`,
-    `| ${QUARANTINE.connections} in each of up to ${QUARANTINE.processes} child processes`,
-    `| source API | ${SOURCE_CONNECTIONS}, to`,
+    `| consumer | ${BUDGETS.consumer} |`,
+    `| dashboard | ${BUDGETS.web} |`,
+    `another ${QUARANTINE.connections} in each of up to ${QUARANTINE.processes} child processes`,
+    `A source opens up to ${SOURCE_CONNECTIONS} connections`,
     `The smallest budget is ${BUDGETS.smallest}.`,
-    `each consumer and web process opens up to ${CONNECTIONS}.`,
+    `each consumer and dashboard opens up to ${CONNECTIONS} connections`,
     `A lane uses up to ${consumerShares(BUDGETS.consumer).lane().query.limits[0].max} connections`,
     `By default, ${await lanesThatMayHang(BUDGETS.consumer)} lanes can hang`,
-    `With a budget of 5, ${await lanesThatMayHang(5)} can.`,
+    `With a budget of 5, only ${await lanesThatMayHang(5)} can.`,
   ])
     expect(manual).toContain(statement);
 });

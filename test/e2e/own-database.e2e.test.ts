@@ -12,7 +12,7 @@ import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
 const MAIN = 'test/harness/readings.ts';
 
-/** What an administrator runs, as described in `docs/operations.md`. */
+/** An administrator sets up the separate roles of `docs/database.md` by hand. */
 const GRANTS = `
   create schema ingestion authorization clinic_owner;
   create schema ingestion_log authorization clinic_owner;

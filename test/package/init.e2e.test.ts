@@ -15,8 +15,8 @@ beforeAll(async () => {
   installed = await installPackage();
 });
 
-test("the README's steps lead to a running system, and to a program that sends", async () => {
-  const blocks = blocksOf(sectionOf(documentAt('README.md'), 'Your own project'));
+test("the manual's steps lead to a running system, and to a program that sends", async () => {
+  const blocks = blocksOf(sectionOf(documentAt('docs/install.md'), 'Starting a project'));
   const [setUp = '', ...later] = blocks.filter(({ language }) => language === 'sh').map(({ code }) => code);
   const servers = ['WEB', 'RABBITMQ', 'RABBITMQ_MANAGEMENT', 'CONSUMER', 'DESTINATION', 'ATTEMPT_LOG', 'MONGO'];
   const ports = Object.fromEntries(servers.map((name) => [`${name}_PORT`, '0']));
