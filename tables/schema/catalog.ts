@@ -22,6 +22,8 @@ export interface Existing {
   /** Existing objects with the same name as the table or one of its types. */
   occupants: readonly (Named & { id: string; is: 'table' | 'index' | 'sequence' | 'type'; isCreated: boolean })[];
   schemas: readonly string[];
+  /** The roles that Supabase's API uses for anyone with a project's public key, if they exist. */
+  publicRoles: readonly string[];
   /** Extensions available on the server. `schema` is null if the extension is not installed. */
   extensions: readonly { name: string; schema: string | null }[];
   /** Existing types whose names match types in the description. */
@@ -60,6 +62,7 @@ const OVERVIEW = `
                             from pg_type t where typname = name and typnamespace = n.oid and typrelid = 0 and typarray <> 0
                          ) found (id, sort, whole)) as occupants,
          array(select nspname::text from pg_namespace where nspname = any ($2::name[]) or nspname = (parse_ident($1))[1]) as schemas,
+         array(select rolname::text from pg_roles where rolname in ('anon', 'authenticated') order by 1) as "publicRoles",
          (select coalesce(json_agg(json_build_object('name', name, 'schema', nspname)), '[]')
             from pg_available_extensions left join pg_extension on extname = name left join pg_namespace n on n.oid = extnamespace
            where cardinality($3::name[]) > 0 and name = any ($3)) as extensions,

@@ -152,8 +152,10 @@ export function planColumns({ key, columns }: Description, existing: Existing, i
   if (!existing.columns) {
     needs.schema(existing.table.schema);
     const parts = [...columns.map(definitionOf), `primary key (${listOf(key)})`];
+    // Default privileges would otherwise open a copy of private rows to the internet.
+    const revokes = existing.publicRoles.map((role) => `revoke all on ${table} from ${quote(role)}`);
     return {
-      create: [...needs.statements, `create table ${table} (${parts.join(', ')})`],
+      create: [...needs.statements, `create table ${table} (${parts.join(', ')})`, ...revokes],
       alter: [],
       created: [...needs.created, existing.table],
     };
