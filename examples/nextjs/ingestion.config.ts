@@ -3,6 +3,8 @@ import { welcome } from '@/kinds/welcome';
 
 export default defineConfig({
   kinds: [welcome],
-  keep: { stored: '30d', discarded: '90d' },
+  databaseUrl: process.env.DATABASE_URL,
+  broker: false,
+  keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
   settings: { DESK_READING: 'private' },
 });

@@ -2,6 +2,7 @@
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { createDatabase } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { startTcpProxy, through } from '../harness/tcp-proxy.ts';
@@ -11,24 +12,24 @@ import { packPackage } from './installed.ts';
 const tarball = await packPackage();
 
 async function createServers() {
-  const system = await createSharedSystem();
+  const system = await createSharedSystem({ createDestination: createDatabase });
   onTestFinished(() => system.stop());
-  const { rabbitmq, management, endput, attemptLog } = system.urls;
-  const env = {
-    ...{ RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management },
-    ...{ DESTINATION_DATABASE_URL: endput, ATTEMPT_LOG_URL: attemptLog },
-  };
+  const { rabbitmq, management, endput } = system.urls;
+  const env = { DATABASE_URL: endput };
+  const broker = { RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management };
   const untilStored = (count: number) =>
     eventually(async () =>
-      expect(await system.endput('select state, count(*)::int from messages group by 1')).toEqual([
+      expect(await system.endput('select state, count(*)::int from ingestion.messages group by 1')).toEqual([
         { state: 'stored', count },
       ]),
     );
-  return { env, untilStored };
+  return { env, broker, untilStored };
 }
 
 const signUp = (url: string, email: string) =>
   fetch(url, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ email }) });
+
+const PG = '{pg,@types/pg}@8.23.1';
 
 const NEST = {
   'src/app.service.ts': `import { Injectable } from '@nestjs/common';
@@ -43,13 +44,15 @@ const NEST = {
     console.log('the application is loaded');
     @Module({ controllers: [SignUpController], providers: [AppService, Mailer] }) export class AppModule {}`,
 };
-const WITH_SERVERS = `import { InvalidMessageError, sendIn } from 'order-ingestion/client';
+const WITH_SERVERS = `import { defineConfig } from 'order-ingestion';
+  import { InvalidMessageError, sendIn } from 'order-ingestion/client';
   import { startForTest } from 'order-ingestion/testing';
   import config from './ingestion.config';
   import { welcome } from './kinds/welcome';
-  test('a private system runs with a mock', async () => {
+  const withBroker = defineConfig({ kinds: [welcome] });
+  test.each([config, withBroker])('private system %# runs with a mock', async (given) => {
     const send = jest.fn().mockReturnValueOnce(undefined).mockRejectedValue(new InvalidMessageError('no such user'));
-    const system = await startForTest(config, { web: true, services: async ({ env }) => ({ env, mailer: { send } }) });
+    const system = await startForTest(given, { web: true, services: async ({ env }) => ({ env, mailer: { send } }) });
     try {
       const first = await system.send(welcome, { to: 'ana@example.com' });
       expect(await system.outcome(first, { timeout: 60_000 })).toStrictEqual({ state: 'stored', attempts: 1 });
@@ -90,8 +93,8 @@ test.each([
       { ...NEST, 'package.json': manifest, 'tsconfig.json': { compilerOptions } },
       env,
     );
-    await app.run(`npm install ${tarball} ${packages} reflect-metadata@0.2.2 rxjs@7.8.2 @types/node@20.19.43`);
-    await app.run('order-ingestion init --broker');
+    await app.run(`npm install ${tarball} ${packages} ${PG} reflect-metadata@0.2.2 rxjs@7.8.2 @types/node@20.19.43`);
+    await app.run('order-ingestion init');
     await app.copyExample('nestjs');
     if (manifest.jest) {
       await app.run(`find src -name '*.ts' -exec sed -i.old "s/\\.js';/';/" {} +`);
@@ -118,33 +121,36 @@ const NEXT = {
     },
   },
   'app/layout.tsx': `export default ({ children }: React.PropsWithChildren) => <html><body>{children}</body></html>;`,
-  'app/api/reading/route.ts': `import { sendIn } from 'order-ingestion/client';
-    import { Pool } from 'pg';
-    import { reading } from '@/kinds/reading';
-    const pool = new Pool({ connectionString: process.env.DESTINATION_DATABASE_URL });
-    export const POST = async () => new Response(await sendIn(pool, reading, { sensor: 'a', celsius: 1, at: new Date().toISOString() }));`,
+  // The manual's example needs no RabbitMQ, but the publisher must also survive bundling and hot reloads.
+  'lib/jobs.ts': `import { createPublisher } from 'order-ingestion/client';
+    export const jobs = createPublisher(process.env.PUBLISHER_URL!);
+    `,
+  'app/api/publish/route.ts': `import { welcome } from '@/kinds/welcome';
+    import { jobs } from '@/lib/jobs';
+    export const POST = async () => new Response(await jobs.send(welcome, { to: 'ana@publisher.test' }));`,
 };
-const NEXT_PACKAGES =
-  'next@16.4.3 {react,react-dom}@19.3.0 @types/react@19.3.4 @types/node@20.19.43 {pg,@types/pg}@8.23.1 typescript@5.9.3 vitest@4.1.12';
+const NEXT_PACKAGES = `next@16.4.3 {react,react-dom}@19.3.0 @types/react@19.3.4 @types/node@20.19.43 ${PG} typescript@5.9.3 vitest@4.1.12`;
 
 test('Next.js with pnpm: routes and an action send in development and after a build, and reloads leak no connection', async () => {
-  const { env, untilStored } = await createServers();
-  const app = await createApplication(NEXT, { ...env, NEXT_TELEMETRY_DISABLED: '1' });
+  const { env, broker, untilStored } = await createServers();
+  const app = await createApplication(NEXT, {
+    ...env,
+    PUBLISHER_URL: broker.RABBITMQ_URL,
+    NEXT_TELEMETRY_DISABLED: '1',
+  });
   await app.run(
     `npx --yes pnpm@12.31.0 add --ignore-scripts --store-dir ${dirname(tarball)}/store ${tarball} ${NEXT_PACKAGES}`,
   );
-  await app.run('order-ingestion init --broker');
+  await app.run('order-ingestion init');
   await app.copyExample('nextjs');
-  const config = join(app.folder, 'ingestion.config.ts');
-  const withReading = (await readFile(config, 'utf8')).replace('[welcome]', '[welcome, reading]');
-  await writeFile(config, `import { reading } from './kinds/reading';\n${withReading}`);
   await app.run('vitest run');
-  const consumer = await app.serve('order-ingestion consumer', 'CONSUMER_HTTP_PORT');
+  let consumer = await app.serve('order-ingestion consumer', 'CONSUMER_HTTP_PORT');
 
-  async function sendThree(url: string, name: string) {
+  const publish = async (url: string) =>
+    expect((await fetch(`${url}/api/publish`, { method: 'POST' })).status).toBe(200);
+  async function sendTwo(url: string, name: string) {
     expect((await signUp(`${url}/api/sign-up`, name)).status).toBe(400);
     expect((await signUp(`${url}/api/sign-up`, `${name}@route.test`)).status).toBe(202);
-    expect((await fetch(`${url}/api/reading`, { method: 'POST' })).status).toBe(200);
     // This is how a browser without JavaScript submits the form.
     const body = new FormData();
     body.set(/\$ACTION_ID_\w+/.exec(await (await fetch(url)).text())?.[0] ?? '', '');
@@ -153,25 +159,37 @@ test('Next.js with pnpm: routes and an action send in development and after a bu
     await eventually(() => expect(consumer.output()).toContain(`Mail to ${name}@action.test`));
   }
 
-  const proxy = await startTcpProxy(Number(new URL(env.RABBITMQ_URL).port));
+  const proxy = await startTcpProxy(Number(new URL(broker.RABBITMQ_URL).port));
   onTestFinished(() => proxy.close());
   const development = await app.serve('next dev -H 127.0.0.1', 'PORT', {
-    RABBITMQ_URL: through(proxy, env.RABBITMQ_URL),
+    PUBLISHER_URL: through(proxy, broker.RABBITMQ_URL),
   });
-  await sendThree(development.url, 'development');
+  await sendTwo(development.url, 'development');
+  await untilStored(2);
+
+  await consumer.stop();
+  const config = join(app.folder, 'ingestion.config.ts');
+  await writeFile(config, (await readFile(config, 'utf8')).replace('broker: false,', ''));
+  consumer = await app.serve('order-ingestion consumer', 'CONSUMER_HTTP_PORT', {
+    ...broker,
+    ATTEMPT_LOG_URL: env.DATABASE_URL,
+  });
+  await publish(development.url);
   for (const edit of [1, 2, 3]) {
     await appendFile(join(app.folder, 'lib/jobs.ts'), `console.log('edit ${edit} is loaded');\n`);
     await eventually(async () => {
-      await fetch(`${development.url}/api/sign-up`);
+      await fetch(`${development.url}/api/publish`);
       expect(development.output()).toContain(`edit ${edit} is loaded`);
     });
-    expect((await signUp(`${development.url}/api/sign-up`, 'again@route.test')).status).toBe(202);
+    await publish(development.url);
   }
-  // The route and the page may each have a publisher.
+  // Without closing, the four publishers would have four connections.
   await eventually(() => expect(proxy.connections()).toBeLessThanOrEqual(2));
   await development.stop();
 
   expect(await app.run('next build')).not.toMatch(/warning/i);
-  await sendThree((await app.serve('next start -H 127.0.0.1', 'PORT')).url, 'production');
+  const production = await app.serve('next start -H 127.0.0.1', 'PORT');
+  await sendTwo(production.url, 'production');
+  await publish(production.url);
   await untilStored(9);
 });

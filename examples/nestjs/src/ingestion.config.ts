@@ -3,7 +3,9 @@ import { welcome } from './kinds/welcome.js';
 
 export default defineConfig({
   kinds: [welcome],
-  keep: { stored: '30d', discarded: '90d' },
+  databaseUrl: process.env.DATABASE_URL,
+  broker: false,
+  keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
   settings: { DESK_READING: 'private' },
   async services({ onStop }) {
     const { NestFactory } = await import('@nestjs/core');

@@ -1,14 +1,15 @@
 import { Body, Controller, Post } from '@nestjs/common';
-import { createPublisher } from 'order-ingestion/client';
+import { sendIn } from 'order-ingestion/client';
+import { Pool } from 'pg';
 import { welcome } from './kinds/welcome.js';
 
 @Controller('sign-up')
 export class SignUpController {
-  private readonly jobs = createPublisher(process.env.RABBITMQ_URL ?? 'amqp://127.0.0.1');
-  onApplicationShutdown = (): Promise<void> => this.jobs.close();
+  private readonly db = new Pool({ connectionString: process.env.DATABASE_URL });
+  onApplicationShutdown = (): Promise<void> => this.db.end();
 
   @Post()
   signUp(@Body('email') to: string): Promise<string> {
-    return this.jobs.send(welcome, { to });
+    return sendIn(this.db, welcome, { to });
   }
 }

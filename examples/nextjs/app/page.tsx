@@ -1,9 +1,10 @@
+import { sendIn } from 'order-ingestion/client';
 import { welcome } from '@/kinds/welcome';
-import { jobs } from '@/lib/jobs';
+import { db } from '@/lib/db';
 
 async function signUp(form: FormData): Promise<void> {
   'use server';
-  await jobs.send(welcome, { to: String(form.get('email')) });
+  await sendIn(db, welcome, { to: String(form.get('email')) });
 }
 
 export default function Page() {

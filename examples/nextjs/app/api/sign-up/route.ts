@@ -1,11 +1,11 @@
-import { InvalidMessageError } from 'order-ingestion/client';
+import { InvalidMessageError, sendIn } from 'order-ingestion/client';
 import { welcome } from '@/kinds/welcome';
-import { jobs } from '@/lib/jobs';
+import { db } from '@/lib/db';
 
 export async function POST(request: Request): Promise<Response> {
   const { email } = (await request.json()) as { email: string };
   try {
-    return Response.json({ id: await jobs.send(welcome, { to: email }) }, { status: 202 });
+    return Response.json({ id: await sendIn(db, welcome, { to: email }) }, { status: 202 });
   } catch (error) {
     if (error instanceof InvalidMessageError) return Response.json({ error: error.message }, { status: 400 });
     throw error;
