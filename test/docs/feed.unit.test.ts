@@ -26,7 +26,7 @@ test('lists the frames of the schema', () => {
 });
 
 test('lists the fields of a snapshot and of a delta', () => {
-  // The text describes the first three, and docs/orders/kind.md the last one.
+  // The text describes the first three, and demo/orders.md the last one.
   const place = ['type', 'copy_id', 'seq', 'products'];
   const partsOf = (schema: { properties: object }) =>
     Object.keys(schema.properties).filter((part) => !place.includes(part));

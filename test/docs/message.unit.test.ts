@@ -2,7 +2,7 @@ import Type, { type TSchema } from 'typebox';
 import { describe, expect, test } from 'vitest';
 import { Reason } from '../../apis/web/dead-letters/filter.ts';
 import { readDelivery } from '../../consumer/broker/deliveries.ts';
-import { AttemptOutcome, type AttemptRecord } from '../../messages/attempt-record.ts';
+import { AttemptOutcome, AttemptRecord } from '../../messages/attempt-record.ts';
 import { recordOf } from '../../messages/record.ts';
 import { MAX_BODY_BYTES, MAX_IN_LIST } from '../../messages/body.ts';
 import { eventOf, TOPIC } from '../../kafka-relay/relay.ts';
@@ -10,6 +10,7 @@ import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
 import { MAX_PRODUCT_LENGTH, OrderMessage, readOrderMessage } from '../../plugins/orders/message.ts';
+import { COMMAND_TYPE, readCommand } from '../../rabbitmq/commands.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { deadLetter } from '../../rabbitmq/publications.ts';
 import { createPublisher } from '../../rabbitmq/publisher.ts';
@@ -19,9 +20,11 @@ import { consumerTopology, kafkaRelayTopology, ORDER_ROUTING_KEY, ORDERS_EXCHANG
 import { blocksOf, documentAt, sectionOf, spansOf, tableOf } from './documents.ts';
 
 const reading = defineKind({ name: 'reading', data: Type.Object({ sensor: Type.String() }), handle: () => undefined });
-const message = documentAt('docs/message.md');
+const message = documentAt('docs/rabbitmq/format.md');
+const internal = documentAt('contributing/formats.md');
 const firstSpans = (rows: string[][]) => rows.map(([cell = '']) => spansOf(cell)[0]);
-const [envelope = '', ticket = ''] = blocksOf(message).map(({ code }) => code);
+const [envelope = '', command = ''] = blocksOf(message).map(({ code }) => code);
+const [ticket = ''] = blocksOf(internal).map(({ code }) => code);
 const withId = JSON.parse(envelope) as { message_id: string };
 
 /** The messages that a consumer reads from a delivery with this content. */
@@ -30,7 +33,8 @@ const membersOf = (content: string, properties: object = {}) =>
     .members;
 
 test('lists exactly the headers in the code', () => {
-  expect(firstSpans(tableOf(message, 'header', 'on')).sort()).toEqual(Object.values(HEADERS).sort());
+  const documented = [message, internal].flatMap((page) => firstSpans(tableOf(page, 'header', 'on')));
+  expect(documented.sort()).toEqual(Object.values(HEADERS).sort());
 });
 
 test('lists the properties that the publisher sets', async () => {
@@ -57,23 +61,26 @@ test('lists the properties that the publisher sets', async () => {
   expect(new Set(documented)).toEqual(new Set([...ours, 'deliveryMode']));
 });
 
-test('shows a valid envelope and a valid ticket, and states the limits', () => {
+test('shows a valid envelope, command and ticket, and states the limits', () => {
   expect(reading.read(withId)).toEqual(withId);
   expect(firstSpans(tableOf(message, 'field', 'type'))).toEqual(['message_id', 'origin.system', 'data', 'send_at']);
   expect(readTicket(JSON.parse(ticket))).toMatchObject([{ id: withId.message_id, attempt: 1 }]);
+  expect(readCommand(Buffer.from(command))).toBeDefined();
   for (const sentence of [
     `${MAX_BODY_BYTES.toLocaleString('en')} bytes`,
     `up to ${MAX_IN_LIST} messages`,
-    `type \`${TICKET_TYPE}\``,
-    `up to ${MAX_NAMED} messages`,
+    `type \`${COMMAND_TYPE}\``,
     `exchange \`${ORDERS_EXCHANGE.unprefixed}\` with routing key \`${ORDER_ROUTING_KEY}\``,
   ]) {
     expect(message.text.replaceAll(/\s+/g, ' ')).toContain(sentence);
   }
+  expect(internal.text.replaceAll(/\s+/g, ' ')).toContain(
+    `type \`${TICKET_TYPE}\`, and lists up to ${MAX_NAMED} messages`,
+  );
 });
 
-test('docs/orders/kind.md shows a valid order, and lists the fields of its schema', () => {
-  const page = documentAt('docs/orders/kind.md');
+test('demo/orders.md shows a valid order, and lists the fields of its schema', () => {
+  const page = documentAt('demo/orders.md');
   const fieldsOf = (schema: TSchema, prefix = ''): string[] =>
     Object.entries((schema as { properties?: Record<string, TSchema> }).properties ?? {}).flatMap(([name, field]) => {
       const inner = fieldsOf(field, `${prefix}${name}.`);
@@ -95,24 +102,30 @@ test('lists the reasons of dead letters', () => {
 describe('the section on Kafka', () => {
   const kafka = sectionOf(documentAt('docs/events.md'), 'Kafka');
 
-  test('shows events as the relay publishes them, and names their topic', () => {
-    const events = blocksOf(kafka)
-      .filter(({ language }) => language === 'json')
-      .map(({ code }) => JSON.parse(code) as { type: string; data: AttemptRecord });
-    expect(events.map(({ type }) => type)).toEqual(['attempt.succeeded', 'attempt.advanced']);
-    for (const shown of events) {
-      const { message_id, kind, cycle, processing, processed_at, outcome, consumer, duration_ms, ...content } =
-        shown.data;
-      const { processing_times } = processing;
-      const settled = {
-        ...{ messageId: message_id, kind, cycle, attempt: processing.processing_attempts },
-        state: outcome === 'advanced' ? 'waiting' : 'stored',
-        settledAt: new Date(processed_at),
-      } as KeptMessage;
-      const recorded = { ...content, ...(processing_times !== undefined && { processing_times }) };
-      expect(eventOf({ ...recordOf(settled, 5, recorded, duration_ms), consumer })).toEqual(shown);
-    }
+  const [shown, ofSteps] = blocksOf(kafka)
+    .filter(({ language }) => language === 'json')
+    .map(({ code }) => JSON.parse(code) as object) as [{ data: AttemptRecord }, object];
+
+  /** The event that the relay publishes for the attempt of the example. */
+  function eventWith(state: 'stored' | 'waiting', more = {}) {
+    const { message_id, kind, cycle, processing, processed_at, consumer, duration_ms, origin, title } = shown.data;
+    const settled = {
+      ...{ messageId: message_id, kind, cycle, attempt: processing.processing_attempts },
+      state,
+      settledAt: new Date(processed_at),
+    } as KeptMessage;
+    const recorded = { origin, ...(title !== undefined && { title }), ...more };
+    return eventOf({ ...recordOf(settled, 5, recorded, duration_ms), consumer });
+  }
+
+  test('shows an event as the relay publishes it, and names its topic', () => {
+    expect(eventWith('stored')).toEqual(shown);
     expect(kafka.text).toContain(`topic \`${TOPIC}\``);
+  });
+
+  test('shows the fields of a step', () => {
+    expect(Object.keys(AttemptRecord.properties)).toEqual(expect.arrayContaining(Object.keys(ofSteps)));
+    expect(eventWith('waiting', ofSteps)).toMatchObject({ type: 'attempt.advanced', data: ofSteps });
   });
 
   test('has a row for each outcome', () => {
@@ -126,7 +139,7 @@ test('names exchanges and queues that exist', () => {
   const there = [...exchanges, ...queues, ...kafkaRelayTopology({ major: 4, prefix: '' }).queues].map(
     ({ name }) => name,
   );
-  const text = `${message.text} ${documentAt('docs/events.md').text}`.replaceAll(/\s+/g, ' ');
+  const text = `${message.text} ${internal.text} ${documentAt('docs/events.md').text}`.replaceAll(/\s+/g, ' ');
   const documented = [...text.matchAll(/(?:[Ee]xchange|[Qq]ueue) `(\w+)`/g)].map(([, name = '']) => name);
   expect(documented).toContain('dlq_queue');
   expect(documented.filter((name) => !there.includes(name))).toEqual([]);

@@ -16,10 +16,10 @@ import { callManagement } from '../../../test/harness/management.ts';
 import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../../test/harness/secret.ts';
 import { createVhost, type RunningBroker } from '../../../test/harness/vhosts.ts';
 
-/** The example of the manual, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
+/** The first example of the checklist, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
 function documentedPermissions() {
-  const manual = readFileSync(new URL('../../../docs/queues.md', import.meta.url), 'utf8');
-  const [, configure, write, read] = /set_permissions .*? '(.*)' '(.*)' '(.*)'/.exec(manual) ?? [];
+  const manual = readFileSync(new URL('../../../docs/rabbitmq/production.md', import.meta.url), 'utf8');
+  const [, configure, write, read] = /set_permissions[^']+'([^']+)'[^']+'([^']+)'[^']+'([^']+)'/.exec(manual) ?? [];
   return { configure, write, read };
 }
 
