@@ -114,7 +114,7 @@ describe('the section on Kafka', () => {
       state,
       settledAt: new Date(processed_at),
     } as KeptMessage;
-    const recorded = { origin, ...(title !== undefined && { title }), ...more };
+    const recorded = { ...(origin && { origin }), ...(title !== undefined && { title }), ...more };
     return eventOf({ ...recordOf(settled, 5, recorded, duration_ms), consumer });
   }
 
