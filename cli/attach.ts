@@ -14,7 +14,7 @@ interface AttachOptions {
 }
 
 export const attach = new Command('attach')
-  .description('prepares tables of another application as sources: adds triggers and a list of changed keys')
+  .description('prepares tables of another application as sources, by adding triggers that record changed keys')
   .argument('<url>', 'URL of the database, such as postgres://user@host/billing')
   .argument('[tables...]', `names of tables, such as public.invoices, or patterns in quotes, such as 'public.*'`)
   .option('--dry-run', 'only prints the SQL, which an administrator can run')

@@ -4,9 +4,9 @@ import type { Config } from '../config/define.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 
 export const consumer = new Command('consumer')
-  .description('runs a consumer, which processes background jobs and messages; start several to process more at once')
+  .description('runs a consumer, which processes background jobs and messages. Start several to process more at once')
   .option('--lanes <names>', 'processes only these lanes, separated by commas, such as payments')
-  .option('--until-idle', 'processes what is due and exits; needs broker: false')
+  .option('--until-idle', 'runs the jobs that are due, and then exits. It needs broker: false')
   .option('--max-time <time>', 'with --until-idle, exits within this time, such as 50s')
   .action(async ({ lanes, untilIdle, maxTime }: { lanes?: string; untilIdle?: true; maxTime?: string }) => {
     if (maxTime !== undefined && !untilIdle) throw new ConfigurationError('--max-time needs --until-idle');

@@ -43,21 +43,27 @@ const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text))
 
 const selecting = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
-    .option('--kind <name>', 'only this kind of message', readFilter)
-    .option('--cause <cause>', 'only this cause: its ID from status, or a piece of its text', readFilter)
+    .optionsGroup('Filters:')
+    .option('--kind <name>', 'only this kind, including its aliases', readFilter)
+    .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
     .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
     .option('--title <words>', 'only titles with words that begin like these', readFilter)
-    .option('--search <words>', 'only letters with these words in their title, error or data', readFilter)
-    .option('--since <time>', 'only messages that died since then, such as 1h or 2026-01-31T12:00Z', readTime)
-    .option('--until <time>', 'only messages that died before then', readTime);
+    .option('--search <words>', 'only dead letters with these words in their title, error or data', readFilter)
+    .option(
+      '--since <time>',
+      'only jobs that died since then: a duration such as 1h, a day in UTC, or a time such as 2026-01-31T12:00Z',
+      readTime,
+    )
+    .option('--until <time>', 'only jobs that died before then', readTime)
+    .optionsGroup('Options:');
 
 const reading = (usage: string, description: string): Command =>
-  selecting(usage, description).option('--discarded', 'discarded messages instead of dead letters');
+  selecting(usage, description).option('--discarded', 'selects discarded jobs instead of dead letters');
 
 const changing = (action: Action, description: string): Command =>
   withWait(selecting(`${action} [ids...]`, description))
-    .option('--all', 'all dead letters. Without IDs or a filter, this is required')
+    .option('--all', 'selects all dead letters. It is required if you give neither IDs nor a filter')
     .option('--dry-run', 'only counts the dead letters by kind, source and cause')
     .option('--comment <text>', `the reason, for their history${action === 'discard' ? ' (required)' : ''}`)
     .action((ids: string[], options: ChangeOptions) =>
@@ -84,31 +90,53 @@ reading('show [id]', 'shows a dead letter, or the newest one that matches, with 
     inTerminal(options, async (terminal) => (await letters()).showLetter(terminal, id, options)),
   );
 
-reading('export [ids...]', 'prints a line of JSON for each dead letter, with its body').action(
-  (ids: string[], options: FilterOptions & WebOptions) =>
-    inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
+reading(
+  'export [ids...]',
+  'prints a line of JSON for each dead letter, newest first, with its data in body, or in body_base64 if that is not JSON',
+).action((ids: string[], options: FilterOptions & WebOptions) =>
+  inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
 );
 
-changing('redrive', 'processes dead letters again, with all their attempts')
+changing('redrive', 'runs dead letters again, each with a new set of attempts')
   .addOption(
-    new Option('--canary [share]', 'sends 1, then 10, then 100, and stops if more than this share dies again')
+    new Option(
+      '--canary [share]',
+      'sends 1, then 10, then 100, and stops if more than this share dies again, such as 10%',
+    )
       .preset('0')
       .argParser(readShare),
   )
-  .option('--rate <count>', 'the largest number of messages per second', readCount)
+  .option('--rate <count>', 'redrives at most this many per second', readCount)
   .option('--again', 'selects the dead letters that were sent back to another program, and sends them once more');
-changing('discard', 'gives up on dead letters. They stay in the balance');
-changing('restore', 'makes discarded messages dead letters again');
+changing(
+  'discard',
+  'gives up on dead letters, so that they no longer count as a problem. The command restore undoes this',
+);
+changing('restore', 'turns discarded jobs back into dead letters');
 
 withWait(
-  subcommand(deadLetters, 'edit <id> <file>', 'replaces the body with a file of JSON, or - for stdin, and redrives it'),
+  subcommand(
+    deadLetters,
+    'edit <id> <file>',
+    'replaces the body of a dead letter and redrives it. Pass a file with the changed output of show --body, or a hyphen to read standard input',
+  ),
 )
   .option('--comment <text>', 'the reason, for the history of the dead letter')
-  .option('--cycle <number>', 'refuses the edit unless the dead letter is still in this cycle', readCycle)
+  .option(
+    '--cycle <number>',
+    'refuses the edit if someone else has redriven the dead letter since you saw this cycle in its details',
+    readCycle,
+  )
   .action((id: string, file: string, options: EditOptions) =>
     inTerminal(options, async (terminal) => (await changes()).editLetter(terminal, id, file, options)),
   );
 
-withWait(subcommand(deadLetters, 'rebuild', 'empties dlq_queue, and publishes the current dead letters to it')).action(
-  (options: WaitOptions) => inTerminal(options, async (terminal) => (await changes()).rebuildQueue(terminal, options)),
+withWait(
+  subcommand(
+    deadLetters,
+    'rebuild',
+    'empties the RabbitMQ queue dlq_queue, and publishes the current dead letters to it',
+  ),
+).action((options: WaitOptions) =>
+  inTerminal(options, async (terminal) => (await changes()).rebuildQueue(terminal, options)),
 );

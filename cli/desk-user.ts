@@ -1,10 +1,12 @@
 import { Command } from 'commander';
+import { DESK_USER_USAGE } from '../apis/web/access/desk-user-usage.ts';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { findDestination } from './project.ts';
 
 export const deskUser = new Command('desk-user')
-  .description('manages the users of the dead-letter desk')
-  .argument('[arguments...]', 'what to do; without arguments, all possibilities are listed')
+  .description('manages the users of the dashboard')
+  .argument('[arguments...]', 'one of the commands below')
+  .addHelpText('after', `\n${DESK_USER_USAGE.trimEnd()}`)
   .allowUnknownOption()
   .action(async (args: string[]) => {
     loadProjectSettings();

@@ -8,10 +8,10 @@ import { isError } from '../runtime/errors.ts';
 
 export const doctor = new Command('doctor')
   .description('checks the settings and every server that they name, and says what to do')
-  .option('--json', 'print the findings as JSON')
+  .option('--json', 'prints the findings as JSON')
   .addHelpText(
     'after',
-    '\nChanges nothing. Exit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
+    '\nThe command changes nothing.\nExit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
   )
   .action(async ({ json = false }: { json?: boolean }) => {
     const ofFile = readDotEnv().warnings.map((message): Finding => ({

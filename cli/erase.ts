@@ -6,21 +6,24 @@ const collect = (value: string, earlier: readonly string[] = []): string[] => [.
 
 export const erase = asksWeb(
   new Command('erase')
-    .description('removes the content of messages or of a source row from all our stores, and keeps the counts')
-    .argument('[ids...]', 'message IDs')
-    .option('--kind <name>', 'the kind of message, with --key or --group')
+    .description('removes the content of jobs or of a source row wherever we have stored it, and keeps the counts')
+    .argument('[ids...]', 'IDs of jobs')
+    .option('--kind <name>', 'the kind of the jobs, with --key or --group')
     .option('--table <name>', 'a source table, with --key. Erases the row for all of its kinds')
     .option('--source <name>', 'the source, if several have such a table')
-    .option('--key <value>', 'the key of a message or a row. Repeat it for each column of a composite key', collect)
-    .option('--group <key>', 'all messages of a group')
-    .option('--reason <text>', 'required. The audit log keeps it forever, so it must not name a person')
-    .option('--no-follow-ups', 'only names the follow-ups of the messages, instead of erasing them, too')
+    .option('--key <value>', 'the key of a job or a row. Repeat it for each column of a composite key', collect)
+    .option('--group <key>', 'all jobs of this group')
+    .option(
+      '--reason <text>',
+      'why you erase (required). The audit log keeps this text forever, so it must not name a person',
+    )
+    .option('--no-follow-ups', 'lists the follow-ups of the jobs, but does not erase them')
     .option('--dry-run', 'shows what would be erased, and changes nothing'),
 )
   .addHelpText(
     'after',
-    '\nWaiting and dead messages become discarded for good, except for changes of source rows. The command can be repeated.\n' +
-      'Exit code: 0 if everything was erased, 1 if no such message exists, 2 if the erasure is not complete\n' +
+    '\nWaiting jobs and dead letters become discarded for good, except for changes of source rows. The command can be repeated.\n' +
+      'Exit code: 0 if everything was erased, 1 if no such job exists, 2 if the erasure is not complete\n' +
       '(the output says why), 3 if the request failed.',
   )
   .action((ids: string[], options: WebOptions & EraseOptions) =>

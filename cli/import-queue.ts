@@ -10,11 +10,11 @@ const EXIT_INTERRUPTED = 130;
 const MAX_CAUSES = 20;
 
 export const importQueue = new Command('import-queue')
-  .description('moves the messages of a queue to the desk, or has them processed')
+  .description('moves the messages of a RabbitMQ queue into a kind, as dead letters or to be processed')
   .argument('<queue>', 'name of the queue, such as billing.dlq')
   .requiredOption('--kind <name>', 'the kind in the config that gets the messages')
   .addOption(
-    new Option('--as <state>', 'dead shows them at the desk, waiting runs the handler')
+    new Option('--as <state>', 'what the messages become: dead letters, or waiting messages that the handler runs')
       .choices(['dead', 'waiting'])
       .default('dead'),
   )

@@ -30,11 +30,15 @@ for (const [change, description] of Object.entries(CHANGES))
   );
 
 export const groups = refusingMistakes(
-  new Command('groups').description('lists the groups of messages that are blocked or held, and releases held ones'),
+  new Command('groups').description('lists the groups of jobs that are blocked or held, and releases held ones'),
 ).addHelpText('afterAll', EXIT_CODES);
 
 withLimit(
-  subcommand(groups, 'blocked [id]', 'lists the blocked groups, or the messages that wait behind this dead letter'),
+  subcommand(
+    groups,
+    'blocked [id]',
+    'lists the blocked groups, or, given the ID of a dead letter, the jobs that wait behind it',
+  ),
 ).action((id: string | undefined, options: ListOptions) =>
   inTerminal(options, async (terminal) => (await load()).listBlocked(terminal, id, options)),
 );
@@ -43,7 +47,10 @@ withLimit(subcommand(groups, 'held', 'lists the groups that a handler has held')
   inTerminal(options, async (terminal) => (await load()).listHeld(terminal, options)),
 );
 
-subcommand(groups, 'release <id>', 'ends the hold on the group of this message, and makes its retries due').action(
-  (id: string, options: WebOptions) =>
-    inTerminal(options, async (terminal) => (await load()).releaseGroup(terminal, id)),
+subcommand(
+  groups,
+  'release <id>',
+  'ends the hold on the group of the job with this ID, and makes its retries due',
+).action((id: string, options: WebOptions) =>
+  inTerminal(options, async (terminal) => (await load()).releaseGroup(terminal, id)),
 );

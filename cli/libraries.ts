@@ -11,7 +11,7 @@ interface Library {
 
 export const libraries = new Command('libraries')
   .description('lists the libraries that are bundled into this package, which npm audit cannot see')
-  .option('--lockfile', 'print them as a package-lock.json, for npm audit or another scanner')
+  .option('--lockfile', 'prints them as a package-lock.json, for npm audit or another scanner')
   .action(async ({ lockfile = false }: { lockfile?: boolean }) => {
     const list = JSON.parse(await readFile(join(dirname(ownIndex()), 'libraries.json'), 'utf8')) as Library[];
     if (lockfile) console.log(JSON.stringify(lockfileOf(list), undefined, 2));

@@ -19,63 +19,59 @@ export const messages = refusingMistakes(
   ),
 ).addHelpText('afterAll', EXIT_CODES);
 
-withLimit(subcommand(messages, 'list', 'lists messages by kind and state'))
-  .option('--kind <name>', 'only this kind of message')
+withLimit(subcommand(messages, 'list', 'lists jobs by kind and state'))
+  .option('--kind <name>', 'only this kind')
   .option('--state <state>', `only this state: ${JOB_STATES.join(', ')}`)
   .action((options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).findMessages(terminal, [], options, 'job_state')),
   );
 
 withLimit(
-  subcommand(
-    messages,
-    'find [words...]',
-    'finds messages by their ID, their key or words of their title, error or data',
-  ),
+  subcommand(messages, 'find [words...]', 'finds jobs by their ID, their key, or words of their title, error or data'),
 )
-  .option('--kind <name>', 'only this kind of message')
-  .option('--state <state>', 'a state of list, or deleted. Here, waiting includes all unfinished messages')
+  .option('--kind <name>', 'only this kind')
+  .option('--state <state>', 'only this state, as for list, or deleted. Here, waiting includes all unfinished jobs')
   .action((words: string[], options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).findMessages(terminal, words, options)),
   );
 
-subcommand(messages, 'show <id>', 'shows the state of a message, its data, its result and its attempts').action(
+subcommand(messages, 'show <id>', 'shows the state of a job, its data, its result and its attempts').action(
   (id: string, options: WebOptions) =>
     inTerminal(options, async (terminal) => (await load()).showMessage(terminal, id)),
 );
 
-withLimit(subcommand(messages, 'scheduled', 'lists the messages that were sent for later, soonest first'))
-  .option('--kind <name>', 'only this kind of message')
+withLimit(subcommand(messages, 'scheduled', 'lists the jobs that were sent for later, soonest first'))
+  .option('--kind <name>', 'only this kind')
   .action((options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).listScheduled(terminal, options)),
   );
 
 withLimit(subcommand(messages, 'running', 'lists the running handlers, with their progress'))
-  .option('--kind <name>', 'only this kind of message')
+  .option('--kind <name>', 'only this kind')
   .action((options: FindOptions) =>
     inTerminal(options, async (terminal) => (await load()).listRunning(terminal, options)),
   );
 
-subcommand(messages, 'cancel <id>', 'cancels a waiting message or a running job for good').action(
+subcommand(messages, 'cancel <id>', 'cancels a waiting or running job. This cannot be undone').action(
   (id: string, options: WebOptions) =>
     inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, 'cancel', id)),
 );
 
-subcommand(messages, 'run <id>', 'makes a waiting message due now, or ends the wait of its step')
+subcommand(messages, 'run <id>', 'makes a waiting job due now, or ends the wait of its step')
   .option('--step <name>', 'only if it waits in this step')
   .action((id: string, options: WebOptions & { step?: string }) =>
     inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, 'run', id, options.step)),
   );
 
-subcommand(messages, 'retry', 'makes all retrying messages of a kind due, for example after an outage')
-  .requiredOption('--kind <name>', 'the kind of message')
-  .option('--rate <count>', 'the largest number of messages per second', readCount)
+subcommand(messages, 'retry', 'makes all retrying jobs of a kind due now, for example after an outage')
+  .requiredOption('--kind <name>', 'the kind whose jobs to retry')
+  .option('--rate <count>', 'retries at most this many per second', readCount)
   .action((options: WebOptions & { kind: string; rate?: number }) =>
     inTerminal(options, async (terminal) => (await load()).retryNow(terminal, options.kind, options.rate)),
   );
 
 export const schedules = refusingMistakes(
-  new Command('schedules').description('starts runs of the schedules that status lists'),
+  new Command('schedules').description('runs a cron job outside its schedule'),
 ).addHelpText('afterAll', EXIT_CODES);
 
 subcommand(schedules, 'run <kind>', 'starts an additional run now, unless another one has not ended').action(

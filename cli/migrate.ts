@@ -4,7 +4,9 @@ import { print } from './output.ts';
 import { openProject } from './project.ts';
 
 export const migrate = new Command('migrate')
-  .description('creates and changes the tables of all databases that the settings name')
+  .description(
+    'creates, updates and repairs our tables and SQL functions, and the tables of your kinds, in all databases',
+  )
   .option('--dry-run', 'only lists what is missing')
   .addHelpText(
     'after',

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { openProject } from './project.ts';
 
-export const notify = new Command('notify').description('tries the channels for notifications');
+export const notify = new Command('notify').description('tests the channels for notifications');
 
 notify
   .command('test')

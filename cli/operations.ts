@@ -18,7 +18,7 @@ export const operations = refusingMistakes(
 ).addHelpText('afterAll', EXIT_CODES);
 
 withLimit(subcommand(operations, 'list', 'lists the operations, newest first', true))
-  .option('--kind <name>', 'only operations with messages of this kind')
+  .option('--kind <name>', 'only operations with jobs of this kind')
   .action((options: ListOptions & { kind?: string }) =>
     inTerminal(options, async (terminal) => (await load()).listOperations(terminal, options)),
   );
@@ -36,7 +36,9 @@ changing('pause', 'pauses an operation');
 withWait(changing('resume', 'resumes an operation that was paused, or stopped by its canary'));
 changing('cancel', 'cancels an operation. The dead letters that it has not reached stay as they are');
 
-export const audit = withLimit(asksWeb(new Command('audit').description('lists who did what, newest first')))
+export const audit = withLimit(
+  asksWeb(new Command('audit').description('lists the audit log: who did what, newest first')),
+)
   .addHelpText('after', EXIT_CODES)
   .action((options: ListOptions) =>
     inTerminal(options, async (terminal) => (await load()).listAudit(terminal, options)),

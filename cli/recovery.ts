@@ -4,12 +4,12 @@ import { print } from './output.ts';
 import { openProject } from './project.ts';
 
 export const recovery = new Command('recovery').description(
-  'takes the steps after a restore, a move, a copy or a loss of data',
+  'has the steps to take after you restore, move or copy the database, or after a loss of data',
 );
 
 recovery
   .command('take-over')
-  .description('lets a restored or moved destination database take the messages in the broker of its predecessor')
+  .description('lets a restored or moved database use the broker of the database that it replaces')
   .addHelpText(
     'after',
     '\nStop the consumers first. Never run this on a staging copy with the RABBITMQ_URL of production.',
@@ -35,7 +35,7 @@ recovery
 recovery
   .command('forget-broker')
   .description(
-    'allows broker: false although the broker cannot be asked, and gives up the messages that are only in it',
+    'allows broker: false although RabbitMQ is unreachable, and gives up the messages that are only in its queues',
   )
   .action(async () => {
     const { leaveBroker } = await import('../db/destination/recovery/leave-broker.ts');
@@ -57,7 +57,9 @@ recovery
 
 recovery
   .command('pause-copy')
-  .description('pauses all lanes and operations in a copy of the destination, and drops its undelivered notifications')
+  .description(
+    'keeps a copy of your database from running jobs: pauses all lanes and operations, and drops undelivered notifications',
+  )
   .action(async () => {
     const { pauseCopy } = await import('../db/destination/recovery/pause-copy.ts');
     const { pool, actor } = await openDestination();

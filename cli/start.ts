@@ -8,7 +8,7 @@ function readPort(text: string): number {
 }
 
 export const start = new Command('start')
-  .description('runs a consumer, the dashboard and the servers that they need; Ctrl-C stops them and keeps the data')
+  .description('runs a consumer, the dashboard and the servers that they need. Ctrl-C stops them and keeps the data')
   .option(
     '--watch',
     'restarts our processes, but not the servers, when the config, its imports or its SQL files change',

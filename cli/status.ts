@@ -3,8 +3,8 @@ import { asksWeb, EXIT_CODES, inTerminal, type WebOptions } from './web-command.
 
 export const status = asksWeb(
   new Command('status')
-    .description('shows whether anything is wrong: backlog, lag, lanes, dead letters by cause, and the balance')
-    .option('--kind <name>', 'leaves out the other kinds, and compares its last 24 hours with the day before'),
+    .description('shows whether anything is wrong: the problems, the numbers of each kind, and dead letters by cause')
+    .option('--kind <name>', 'shows only this kind, and compares its last 24 hours with the day before'),
 )
   .addHelpText('after', EXIT_CODES)
   .action((options: WebOptions & { kind?: string }) =>

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
 
 export const stop = new Command('stop')
-  .description('stops the system that start runs, from another terminal; keeps the data')
+  .description('stops the system that start runs, and keeps its data')
   .action(async () => {
     loadProjectSettings(true);
     const { loadConfig } = await import('../plugins/preset/load.ts');

@@ -15,7 +15,10 @@ token
   .description('creates a token and prints it once')
   .argument('<name>', 'its name in the audit log, such as that of the program')
   .addOption(
-    new Option('--role <role>', 'a sender can only send messages, and a viewer can only read')
+    new Option(
+      '--role <role>',
+      'what the token allows: a sender can only send jobs, a viewer can only read, and an operator can also make changes',
+    )
       .choices(['sender', 'viewer', 'operator'])
       .makeOptionMandatory(),
   )
@@ -33,5 +36,5 @@ token
 token
   .command('revoke')
   .description('makes a token invalid in all processes')
-  .argument('<name>')
+  .argument('<name>', 'the name of the token')
   .action(async (name: string) => (await load()).printRevocation(await findDestination(), name));

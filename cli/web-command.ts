@@ -10,7 +10,7 @@ const FAILED = 3;
 
 export const URL_OPTION = [
   '--url <url>',
-  'URL of the web process (default: the setting INGESTION_URL, or the one that runs on this machine)',
+  'URL of the dashboard (default: the setting INGESTION_URL, or the one that runs on this machine)',
 ] as const;
 
 /** Makes usage errors exit with `FAILED`. */
@@ -20,7 +20,7 @@ export const refusingMistakes = (command: Command): Command =>
 export const asksWeb = (command: Command): Command =>
   refusingMistakes(command)
     .option(...URL_OPTION)
-    .option('--json', 'prints only JSON');
+    .option('--json', 'prints only JSON to standard output');
 
 /** Runs a command's action and exits with the resulting code. Does not need a config. */
 export async function inTerminal(options: WebOptions, action: (terminal: Terminal) => Promise<number>): Promise<void> {
@@ -36,7 +36,7 @@ export const subcommand = (parent: Command, usage: string, description: string, 
 
 export const EXIT_CODES =
   '\nExit code: 0 on success, 1 if something is wrong, 2 if the work is still in progress, 3 if the web process\n' +
-  'cannot be reached or the command is refused. The setting INGESTION_TOKEN has the token.';
+  'cannot be reached or the command is refused. To log in, set INGESTION_TOKEN to an API token.';
 
 export function readCount(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
@@ -53,7 +53,7 @@ export interface ListOptions extends WebOptions {
   limit: number;
 }
 export const withLimit = (command: Command): Command =>
-  command.option('--limit <count>', 'the largest number of rows', readCount, 20);
+  command.option('--limit <count>', 'lists at most this many rows', readCount, 20);
 
 export interface WaitOptions extends WebOptions {
   wait?: boolean;
@@ -62,9 +62,9 @@ export interface WaitOptions extends WebOptions {
 }
 export const withWait = (command: Command): Command =>
   command
-    .option('--wait', 'shows the progress until every message has its outcome')
+    .option('--wait', 'shows the progress until the operation has ended. Ctrl-C stops waiting, but not the operation')
     .addOption(
-      new Option('--timeout <duration>', 'waits at most this long, such as 10m')
+      new Option('--timeout <duration>', 'like --wait, but for at most this long, such as 10m')
         .argParser(readDuration)
         .implies({ wait: true }),
     );

@@ -94,7 +94,7 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
 export type ConsumerConfiguration = ReturnType<typeof readConsumerConfiguration>;
 
 /** Prefetch limit, in batches. */
-const BATCHES_AHEAD = 5;
+export const BATCHES_AHEAD = 5;
 /** A rate-limited lane prefetches enough messages for this many seconds. */
 const SECONDS_AHEAD = 10;
 

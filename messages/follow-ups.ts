@@ -35,7 +35,7 @@ export const sendingOf = (kinds: Kinds, laneOf = lanesOf(kinds).of, spanOf = tra
 
 /** Per-attempt limits on follow-up count and total size. Needed because a whole batch's follow-ups stay in memory until the commit. */
 export const MAX_FOLLOW_UPS = 1_000;
-const MAX_MEBIBYTES = 4;
+export const MAX_MEBIBYTES = 4;
 
 const NONE: readonly FollowUp[] = [];
 

@@ -65,7 +65,7 @@ export interface ReceivedMessage extends Arrived {
 /** This decoder strips a byte order mark. */
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 /** The maximum payload depth. One level is reserved for the envelope. */
-const DEEPEST_DATA = DEEPEST_NESTING - 1;
+export const DEEPEST_DATA = DEEPEST_NESTING - 1;
 const TOO_DEEP = `the payload is nested deeper than ${DEEPEST_DATA} levels`;
 const tooLarge = (bytes: number) => `the payload has ${bytes} bytes, the limit is ${MAX_PAYLOAD_BYTES}`;
 

@@ -16,11 +16,11 @@ export interface Rate {
   milliseconds: number;
 }
 
-const NAME = /^[\w.-]{1,100}$/;
+export const NAME = /^[\w.-]{1,100}$/;
 const LIMITS = ['concurrency', 'rate'] as const;
 const SHARED = ['total', 'perGroup'] as const;
 /** Shared limits are capped because the destination stores them as 32-bit integers. */
-const MAX_SHARED = 1_000_000;
+export const MAX_SHARED = 1_000_000;
 
 export const optionsOfLane = ({ lane }: Pick<AnyKind, 'lane'>): LaneOptions =>
   typeof lane === 'string' ? { name: lane } : (lane ?? {});

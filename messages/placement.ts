@@ -16,7 +16,7 @@ export const NO_GROUP = '';
 export const NO_LANE = '';
 
 /** In bytes. Longer keys are shortened, so that they fit into indexes. */
-const LONGEST_KEY = 255;
+export const LONGEST_KEY = 255;
 
 /**
  * Calls a kind's `group` function with a validated message. Throws a `BodyError` if the result is not a valid key. Undefined is invalid, because
@@ -26,7 +26,7 @@ export const groupOf = (kind: Pick<AnyKind, 'group'>, message: unknown): string 
   kind.group ? (keyOf('group', () => kind.group?.(message), 'no group') ?? NO_GROUP) : NO_GROUP;
 
 /** The scheduler keeps the priority in the upper 16 bits of a queue position. */
-const MAX_PRIORITY = 10_000;
+export const MAX_PRIORITY = 10_000;
 
 /** Calls a kind's `priority`, and its `debounce.key` or `unique`, with a validated message. Throws a `BodyError` if a result is invalid. */
 export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {

@@ -5,7 +5,7 @@ import { HIDDEN, type Hide, hideFields, type Mask, maskOf, withResults } from '.
 import { writeJson } from './json.ts';
 import type { KeptResult, Message } from './message.ts';
 
-const DEEPEST_RESULT = 100;
+export const DEEPEST_RESULT = 100;
 
 class TooLargeError extends Error {}
 

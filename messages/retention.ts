@@ -8,7 +8,7 @@ import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';
 /** The maximum retention period. Retention also sets the dead letters' TTL in RabbitMQ, which rejects anything longer. */
-const LONGEST = '3650d';
+export const LONGEST = '3650d';
 const KIND_FIELDS = ['stored', 'discarded'] as const;
 const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;
 const CONTENTS = ['data', 'result'] as const;

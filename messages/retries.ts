@@ -58,9 +58,11 @@ function faultOfBackoff(backoff: Backoff): string | undefined {
   return parseDuration(max) > LONGEST_DELAY ? 'retries.backoff.max must be at most 49 days' : undefined;
 }
 
+export const MOST_ATTEMPTS = 100;
+
 function faultOf({ attempts, delays, backoff, jitter }: RetryOptions): string | undefined {
-  if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= 100))
-    return 'retries.attempts must be an integer from 1 to 100';
+  if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= MOST_ATTEMPTS))
+    return `retries.attempts must be an integer from 1 to ${MOST_ATTEMPTS}`;
   if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) return 'retries.jitter must be a number from 0 to 1';
   if (delays === undefined) return backoff === undefined ? undefined : faultOfBackoff(backoff);
   if (backoff !== undefined) return 'retries has both delays and backoff. Remove one of them';

@@ -9,35 +9,55 @@ import type { MessageOutcome } from './job-state.ts';
 import { noteWait } from './lost-waits.ts';
 
 /**
- * A message's ID, or its kind with its ID or key. A key matches a message from `sendIn`, from a handler's `send`, or from a publisher with
- * the default `system`. For another publisher, add its `system`.
+ * A job that {@link waitFor} waits for: its ID, `{ kind, id }` or `{ kind, key }`.
+ *
+ * A key matches a job from `sendIn`, from a handler's `send` or from a publisher. If the publisher has a `system`, add it. An HTTP
+ * request's `Idempotency-Key` does not match, so let that request's handler send a job with the key.
  */
 export type AwaitedMessage =
   | string
   | { kind: { name: string } | string; key: string; system?: string | undefined }
   | { kind: { name: string } | string; id: string };
 
+/** The options of {@link waitFor}. */
 export interface WaitOptions {
-  /** How long to wait at most, such as `3d`. The limit is a year. */
+  /**
+   * How long to wait at most, such as `'3d'`, up to a year. A timeout is not a failure: the next step runs, and the awaited jobs continue.
+   *
+   * A job that is in your database by the deadline still counts if consumers are down or busy. The wait then lasts until that job has run,
+   * unless it is scheduled for later, backs off for more than a minute, or is a long job that was already running.
+   */
   timeout: string;
-  /** By default, a dead letter holds the wait, so that an operator can redrive it. With `pass`, it counts as ended. */
+  /**
+   * What happens if an awaited job becomes a dead letter. With `block`, the wait continues until its deadline, so that you can redrive or
+   * discard that job. With `pass`, a dead letter counts as ended.
+   *
+   * @defaultValue `'block'`
+   */
   onDead?: 'block' | 'pass' | undefined;
 }
 
-/** The result of a step that has waited. */
+/** The result of a step that has waited. Later steps find it in `results`, under the name of that step. */
 export interface WaitResult<Result = unknown> {
-  /** True if the deadline or an operator has ended the wait before all messages had ended. Always true after `sleepFor`. */
+  /** True if the deadline or an operator has ended the wait before all jobs had ended. It is always true after `sleepFor`. */
   timedOut: boolean;
-  /** The awaited messages in their order, as they were when the wait ended. */
+  /**
+   * The awaited jobs in their order, as they were when the wait ended. Check each `state`, because a job has also ended if it was discarded
+   * or replaced. A job that was never sent is `unknown`.
+   *
+   * A job has a `result` if its kind has `keep.result`, and hidden fields read `[hidden]` there. The results of one wait can have 64 MiB in
+   * total, and further ones have `resultNotKept: 'too_large'`.
+   */
   outcomes: MessageOutcome<Result>[];
 }
 
-/** What `waitFor` and `sleepFor` return. It has no effect unless a step returns it. */
+/** What {@link waitFor} and {@link sleepFor} return. It must be the whole result of a step. You never create one yourself. */
 export class Wait {
-  /** Undefined for `sleepFor`. */
+  /** The awaited jobs, or undefined for `sleepFor`. */
   readonly messages: readonly AwaitedMessage[] | undefined;
-  /** In milliseconds. */
+  /** The longest wait, in milliseconds. */
   readonly timeout: number;
+  /** Whether a dead letter holds the wait. */
   readonly onDead: 'block' | 'pass';
   constructor(messages: Wait['messages'], timeout: number, onDead: Wait['onDead'] = 'block') {
     this.messages = messages;
@@ -65,9 +85,43 @@ export function refuseWait(returned: unknown, by: string): void {
     throw new InvalidResultError(`${by} returned waitFor or sleepFor, but only a step can wait. Use the option steps`);
 }
 
-const MAX_AWAITED = 10_000;
+export const MAX_AWAITED = 10_000;
 
-/** Return this from a step to continue once all these messages have ended, or after the timeout. The step's result is a `WaitResult`. */
+/**
+ * Return this from a step to continue once all the given jobs have ended, or after the timeout. Meanwhile, the job holds no slot or
+ * connection, and survives restarts. The next step finds a {@link WaitResult} in `results`. Awaiting the call does not pause the step, and
+ * a step that does not return its wait makes the job a dead letter.
+ *
+ * The list has up to 10,000 entries. With an empty list, the next step starts at once. To wait for an outside event, name a job by its kind
+ * and key before it is sent. A job that ended before the wait counts, too, unless retention has deleted it. Canceling the waiting job
+ * leaves the awaited ones alone.
+ *
+ * A waiting job still holds its ordered group, its debounce key and the next run of its schedule. It becomes a dead letter if it waits for
+ * itself, for a kind that is not in the config, or for a job that is held behind it. So give the children of an ordered job another lane or
+ * group.
+ *
+ * If the last step waits, the `WaitResult` is the result of the job. A kind with a `table` needs another step that returns the row.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, Type, waitFor, type WaitResult } from 'order-ingestion/client';
+ *
+ * export const invite = defineKind({
+ *   name: 'invite',
+ *   data: Type.Object({ emails: Type.Array(Type.String()) }),
+ *   steps: {
+ *     split: ({ emails }, { send }) => {
+ *       const children = emails.map((to) => send(welcome, { to }));
+ *       return waitFor(children, { timeout: '1d', onDead: 'pass' });
+ *     },
+ *     count: (_, { results }) => {
+ *       const { outcomes } = results.split as WaitResult;
+ *       return outcomes.filter(({ state }) => state === 'stored').length;
+ *     },
+ *   },
+ * });
+ * ```
+ */
 export function waitFor(messages: readonly AwaitedMessage[], options: WaitOptions): Wait {
   const { timeout, onDead } = fieldsOf(options);
   const fault = faultOfList(messages) ?? faultOfOptions('options', fieldsOf(options), ['timeout', 'onDead']);
@@ -77,7 +131,24 @@ export function waitFor(messages: readonly AwaitedMessage[], options: WaitOption
   return new Wait([...messages], millisecondsOf('waitFor: options.timeout', timeout), onDead);
 }
 
-/** Return this from a step to continue after a duration such as `1h`. The limit is a year. */
+/**
+ * Return this from a step to start the next step after a duration such as `'1h'`, up to a year. Meanwhile, the job holds no slot or
+ * connection, and survives restarts. Awaiting the call does not pause the step. The step's result is `{ timedOut: true, outcomes: [] }`.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, sleepFor, Type } from 'order-ingestion/client';
+ *
+ * export const onboard = defineKind({
+ *   name: 'onboard',
+ *   data: Type.Object({ to: Type.String() }),
+ *   steps: {
+ *     pause: () => sleepFor('3d'),
+ *     ask: ({ to }) => mailer.send({ to, subject: 'How is it going?' }),
+ *   },
+ * });
+ * ```
+ */
 export const sleepFor = (duration: string): Wait => new Wait(undefined, millisecondsOf('sleepFor: duration', duration));
 
 function millisecondsOf(name: string, given: unknown): number {

@@ -1,5 +1,5 @@
-# docs/alerts.md has a section for each alert, with its meaning and what to do.
-# Severity `critical` means that orders are not processed, or that a bug crashes a process; `warning` means that orders are
+# docs/reference/alerts.md is generated from this file. The annotation `action` says what to do.
+# Severity `critical` means that jobs are not processed, or that a bug crashes a process; `warning` means that jobs are
 # processed but someone should investigate.
 #
 # A counter with a label appears with the value 1 at its first event, and increase() does not see that as an increase. So rules
@@ -13,8 +13,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The API of {{ $labels.system }} does not answer.
-          description: New orders of this source are neither inserted nor published. Orders already published are processed.
-          runbook: docs/alerts.md, section SourceApiDown
+          description: The source publishes nothing. Messages that it has already published are processed.
+          action: Check the log of the source for invalid settings or a port that is in use.
+          runbook: docs/reference/alerts.md, section SourceApiDown
 
       - alert: ConsumerDown
         # When the last copy stops, its address disappears and `up` is absent instead of 0.
@@ -23,8 +24,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No consumer is running.
-          description: Messages wait in their queues. None are stored or retried.
-          runbook: docs/alerts.md, section ConsumerDown
+          description: Jobs wait, and none of them runs.
+          action: Start a consumer. If it exits, check its log for invalid settings or an unsupported RETRY_TRANSPORT.
+          runbook: docs/reference/alerts.md, section ConsumerDown
 
       - alert: BrokerDown
         expr: max(up{job="rabbitmq"}) == 0
@@ -33,7 +35,8 @@ groups:
         annotations:
           summary: RabbitMQ does not answer.
           description: Sources cannot publish, and consumers are idle. The outage does not use up any attempts.
-          runbook: docs/alerts.md, section BrokerDown
+          action: Restart RabbitMQ, and processing continues. If its data is gone, follow docs/recovery.md.
+          runbook: docs/reference/alerts.md, section BrokerDown
 
       - alert: BrokerNodeDown
         expr: up{job="rabbitmq"} == 0 and on () max(up{job="rabbitmq"}) == 1
@@ -42,7 +45,8 @@ groups:
         annotations:
           summary: RabbitMQ node {{ $labels.instance }} does not answer.
           description: The other nodes continue. Until it is back, queues with a member on this node have one replica less.
-          runbook: docs/alerts.md, section BrokerNodeDown
+          action: Restart the node, which catches up automatically. Until then, losing another node would stop a cluster of three.
+          runbook: docs/reference/alerts.md, section BrokerNodeDown
 
       - alert: QueueLacksMembers
         # This metric exists in RabbitMQ 4.3 only, which the cluster runs. BrokerNodeDown covers nodes that are down.
@@ -54,7 +58,8 @@ groups:
         annotations:
           summary: Queue {{ $labels.queue }} is not replicated to every RabbitMQ node.
           description: It has {{ $value }} members, so it tolerates fewer node failures than the cluster is meant to.
-          runbook: docs/alerts.md, section QueueLacksMembers
+          action: Add the missing members, as in docs/rabbitmq/broker.md. If the queue is your own and should stay on one node, exclude it from this rule.
+          runbook: docs/reference/alerts.md, section QueueLacksMembers
 
       - alert: BrokerAlarm
         expr: max(rabbitmq_alarms_memory_used_watermark) == 1 or max(rabbitmq_alarms_free_disk_space_watermark) == 1
@@ -63,16 +68,18 @@ groups:
         annotations:
           summary: RabbitMQ blocks publishers because it is low on memory or disk space.
           description: Sources and consumers are stalled until the alarm clears.
-          runbook: docs/alerts.md, section BrokerAlarm
+          action: Free memory or disk space, starting with the largest queues. RabbitMQ notifies only connections that publish, so an idle process does not report the alarm.
+          runbook: docs/reference/alerts.md, section BrokerAlarm
 
       - alert: Outage
         expr: consumer_outage == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Consumer {{ $labels.instance }} is paused because endput or RabbitMQ is unavailable.
+          summary: Consumer {{ $labels.instance }} is paused because the database or RabbitMQ is unavailable.
           description: Nothing is lost and no attempts are used up. The consumer resumes automatically when both are available.
-          runbook: docs/alerts.md, section Outage
+          action: Ask the consumer's /health/ready which server is unavailable. A database also counts as unavailable if it is read-only, is full, or denies access to our schema. Restore the server, and leave the consumers running.
+          runbook: docs/reference/alerts.md, section Outage
 
       - alert: PrimaryQueueStuck
         # Covers the queues of all lanes. Those that are paused or wait for a service have separate alerts.
@@ -93,10 +100,11 @@ groups:
         annotations:
           summary: Messages wait in {{ $labels.queue }}, but none have been processed for 5 minutes.
           description: '{{ $value }} messages are ready, and no consumer completes an attempt.'
-          runbook: docs/alerts.md, section PrimaryQueueStuck
+          action: Check whether the alert Outage is firing, and that the lane has a consumer. Then look for hanging handlers in consumer_lane_handlers and consumer_attempt_duration_seconds.
+          runbook: docs/reference/alerts.md, section PrimaryQueueStuck
 
       - alert: PrimaryQueueGrowing
-        # Covers the queues of all lanes. A message in these queues holds up to 50 orders.
+        # Covers the queues of all lanes. A message in these queues holds up to 50 jobs.
         expr: |
           max by (queue) (rabbitmq_detailed_queue_messages_ready{queue=~"primary_queue|lane_.+|intake_.+"}) > 10000
           and max by (queue) (deriv(rabbitmq_detailed_queue_messages_ready{queue=~"primary_queue|lane_.+|intake_.+"}[10m])) > 0
@@ -104,8 +112,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Messages arrive in {{ $labels.queue }} faster than consumers process them.
-          description: '{{ $value }} messages with up to 50 orders each are ready, and the backlog is growing.'
-          runbook: docs/alerts.md, section PrimaryQueueGrowing
+          description: '{{ $value }} messages with up to 50 jobs each are ready, and the backlog is growing.'
+          action: Raise the limits of the lane, or add consumers. While a lane has 100 or more ready messages, consumers do not search it for overdue retries.
+          runbook: docs/reference/alerts.md, section PrimaryQueueGrowing
 
       - alert: LaneHeld
         expr: min by (lane, service) (consumer_lane_held_since_seconds)
@@ -114,7 +123,8 @@ groups:
         annotations:
           summary: Lane {{ $labels.lane }} waits for {{ $labels.service }}.
           description: The service has been unavailable since {{ $value | humanizeTimestamp }}. Messages of this lane wait and use up no attempts.
-          runbook: docs/alerts.md, section LaneHeld
+          action: Restore the service or table that the dashboard names. The lane then continues by itself.
+          runbook: docs/reference/alerts.md, section LaneHeld
 
       - alert: LanePaused
         expr: max by (lane) (consumer_lane_paused) == 1
@@ -122,8 +132,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Lane {{ $labels.lane }} has been paused for more than an hour.
-          description: Its messages are not processed until an operator resumes it at the desk.
-          runbook: docs/alerts.md, section LanePaused
+          description: Its messages are not processed until an operator resumes it.
+          action: Open the page of one of its kinds in the dashboard, which says who paused the lane and lets you resume it.
+          runbook: docs/reference/alerts.md, section LanePaused
 
       - alert: LineStuck
         # Messages in a line are in no queue, so PrimaryQueueStuck does not see them.
@@ -134,9 +145,10 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Messages wait in the line of lane {{ $labels.lane }}, but none have been processed for 5 minutes.
+          summary: Jobs of lane {{ $labels.lane }} could start, but none have been processed for 5 minutes.
           description: The oldest one has been due for {{ $value | humanizeDuration }}, and no consumer completes an attempt. This is expected if the lane has a total.rate below six per hour.
-          runbook: docs/alerts.md, section LineStuck
+          action: Check whether the alert Outage is firing, and that the lane has a consumer.
+          runbook: docs/reference/alerts.md, section LineStuck
 
       - alert: KindLate
         # Lanes that are paused or wait for a service have separate alerts.
@@ -148,7 +160,8 @@ groups:
         annotations:
           summary: Messages of kind {{ $labels.kind }} wait too long.
           description: The oldest one has been waiting for {{ $value | humanizeDuration }} in lane {{ $labels.lane }}.
-          runbook: docs/alerts.md, section KindLate
+          action: Add consumers, raise the limits of the lane, or give the kind its own lane. Expect this alert during a large batch under a rate limit, or while a retry holds up an ordered group.
+          runbook: docs/reference/alerts.md, section KindLate
 
       - alert: BatchesSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(consumer_batch_duration_seconds_bucket[5m]))) > 10
@@ -157,7 +170,8 @@ groups:
         annotations:
           summary: Batches take more than 10 s.
           description: The 99th percentile is {{ $value | humanizeDuration }} from the first finished attempt to the acknowledgment.
-          runbook: docs/alerts.md, section BatchesSlow
+          action: Check the locks and the disk of your database, and the disk and the alarms of RabbitMQ. The time in handlers does not count toward this alert.
+          runbook: docs/reference/alerts.md, section BatchesSlow
 
   - name: sources
     rules:
@@ -171,7 +185,8 @@ groups:
         annotations:
           summary: A run of {{ $labels.system }} failed.
           description: GET /v0/process shows the reason. The next run publishes all rows that were not confirmed.
-          runbook: docs/alerts.md, section RunFailed
+          action: Fix the error. A source that publishes on request then needs another POST /v0/process/run.
+          runbook: docs/reference/alerts.md, section RunFailed
 
       - alert: TableStopped
         expr: max by (system, table) (source_table_stopped) == 1
@@ -180,7 +195,8 @@ groups:
         annotations:
           summary: Table {{ $labels.table }} of {{ $labels.system }} is not published.
           description: The balance and GET /v0/process show the reason and the remedy. Other tables continue.
-          runbook: docs/alerts.md, section TableStopped
+          action: Run `order-ingestion balance`, and apply the remedy that it names.
+          runbook: docs/reference/alerts.md, section TableStopped
 
       - alert: SourceLagging
         # Changes are expected to wait in a source that publishes on request.
@@ -192,7 +208,8 @@ groups:
         annotations:
           summary: Changes of {{ $labels.table }} in {{ $labels.system }} wait to be published.
           description: The oldest one has been waiting for {{ $value | humanizeDuration }}.
-          runbook: docs/alerts.md, section SourceLagging
+          action: Look at `run.waits_for` in the source's GET /v0/process. Changes have no timestamp, so source_lag_seconds begins at 0 after a restart. A source that publishes on request never raises this alert.
+          runbook: docs/reference/alerts.md, section SourceLagging
 
       - alert: SourceBacklogGrowing
         expr: |
@@ -203,7 +220,8 @@ groups:
         annotations:
           summary: The backlog of {{ $labels.table }} in {{ $labels.system }} does not shrink.
           description: It has {{ $value | humanize }} changes.
-          runbook: docs/alerts.md, section SourceBacklogGrowing
+          action: Check whether the application writes too fast, RabbitMQ is slow, or the table waits behind a large snapshot. A source that publishes on request never raises this alert.
+          runbook: docs/reference/alerts.md, section SourceBacklogGrowing
 
       - alert: TablesDiffer
         expr: max by (system, table) (storefront_table_differences) > 0
@@ -211,7 +229,8 @@ groups:
         annotations:
           summary: Table {{ $labels.table }} of {{ $labels.system }} differs from the destination.
           description: The latest comparison has found {{ $value | humanize }} rows that are missing, different or surplus.
-          runbook: docs/alerts.md, section TablesDiffer
+          action: Run `order-ingestion verify --repair`, and look for the cause. It may be another writer in the destination, a restored backup, writes that bypass the triggers, or a policy in RabbitMQ. The command `doctor` reports the last two.
+          runbook: docs/reference/alerts.md, section TablesDiffer
 
       - alert: TableNotVerified
         expr: max by (system, table) (storefront_table_verification_overdue) == 1
@@ -220,7 +239,8 @@ groups:
         annotations:
           summary: Table {{ $labels.table }} of {{ $labels.system }} cannot be compared with the destination.
           description: A difference would go unnoticed. The balance shows when the table was last compared, and what was in the way.
-          runbook: docs/alerts.md, section TableNotVerified
+          action: The latest comparison was incomplete, or none has ended for twice VERIFY_INTERVAL. Remove the cause that the balance gives, and run `order-ingestion verify`.
+          runbook: docs/reference/alerts.md, section TableNotVerified
 
       - alert: PublishingSlow
         expr: histogram_quantile(0.95, sum by (le, system) (rate(source_page_confirm_seconds_bucket[5m]))) > 5
@@ -229,17 +249,19 @@ groups:
         annotations:
           summary: RabbitMQ takes more than 5 s to confirm a page of {{ $labels.system }}.
           description: The 95th percentile is {{ $value | humanizeDuration }}.
-          runbook: docs/alerts.md, section PublishingSlow
+          action: Check the disk, the alarms and the queue lengths of RabbitMQ. A smaller PUBLISH_PAGE_SIZE does not help.
+          runbook: docs/reference/alerts.md, section PublishingSlow
 
       - alert: ApiErrors
-        # A 503 from /health/ready is a regular answer, so health checks are excluded. The storefront has no label `system`.
+        # A 503 from /health/ready is a regular answer, so health checks are excluded. The web process has no label `system`.
         expr: sum by (job, system) (rate(http_request_duration_seconds_count{status=~"5..",route!~"/health/.*"}[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: The API of {{ $labels.job }} {{ $labels.system }} answers with errors.
           description: '{{ $value | humanize }} requests per second fail with a 5xx status.'
-          runbook: docs/alerts.md, section ApiErrors
+          action: Read the log of the process. The cause is usually a database or RabbitMQ.
+          runbook: docs/reference/alerts.md, section ApiErrors
 
   - name: dead-letters
     rules:
@@ -256,7 +278,8 @@ groups:
         annotations:
           summary: More than 5% of messages become dead letters.
           description: In the last 15 minutes, {{ $value | humanizePercentage }} of all completed messages were dead-lettered.
-          runbook: docs/alerts.md, section DeadLettersHigh
+          action: Run `order-ingestion dead-letters causes`. If most jobs have used up their attempts with the same error, increase RETRY_DELAYS to cover such outages.
+          runbook: docs/reference/alerts.md, section DeadLettersHigh
 
       - alert: KindDeadLettersHigh
         # DeadLettersHigh misses a kind that has only a small share of all messages.
@@ -269,15 +292,17 @@ groups:
         annotations:
           summary: More than 5% of the messages of kind {{ $labels.kind }} become dead letters.
           description: In the last 15 minutes, {{ $value | humanizePercentage }} of its completed messages were dead-lettered.
-          runbook: docs/alerts.md, section KindDeadLettersHigh
+          action: Fix the causes that the dashboard shows, and redrive the dead letters.
+          runbook: docs/reference/alerts.md, section KindDeadLettersHigh
 
       - alert: GroupBlocked
         expr: max by (lane) (storefront_line_oldest_blocked_seconds) > 900
         labels: { severity: warning }
         annotations:
           summary: A dead letter blocks a group in lane {{ $labels.lane }}.
-          description: The oldest blocked group has been waiting for {{ $value | humanizeDuration }}. Redrive or discard its dead letter at the desk.
-          runbook: docs/alerts.md, section GroupBlocked
+          description: The oldest blocked group has been waiting for {{ $value | humanizeDuration }}.
+          action: Redrive or discard the dead letter. The command `order-ingestion groups blocked` lists the blocked groups.
+          runbook: docs/reference/alerts.md, section GroupBlocked
 
       - alert: NotificationsFailing
         expr: |
@@ -286,8 +311,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Notifications do not reach channel {{ $labels.channel }}.
-          description: Its receiver is unavailable or refuses them. The command doctor says why.
-          runbook: docs/alerts.md, section NotificationsFailing
+          description: Its receiver is unavailable or refuses them.
+          action: Run `order-ingestion doctor`, which says why. Correct the channel, restart the web processes, and check the dashboard for what you missed.
+          runbook: docs/reference/alerts.md, section NotificationsFailing
 
       - alert: MessagesRefused
         expr: |
@@ -298,8 +324,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Messages were dead-lettered as {{ $labels.reason }}.
-          description: Retrying does not help. Correct the messages, or change what endput accepts.
-          runbook: docs/alerts.md, section MessagesRefused
+          description: Retrying does not help. The messages are invalid, or the database rejects their rows.
+          action: Read the error in the dashboard, and correct the sender or the schema.
+          runbook: docs/reference/alerts.md, section MessagesRefused
 
       - alert: ConsumerCrashedOnMessage
         expr: |
@@ -311,7 +338,8 @@ groups:
         annotations:
           summary: A message was dead-lettered after crashing the consumer three times.
           description: The handler, or a library that it uses, crashes on this input. Other messages are not affected.
-          runbook: docs/alerts.md, section ConsumerCrashedOnMessage
+          action: Reproduce the crash with the body of the dead letter, fix the handler, and redrive it.
+          runbook: docs/reference/alerts.md, section ConsumerCrashedOnMessage
 
   - name: retries
     rules:
@@ -322,15 +350,17 @@ groups:
         annotations:
           summary: Retries run late.
           description: The 99th percentile is {{ $value | humanizeDuration }} after the due time.
-          runbook: docs/alerts.md, section RetriesLate
+          action: Look for a backlog in a lane, or in the RabbitMQ queues whose names begin with `wait_`. Those drain faster with a higher dead_letter_worker_consumer_prefetch in RabbitMQ's `advanced.config`.
+          runbook: docs/reference/alerts.md, section RetriesLate
 
       - alert: RetriesSwept
         expr: sum(increase(consumer_swept_retries_total[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: Retries were overdue and had to be recovered from endput.
+          summary: Retries were overdue and had to be recovered from the database.
           description: '{{ $value | humanize }} messages in 15 minutes. No message is lost, but RabbitMQ lost or delayed their retry tickets.'
-          runbook: docs/alerts.md, section RetriesSwept
+          action: Check whether RabbitMQ has restarted or lost data, or whether a queue was purged. Expect this alert after a redrive by SQL.
+          runbook: docs/reference/alerts.md, section RetriesSwept
 
   - name: storefront
     rules:
@@ -340,19 +370,21 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: No storefront is running.
-          description: Orders are still processed. The pages are unavailable, and operations on dead letters are paused.
-          runbook: docs/alerts.md, section StorefrontDown
+          summary: No web process is running.
+          description: Jobs still run. The dashboard and the HTTP API are unavailable, and operations on dead letters are paused.
+          action: Check the log of the web process for invalid settings or a port that is in use.
+          runbook: docs/reference/alerts.md, section StorefrontDown
 
       - alert: StorefrontBlind
-        # The alert Outage covers consumers. This one detects that only the storefront has lost its connections.
+        # The alert Outage covers consumers. This one detects that only the web process has lost its connections.
         expr: max(storefront_endput_away) == 1 or max(storefront_broker_away) == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: The storefront cannot reach endput or RabbitMQ.
-          description: Without endput, the totals are not updated. Without RabbitMQ, no attempts are shown. The page says so.
-          runbook: docs/alerts.md, section StorefrontBlind
+          summary: The web process cannot reach the database or RabbitMQ.
+          description: Without the database, the totals are not updated. Without RabbitMQ, no attempts are shown. The page says so.
+          action: Read the log of the web process. The metric storefront_endput_away is 1 if it cannot reach your database, and storefront_broker_away is 1 if it cannot reach RabbitMQ.
+          runbook: docs/reference/alerts.md, section StorefrontBlind
 
       - alert: DeskWaiting
         expr: sum(increase(storefront_desk_waits_total[5m])) > 0
@@ -360,8 +392,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Operations on dead letters are stalled.
-          description: They had to wait {{ $value | humanize }} times in 5 minutes because RabbitMQ or endput was unavailable.
-          runbook: docs/alerts.md, section DeskWaiting
+          description: They had to wait {{ $value | humanize }} times in 5 minutes because RabbitMQ or the database was unavailable.
+          action: Restore the server that the field waits_for of the operation names. The operation then resumes by itself.
+          runbook: docs/reference/alerts.md, section DeskWaiting
 
       - alert: StorefrontClientsDropped
         expr: sum(rate(storefront_clients_dropped_total{why="too_slow"}[5m])) > 1
@@ -370,7 +403,8 @@ groups:
         annotations:
           summary: Clients of the feed are too slow to keep up.
           description: '{{ $value | humanize }} clients per second are disconnected and have to reconnect for a new snapshot.'
-          runbook: docs/alerts.md, section StorefrontClientsDropped
+          action: Check the network and the CPU, or add web processes.
+          runbook: docs/reference/alerts.md, section StorefrontClientsDropped
 
   - name: attempt-log
     rules:
@@ -380,8 +414,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The attempt log is unavailable.
-          description: Orders are still processed. Records wait in queue attempt_log and are lost if this takes longer than ATTEMPT_LOG_TTL.
-          runbook: docs/alerts.md, section AttemptLogAway
+          description: Jobs still run. Records wait in queue attempt_log and are lost if this takes longer than ATTEMPT_LOG_TTL.
+          action: Restore the attempt log within ATTEMPT_LOG_TTL.
+          runbook: docs/reference/alerts.md, section AttemptLogAway
 
       - alert: AttemptLogBehind
         # Each message in this queue is a batch of records.
@@ -391,15 +426,17 @@ groups:
         annotations:
           summary: The attempt log cannot keep up.
           description: '{{ $value }} batches of records wait in queue attempt_log.'
-          runbook: docs/alerts.md, section AttemptLogBehind
+          action: Check the CPU and the disk of the attempt log, or add consumers.
+          runbook: docs/reference/alerts.md, section AttemptLogBehind
 
       - alert: AttemptRecordsRefused
         expr: sum(increase(consumer_attempt_records_refused_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: The attempt log rejected records.
-          description: '{{ $value | humanize }} attempts of the last 15 minutes are missing from the log. Orders and dead letters are not affected.'
-          runbook: docs/alerts.md, section AttemptRecordsRefused
+          description: '{{ $value | humanize }} attempts of the last 15 minutes are missing from the log. Jobs and dead letters are not affected.'
+          action: Read the log of the consumer, which names the records.
+          runbook: docs/reference/alerts.md, section AttemptRecordsRefused
 
   - name: events
     rules:
@@ -409,13 +446,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Attempts are not published to Kafka.
-          description: Orders are still processed. Attempts wait in queue kafka_events, which holds up to 1 GiB.
-          runbook: docs/alerts.md, section EventsNotPublished
+          description: Jobs still run. Attempts wait in queue kafka_events, which holds up to 1 GiB.
+          action: Ask the relay's /health/ready for the reason, by default on port 8005. Restore Kafka before the queue is full.
+          runbook: docs/reference/alerts.md, section EventsNotPublished
 
       - alert: AttemptsMissed
         expr: sum(increase(consumer_attempts_missed_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: A queue bound to exchange attempts is full or rejects messages.
-          description: '{{ $value | humanize }} attempts of the last 15 minutes did not reach it. Orders and the attempt log are not affected.'
-          runbook: docs/alerts.md, section AttemptsMissed
+          description: '{{ $value | humanize }} attempts of the last 15 minutes did not reach it. Jobs and the attempt log are not affected.'
+          action: Restore the program that reads the queue, or delete the queue.
+          runbook: docs/reference/alerts.md, section AttemptsMissed

@@ -5,7 +5,7 @@ import type { Publication } from './publisher.ts';
 import { DEAD_LETTER_EXCHANGE } from './topology.ts';
 
 /** The maximum length of the error header, in characters. This keeps the header table small. */
-const LONGEST_HEADER_TEXT = 200;
+export const LONGEST_HEADER_TEXT = 200;
 /** Kind and source names are cut to this length to fit AMQP's 255-byte strings. A manually published message can have names of any length. */
 const LONGEST_NAME = 60;
 

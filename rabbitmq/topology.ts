@@ -192,7 +192,7 @@ export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY
  * The Kafka queue's size limit: about a million attempts, or 20 minutes at 1,000 per second. Without a limit, a long Kafka outage would
  * fill the disk, and RabbitMQ would block all publishers.
  */
-const MAX_BYTES_FOR_KAFKA = 1024 ** 3;
+export const MAX_BYTES_FOR_KAFKA = 1024 ** 3;
 
 /** The Kafka relay's topology. Once the relay has declared the queue, attempts are buffered there whenever the relay or Kafka is down. */
 export const kafkaRelayTopology = (broker: Broker): Topology => ({

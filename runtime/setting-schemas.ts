@@ -8,14 +8,18 @@ export const checkedText = (
   pattern: string,
   description: string,
   faultOf: (text: string) => string | undefined,
+  bounds?: { shortest: string; longest: string },
 ) =>
   Type.Refine(
-    Type.String({ default: preset, pattern, description }),
+    Type.String({ default: preset, pattern, description, ...bounds }),
     (text) => text === '' || faultOf(text) === undefined,
     (text) => faultOf(text) ?? '',
   );
 export const duration = (preset: string, shortest: string, longest: string, description: string) =>
-  checkedText(preset, DURATION_PATTERN, description, (given) => faultOfDuration(given, shortest, longest));
+  checkedText(preset, DURATION_PATTERN, description, (given) => faultOfDuration(given, shortest, longest), {
+    shortest,
+    longest,
+  });
 export const port = (preset: number, description: string) =>
   Type.Integer({ default: preset, minimum: 0, maximum: 65535, description });
 export const count = (preset: number, minimum: number, maximum: number, description: string) =>

@@ -19,7 +19,8 @@ tests:
             exp_annotations:
               summary: More than 5% of the messages of kind mail become dead letters.
               description: In the last 15 minutes, 25% of its completed messages were dead-lettered.
-              runbook: docs/alerts.md, section KindDeadLettersHigh
+              action: Fix the causes that the dashboard shows, and redrive the dead letters.
+              runbook: docs/reference/alerts.md, section KindDeadLettersHigh
 
   - name: only a kind whose lane is neither paused nor held is late, once for all web processes
     interval: 1m
@@ -41,4 +42,5 @@ tests:
             exp_annotations:
               summary: Messages of kind mail wait too long.
               description: The oldest one has been waiting for 20m 0s in lane a.
-              runbook: docs/alerts.md, section KindLate
+              action: Add consumers, raise the limits of the lane, or give the kind its own lane. Expect this alert during a large batch under a rate limit, or while a retry holds up an ordered group.
+              runbook: docs/reference/alerts.md, section KindLate

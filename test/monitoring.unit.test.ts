@@ -28,7 +28,7 @@ interface Alerts {
       alert: string;
       expr: string;
       labels: { severity: string };
-      annotations: { summary: string; description: string; runbook: string };
+      annotations: { summary: string; description: string; action: string; runbook: string };
     }[];
   }[];
 }
@@ -166,13 +166,14 @@ describe('alerts', () => {
     expect(new Set(alerts.map((rule) => rule.alert)).size).toBe(alerts.length);
   });
 
-  test.each(alerts)('$alert has a summary, a description, a severity and a runbook', (rule) => {
+  test.each(alerts)('$alert has a summary, a description, an action, a severity and a runbook', (rule) => {
     expect(rule.alert).toMatch(/^([A-Z][a-z]+)+$/);
     expect(['critical', 'warning']).toContain(rule.labels.severity);
     expect(rule.annotations.summary).toMatch(/\.$/);
     expect(rule.annotations.description).toMatch(/\.$/);
+    expect(rule.annotations.action).toMatch(/\.$/);
     // Not a URL, because the address of the repository is unknown, and Prometheus would resolve a path against itself.
-    expect(rule.annotations.runbook).toBe(`docs/alerts.md, section ${rule.alert}`);
+    expect(rule.annotations.runbook).toBe(`docs/reference/alerts.md, section ${rule.alert}`);
     expect(rule.annotations).not.toHaveProperty('runbook_url');
   });
 
@@ -185,8 +186,8 @@ describe('alerts', () => {
     },
   );
 
-  test.runIf(existsSync(at('docs/alerts.md')))('have a section each in docs/alerts.md', () => {
-    const headings = [...read('docs/alerts.md').matchAll(/^#+ (\w+)$/gm)].map((match) => match[1] ?? '');
+  test('have a section each in docs/reference/alerts.md', () => {
+    const headings = [...read('docs/reference/alerts.md').matchAll(/^#+ (\w+)$/gm)].map((match) => match[1] ?? '');
     expect(alerts.filter(({ alert }) => !headings.includes(alert)).map(({ alert }) => alert)).toEqual([]);
   });
 });

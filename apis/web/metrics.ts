@@ -8,21 +8,24 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
   const { counter, gauge } = createMeters(registry);
   const metrics = {
     clients: gauge('storefront_clients', 'Connected clients of the feed.'),
-    frames: counter('storefront_frames_total', 'Frames created, however many clients received them.'),
-    sent: counter('storefront_frames_sent_total', 'Frames sent, summed over all clients.'),
+    frames: counter(
+      'storefront_frames_total',
+      'Frames of the live feed that were created, however many clients received them.',
+    ),
+    sent: counter('storefront_frames_sent_total', 'Frames of the live feed that were sent, summed over all clients.'),
     answers: counter(
       'storefront_hellos_total',
-      'Hello frames by response: resumed, or the reason for a snapshot.',
+      'Hello frames of the live feed by response: resumed, or the reason for a snapshot.',
       'kind',
     ),
     dropped: counter(
       'storefront_clients_dropped_total',
-      'Clients disconnected because they read too slowly or did not answer a ping.',
+      'Clients of the live feed that were disconnected because they read too slowly or did not answer a ping.',
       'why',
     ),
     refused: counter(
       'storefront_refused_total',
-      'Connections refused because of the client limit, and invalid frames.',
+      'Connections to the live feed that were refused because of the client limit, and invalid frames.',
       'why',
     ),
     attempts: counter('storefront_attempts_total', 'Attempts that the live feed has received.'),
@@ -50,14 +53,14 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
     ),
     differences: gauge(
       'storefront_table_differences',
-      'Rows that differed at that comparison, without dead letters.',
+      'Rows that differed at the latest comparison of a table, without dead letters.',
       'system',
       'table',
       'kind',
     ),
     verificationOverdue: gauge(
       'storefront_table_verification_overdue',
-      '1 if that comparison was incomplete, or if the next one is long overdue, else 0.',
+      '1 if the latest comparison of a table was incomplete, or if the next one is long overdue, else 0.',
       'system',
       'table',
       'kind',
@@ -81,14 +84,14 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
     ),
     queueReadable: gauge(
       'storefront_source_queue_readable',
-      '0 while such a queue is missing or its broker is unreachable, else 1.',
+      '0 while a queue of another program is missing or its broker is unreachable, else 1.',
       'source',
       'queue',
     ),
     line: {
       backlog: gauge(
         'storefront_line_backlog_messages',
-        'Messages that wait for their turn in the scheduler of a lane, except blocked ones.',
+        'Messages that wait for their turn in the scheduler of a lane, except blocked ones and those in or behind a waiting step.',
         'lane',
       ),
       readyFor: gauge(
@@ -114,7 +117,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
       ),
       blockedFor: gauge(
         'storefront_line_oldest_blocked_seconds',
-        'How long the oldest of these groups has been blocked.',
+        'How long the oldest blocked group has been blocked, or 0.',
         'lane',
       ),
     },

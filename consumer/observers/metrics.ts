@@ -18,12 +18,20 @@ export function createConsumerMetrics(registry = createMetricsRegistry(), kinds:
   const { counter, gauge, histogram, tally } = createMeters(registry);
   const metrics = {
     registry,
-    attempts: counter('consumer_attempts_total', 'Attempts settled, by outcome.', 'outcome'),
+    attempts: counter('consumer_attempts_total', `Finished attempts, by outcome (${OUTCOMES.join(', ')}).`, 'outcome'),
     // The per-kind counters are separate metrics, because adding a `kind` label to the existing ones would change the results of users' queries.
-    kindAttempts: counter('consumer_kind_attempts_total', 'Attempts settled, by kind and outcome.', 'kind', 'outcome'),
-    kindSeconds: counter('consumer_kind_handler_seconds_total', 'Time that handlers spent on these attempts.', 'kind'),
+    kindAttempts: counter('consumer_kind_attempts_total', 'Finished attempts, by kind and outcome.', 'kind', 'outcome'),
+    kindSeconds: counter(
+      'consumer_kind_handler_seconds_total',
+      'Time that handlers spent on finished attempts, by kind.',
+      'kind',
+    ),
     labelOf: (kind: string): string => kinds.get(kind)?.name ?? UNKNOWN_KIND,
-    deadLetters: counter('consumer_dead_letters_total', 'Messages dead-lettered, by reason.', 'reason'),
+    deadLetters: counter(
+      'consumer_dead_letters_total',
+      `New dead letters, by reason (${REASONS.join(', ')}).`,
+      'reason',
+    ),
     stale: counter(
       'consumer_stale_deliveries_total',
       'Messages that were delivered again after they had moved on, and needed no action.',

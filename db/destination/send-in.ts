@@ -14,30 +14,46 @@ import { faultOfOptions } from '../../runtime/options.ts';
 import { bindClient, type QueryValue, type SqlClient, unknownClient } from '../foreign-client.ts';
 import { grantsAdvice, lacksExecute } from '../schema/roles.ts';
 
+/** The options of {@link sendIn}. */
 export interface SendInOptions<Key = string> extends When {
-  /** A message with the same kind and key is processed once. For an array, pass a function that returns the key of each entry. */
+  /**
+   * Makes the job run only once: the first job with this kind and key wins, and later calls return its ID. For an array, pass a function
+   * that returns the key of each entry.
+   *
+   * The key stays taken after the job has finished, until retention deletes the job. After `cancelIn`, you can use the key again, and the
+   * new job has the same ID. An operator's cancel does not free the key. Handlers, `ingestion.send_job` and publishers without a `system`
+   * share these keys.
+   *
+   * @defaultValue Each call adds a job.
+   */
   key?: Key | undefined;
-  /** The W3C Trace Context that the message continues, by default that of the active OpenTelemetry span. An outbox does not keep it. */
+  /**
+   * The W3C Trace Context that the job continues. The outbox of a source database does not keep it.
+   *
+   * @defaultValue That of the active OpenTelemetry span.
+   */
   traceparent?: string | undefined;
 }
 
-/** The options for an array. A function gets each entry, and `at` or `delay` returns undefined for one that is due at once. */
+/** The options of {@link sendIn} for an array. `key` must be a function of the entry, and `at` or `delay` can be one. */
 export interface SendInArrayOptions<Entry> extends Omit<SendInOptions<(data: Entry) => string>, keyof When> {
+  /** The time at which all jobs are due, or a function that returns it for each entry. Undefined means at once. */
   at?: When['at'] | ((data: Entry) => When['at']);
+  /** How long all jobs wait, or a function that returns it for each entry. Undefined means at once. */
   delay?: When['delay'] | ((data: Entry) => When['delay']);
 }
 export type AnySendInOptions = { [Name in keyof SendInOptions]?: unknown };
 
 /** The limit for all bodies of a call. They travel in one statement, so that the call is atomic even outside a transaction. */
-const MAX_BYTES = 64 * 1024 * 1024;
+export const MAX_BYTES = 64 * 1024 * 1024;
 const TOO_LARGE = 'a call can send at most 64 MiB. Split the array';
 /** Even without data, each body has an envelope of this size. */
 const ENVELOPE_BYTES = JSON.stringify(envelopeOf({ id: randomUUID(), source: SEND_IN_SOURCE })).length;
-const MAX_ENTRIES = Math.floor(MAX_BYTES / ENVELOPE_BYTES);
+export const MAX_ENTRIES = Math.floor(MAX_BYTES / ENVELOPE_BYTES);
 /** Longer arrays are measured first, because validating them would block the process for seconds before they are refused. */
 const LONG_ARRAY = 100_000;
 /** The limit of `ingestion.send`, in bytes. */
-const LARGEST_IN_OUTBOX = 250_000;
+export const LARGEST_IN_OUTBOX = 250_000;
 
 /** Resolves with the IDs of the messages. Only an error of the database itself aborts the transaction. */
 export async function sendThrough(

@@ -33,8 +33,17 @@ import {
 import { isDuration, parseDuration } from '../../runtime/configuration.ts';
 import { faultOfOptions } from '../../runtime/options.ts';
 
+/** The options of {@link outcome}. */
 export interface OutcomeOptions {
-  /** How long to wait for the message to end, such as `10s`. */
+  /**
+   * How long to wait for the job to end, such as `'10s'`. When the time is up, the call resolves with the current state, so check `state`.
+   * It also waits for an `unknown` job. All waiting calls on a pool share one repeated statement, and hold no connection in between.
+   *
+   * Wait outside transactions. The call rejects if its own transaction has sent the job, or is repeatable read or serializable. To let one
+   * job wait for another, use {@link waitFor}, which holds no slot.
+   *
+   * @defaultValue The call does not wait.
+   */
   wait?: string | undefined;
 }
 
@@ -60,10 +69,14 @@ const FILTERS = {
   group: omissible('a text that is not empty, or an integer', (value) => textOfKey(value) !== undefined),
 };
 const COUNT_OPTIONS = objectWith<CountMessagesOptions>(FILTERS);
+export const MAX_PAGE = 1_000;
 const FIND_OPTIONS = objectWith<FindMessagesOptions>({
   ...FILTERS,
   state: quoting(omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value))),
-  limit: omissible('an integer from 1 to 1000', (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= 1000),
+  limit: omissible(
+    `an integer from 1 to ${MAX_PAGE}`,
+    (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= MAX_PAGE,
+  ),
   after: optional(STRING),
   withData: omissible('true or false', (value) => typeof value === 'boolean'),
 });
@@ -92,8 +105,19 @@ function targetOf(caller: string, message: MessageRef): Target {
 }
 
 /**
- * Reads the state and the result of a message from the destination. With `wait`, it resolves when the message has ended, or with the
- * current state when the time is up.
+ * Reads the state and the result of a job, and can wait for the job to end. A job only has a result if `keep.result` is set.
+ *
+ * The database role needs the grants of a reader. They cover all jobs, so check that a job belongs to your user before you show it. Reading
+ * also works on a standby. Rejects with a `TypeError` if the job is of another kind than the one you name.
+ *
+ * @example
+ * ```ts
+ * import { outcome, sendIn } from 'order-ingestion/client';
+ *
+ * const id = await sendIn(db, welcome, { to: user.email });
+ * const { state, error } = await outcome(db, { kind: welcome, id }, { wait: '10s' });
+ * if (state === 'dead') console.error(error);
+ * ```
  */
 export function outcome<Of extends AnyKind = AnyKind>(
   client: SqlClient,
@@ -112,12 +136,36 @@ function requireGroups(caller: string, { kind, group }: CountMessagesOptions): v
     throw new TypeError(`${caller}: kind "${kind.name}" has no groups. Omit options.group, or add group to the kind`);
 }
 
-/** Lists a page of messages with their data. A page of large messages can be shorter than `limit`. */
+/**
+ * Lists a page of one kind's jobs, each with its `data`.
+ *
+ * @example
+ * ```ts
+ * import { findMessages } from 'order-ingestion/client';
+ *
+ * const { messages } = await findMessages(db, { kind: welcome, state: 'dead', withData: true });
+ * for (const { data, error } of messages) console.log(data?.to, error);
+ * ```
+ */
 export function findMessages<Of extends AnyKind>(
   client: SqlClient,
   options: FindMessagesOptions<Of> & { kind: Of; withData: true },
 ): Promise<MessagesPageWithData<ResultOfKind<Of>, DataOfKind<Of>>>;
-/** Lists a page of messages. Unfinished states are sorted by due time, earliest first. Other lists begin with the latest. */
+/**
+ * Lists a page of jobs. With a `state` that has not ended, they are sorted by due time, earliest first. All other lists begin with the
+ * latest job. A job that changes between two pages can be skipped or repeated.
+ *
+ * The database role needs the grants of a reader. Messages that are still in RabbitMQ are not listed.
+ *
+ * @example
+ * ```ts
+ * import { findMessages } from 'order-ingestion/client';
+ *
+ * const filter = { kind: welcome, state: 'retrying', limit: 20 } as const;
+ * const first = await findMessages(db, filter);
+ * const second = first.next && (await findMessages(db, { ...filter, after: first.next }));
+ * ```
+ */
 export function findMessages<Of extends AnyKind = AnyKind>(
   client: SqlClient,
   options?: FindMessagesOptions<Of>,
@@ -130,7 +178,18 @@ export async function findMessages(client: SqlClient, options: FindMessagesOptio
   return findThrough(client, options);
 }
 
-/** Counts the unfinished messages and the dead letters by state. Its cost does not grow with the number of finished messages. */
+/**
+ * Counts the unfinished jobs and the dead letters by state. Its time depends on your backlog, and not on how many jobs have finished.
+ *
+ * The database role needs the grants of a reader. Messages that are still in RabbitMQ are not counted.
+ *
+ * @example
+ * ```ts
+ * import { countMessages } from 'order-ingestion/client';
+ *
+ * const { waiting, running, dead } = await countMessages(db, { kind: welcome });
+ * ```
+ */
 export async function countMessages(client: SqlClient, options: CountMessagesOptions = {}): Promise<MessageCounts> {
   checkOptions('countMessages', options, COUNT_OPTIONS);
   requireGroups('countMessages', options);
@@ -138,8 +197,27 @@ export async function countMessages(client: SqlClient, options: CountMessagesOpt
 }
 
 /**
- * Discards a message if and only if the transaction of `client` commits before the message has ended. The result of a running attempt is
- * dropped. The answer describes the message at the time of the call.
+ * Cancels a job if and only if the transaction of `client` commits before the job has ended. The job is discarded with the reason
+ * `canceled`, and its key is free again. Calls apply in order, so `cancelIn` and then `sendIn` with the same key reschedule a job.
+ *
+ * If the job is running, its `signal` aborts within about a second. Its result, `store` and follow-ups never commit, but other effects of
+ * the handler remain. A canceled job is not a dead letter, so `storeDead` does not run. The database role needs the grants of a sender.
+ *
+ * A `store` can pass its `client`, but cannot cancel jobs that succeed or die in the same transaction. Repeat your transaction if its
+ * commit fails. That can happen at repeatable read or serializable if the job has changed, or as a deadlock with a job that is just writing
+ * to its `table`.
+ *
+ * In a source database, you must name the kind. The cancel then goes through the outbox, is always `accepted`, and cannot stop a running
+ * attempt. The rows of source tables cannot be canceled.
+ *
+ * @example
+ * ```ts
+ * import { cancelIn, sendIn } from 'order-ingestion/client';
+ *
+ * const key = `welcome:${user.id}`;
+ * await cancelIn(tx, { kind: welcome, key });
+ * await sendIn(tx, welcome, { to: user.email }, { key, delay: '1d' });
+ * ```
  */
 export async function cancelIn(client: SqlClient, message: MessageRef): Promise<CancelInResult> {
   const target = targetOf('cancelIn', message);

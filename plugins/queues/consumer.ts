@@ -28,18 +28,20 @@ const BIND_INTERVAL = 5_000;
 /** How long to keep deliveries unacknowledged while the lane is full, in milliseconds. Must stay below the broker's `consumer_timeout`. */
 const LONGEST_HOLD = 10_000;
 
+export const createFailingGauge = (registry: PartContext['registry']) =>
+  createMeters(registry).gauge(
+    'consumer_queue_failing',
+    '1 while an error keeps a queue from being read, otherwise 0.',
+    'source',
+  );
+
 export const consumeQueues: ConsumerPart = async (context) => {
   const { configuration, kinds, lanes, registry, onState } = context;
   const served = queuesOf(kinds).filter(({ kind }) => lanes.select(configuration.lanes).includes(lanes.of(kind.name)));
   // Fail fast on a missing URL, which is a config error.
   for (const { queue } of served) brokerUrlOf(queue, configuration.rabbitmq);
 
-  const { gauge } = createMeters(registry);
-  const failing = gauge(
-    'consumer_queue_failing',
-    '1 while an error keeps a queue from being read, otherwise 0.',
-    'source',
-  );
+  const failing = createFailingGauge(registry);
   const problems = new Map<string, string | undefined>();
   // The consumer is not ready until it has tried each queue, because an exchange drops messages until our queue is bound.
   const report = () => {

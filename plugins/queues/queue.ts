@@ -55,7 +55,7 @@ export function sourceOfQueue(name: string): string {
 }
 
 /** AMQP limits names and routing keys to this many bytes. */
-const LONGEST_NAME = 255;
+export const LONGEST_NAME = 255;
 const SOURCE = /^[\w.-]{1,57}$/;
 
 const isKey = (value: unknown): value is string =>

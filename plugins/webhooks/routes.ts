@@ -19,7 +19,7 @@ import { createMeters } from '../../runtime/meters.ts';
 import { isOfSender, type Webhook, type WebhookRequest } from './hook.ts';
 import { type Accepted, runWebhook, withoutCredentials } from './request.ts';
 
-const DEFAULT_LIMIT = 5 * 1024 * 1024;
+export const DEFAULT_LIMIT = 5 * 1024 * 1024;
 
 export const webhooksPart: WebPart = {
   api: { tags: [{ name: 'webhooks', description: 'Events of other services. Each request has to be signed.' }] },
@@ -190,7 +190,7 @@ type Reason = (typeof REASONS)[number];
 const LOGGED_PER_MINUTE = 20;
 
 /** Counts and logs rejected requests. */
-function createRefusals({ kinds, registry }: RouteContext) {
+export function createRefusals({ kinds, registry }: Pick<RouteContext, 'kinds' | 'registry'>) {
   const refused = createMeters(registry).counter(
     'storefront_webhooks_refused_total',
     'Webhook requests that were refused: for their signature or encoding, as too large, for lack of memory, or because the hook failed.',

@@ -12,8 +12,8 @@ import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
 
 /** Per-read limits. Large rows get their own `MAX_BYTES` budget, so that they do not crowd out small rows. */
-const MAX_MESSAGES = 50_000;
-const MAX_BYTES = 32 * 1024 * 1024;
+export const MAX_MESSAGES = 50_000;
+export const MAX_BYTES = 32 * 1024 * 1024;
 
 /**
  * Sort orders for reading waiting messages. If there are too many to read at once, each order yields a different subset. For tables with

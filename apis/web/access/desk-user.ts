@@ -14,20 +14,11 @@ import { createPool, inTransaction, type Pool } from '../../../db/pool.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
+import { DESK_USER_USAGE } from './desk-user-usage.ts';
 import { forgetOperatorPassword } from './first-operator.ts';
 import { createPasswords, generatePassword, SHORTEST_PASSWORD } from './passwords.ts';
 import { requireValidName, userOfMachine } from './token-command.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
-
-const USAGE = `order-ingestion desk-user COMMAND
-  list                       list the users of the desk
-  add NAME --role ROLE       add a user; ROLE is viewer or operator
-  password NAME              change the password of NAME, and end the sessions
-  role NAME --role ROLE      change the role of NAME
-  disable NAME               keep NAME from logging in, and end the sessions
-  enable NAME                let NAME log in again
-With --password-stdin, add and password read the password from standard input. Otherwise they generate and print one.
-`;
 
 /** Runs a `desk-user` subcommand against DESTINATION_DATABASE_URL and prints the result. Resolves with the exit code. Rejects on database errors. */
 export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
@@ -74,7 +65,7 @@ function readArguments(args: string[]): { request: DeskRequest; fromStdin: boole
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
     return { request: requestOf(positionals, values.role), fromStdin: values['password-stdin'] };
   } catch {
-    throw new ConfigurationError(USAGE);
+    throw new ConfigurationError(DESK_USER_USAGE);
   }
 }
 

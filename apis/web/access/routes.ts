@@ -108,7 +108,7 @@ const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role
 });
 
 /** A session can be renewed for `RENEWABLE_FOR` ms after login, and is deleted `SESSION_RETENTION` ms after its last token expires. */
-const RENEWABLE_FOR = 12 * 3_600_000;
+export const RENEWABLE_FOR = 12 * 3_600_000;
 const SESSION_RETENTION = 24 * 3_600_000;
 const FORGET_AT_ONCE = 100;
 

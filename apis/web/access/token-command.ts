@@ -11,6 +11,8 @@ import { destinationSettings } from '../../../runtime/settings.ts';
 import { createToken, revokeToken } from './tokens.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
 
+export const LONGEST_LIFETIME = '10y';
+
 /** Runs the callback with a destination pool and with the local OS user's name, which it needs for the audit log. */
 export async function withTokens<T>(
   env: NodeJS.ProcessEnv,
@@ -56,8 +58,10 @@ export async function printNewToken(
 ): Promise<void> {
   requireValidName(name);
   const lifetime = isDuration(expires) ? parseDuration(expires) : 0;
-  if (lifetime <= 0 || lifetime > parseDuration('10y'))
-    throw new ConfigurationError('--expires must be a number and a unit, such as 12h, 90d or 1y, and at most 10y.');
+  if (lifetime <= 0 || lifetime > parseDuration(LONGEST_LIFETIME))
+    throw new ConfigurationError(
+      `--expires must be a number and a unit, such as 12h, 90d or 1y, and at most ${LONGEST_LIFETIME}.`,
+    );
   const expiresAt = new Date(Date.now() + lifetime);
   const token = await withTokens(env, (pool, actor) => createToken(pool, { name, role, expiresAt }, actor));
   process.stderr.write(

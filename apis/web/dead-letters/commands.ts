@@ -36,7 +36,8 @@ import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
 
-const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: 1_000 });
+export const MAX_IDS = 1_000;
+const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
 const selection = Type.Union(
   [
     Type.Object({ message_ids: MessageIds }, { additionalProperties: false }),

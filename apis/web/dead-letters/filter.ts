@@ -71,7 +71,7 @@ export function readLetterFilter(
   };
 }
 
-const MAX_MATCHES = 20_000;
+export const MAX_MATCHES = 20_000;
 /** In milliseconds. */
 const SEARCH_TIME = 20_000;
 

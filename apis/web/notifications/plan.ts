@@ -17,7 +17,7 @@ import type { Absence } from '../status/rule.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
 
 /** Stop queuing notifications once this many are pending. When the channel recovers, it is notified of any problems that are still open. */
-const MAX_WAITING = 10;
+export const MAX_WAITING = 10;
 /** Caps the number of kinds in a digest, because publishers can send arbitrary kind names. */
 const MAX_KINDS = 50;
 

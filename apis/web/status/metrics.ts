@@ -17,7 +17,7 @@ export function exportKinds(
   const gauges = {
     messages: gauge(
       'storefront_kind_messages',
-      'Messages by kind and state. All web processes report the same totals.',
+      `Messages by kind and state (${STATES.join(', ')}). All web processes report the same totals.`,
       'kind',
       'state',
     ),
@@ -29,7 +29,7 @@ export function exportKinds(
     ),
     oldest: gauge(
       'storefront_kind_oldest_waiting_seconds',
-      'How long the oldest message of the backlog has been waiting.',
+      'How long the oldest message of the backlog has been waiting, or 0.',
       'kind',
       'lane',
     ),

@@ -7,8 +7,8 @@ import { CONSUMER, recordedAttempt } from '../../../messages/record.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 /** Maximum length of a message's failure history, in characters. Enough for about 20 attempts, or more if the errors are short. */
-const LONGEST_HISTORY = 8_000;
-const LONGEST_ERROR = 300;
+export const LONGEST_HISTORY = 8_000;
+export const LONGEST_ERROR = 300;
 
 export interface FailedAttempt {
   cycle: number;

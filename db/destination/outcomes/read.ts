@@ -81,29 +81,66 @@ export async function readOutcome(client: SqlClient, { id, alias = '', kind }: T
   return outcomeOf(await readJson(query, text, [id, alias]), kind);
 }
 
+/** The options of {@link findMessages}. */
 export interface FindMessagesOptions<Of extends AnyKind = AnyKind> {
+  /**
+   * Selects the jobs of this kind, including those under its `aliases`.
+   *
+   * @defaultValue All kinds.
+   */
   kind?: Of | undefined;
+  /**
+   * Selects the jobs in this state.
+   *
+   * @defaultValue All states.
+   */
   state?: JobState | undefined;
+  /**
+   * Selects the jobs of this group. If you also pass `kind`, that kind must have `group`. A job from `ingestion.send_job` has no group
+   * until a consumer has seen it.
+   *
+   * @defaultValue All jobs, with or without a group.
+   */
   group?: NonNullable<GroupKey> | undefined;
-  /** From 1 to 1,000. Defaults to 100. */
+  /**
+   * The most jobs on a page, from 1 to 1,000.
+   *
+   * @defaultValue `100`
+   */
   limit?: number | undefined;
-  /** The `next` of the previous page. */
+  /**
+   * The `next` of the previous page, which must have had the same `state`.
+   *
+   * @defaultValue The list begins with its first page.
+   */
   after?: string | null | undefined;
-  /** Adds `data` to each message. Requires `kind`. */
+  /**
+   * Adds `data` to each job. It requires `kind`. A page then ends early after 4 MiB of data, so follow `next`.
+   *
+   * @defaultValue `false`
+   */
   withData?: boolean | undefined;
 }
 
+/** The options of {@link countMessages}: `kind` and `group`, as in {@link FindMessagesOptions}. Both can be omitted. */
 export type CountMessagesOptions = Pick<FindMessagesOptions, 'kind' | 'group'>;
+/** The number of jobs in each unfinished state, and the number of dead letters. */
 export type MessageCounts = Record<'scheduled' | 'waiting' | 'running' | 'retrying' | 'dead', number>;
 
+/** A page of jobs from {@link findMessages}. */
 export interface MessagesPage<Result = unknown> {
+  /** The jobs on this page. */
   messages: MessageOutcome<Result>[];
-  /** Null on the last page. */
+  /** Pass this as `after` to get the next page. It is null on the last page. */
   next: string | null;
 }
 
+/** A page of jobs from {@link findMessages} with the option `withData`. */
 export interface MessagesPageWithData<Result = unknown, Data = unknown> extends MessagesPage<Result> {
-  /** `data` is null if it was not kept, was erased, or does not match the kind's schema. */
+  /**
+   * The jobs on this page. `data` is what the handler gets, except that hidden values are `[hidden]`. It is null if the job has succeeded
+   * without `keep.data`, was replaced or erased, or does not match the schema.
+   */
   messages: (MessageOutcome<Result> & { data: Data | null })[];
 }
 
@@ -118,7 +155,7 @@ const FOUND = `
                       nullif($5::text, '')::bigint, nullif($6::text, '')::uuid) with ordinality as i (id, at, n) ${JOIN_JOBS}`;
 const FIND = `select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text from ${FOUND}`;
 /** A page ends early once its bodies have this many bytes. */
-const PAGE_BYTES = 4 * 1024 * 1024;
+export const PAGE_BYTES = 4 * 1024 * 1024;
 /** The body of a message that has succeeded stays for a while even without `keep.data`. */
 const FIND_WITH_DATA = `
   select coalesce(json_agg(json_build_array(job, place, case when fits then encode(body, 'base64') end, fits) order by n), '[]')::text from (

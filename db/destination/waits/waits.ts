@@ -78,7 +78,7 @@ export const extendWaits = (pool: Pool, waitIds: readonly string[], uptime: numb
   });
 
 /** The limit for all results of one wait, which could otherwise exhaust the consumer's memory. */
-const MAX_RESULT_BYTES = 64 * 1024 * 1024;
+export const MAX_RESULT_BYTES = 64 * 1024 * 1024;
 const OUTCOME = 'kind, state, attempt, progress, due_at, result::text, result_not_kept, error, reason';
 const READ_ENDED = `
   select timed_out as "timedOut", case when is_latest then deadlocked_by end as "deadlockedBy", id, kind, state, attempt, progress,

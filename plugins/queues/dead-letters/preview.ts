@@ -17,7 +17,7 @@ import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from './options.ts';
 
 /** The maximum number of messages to read. They all stay unacknowledged until the preview ends. */
-const MAX_READ = 50_000;
+export const MAX_READ = 50_000;
 /** How often to check whether another consumer has drained the queue, in milliseconds. */
 const QUIET = 1_000;
 

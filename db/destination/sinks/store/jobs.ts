@@ -19,7 +19,7 @@ export interface Job {
 }
 
 /** A statement can have 65,535 parameters, so a multi-row insert of a full batch can have 65 columns. */
-const MAX_BATCH = 1_000;
+export const MAX_BATCH = 1_000;
 
 const jobOf = (attempts: Batch): Job => ({ attempts, setbacks: 0, isAlone: false });
 export const isBatch = (attempts: Attempt[]): attempts is Batch => attempts.length > 0;

@@ -22,7 +22,7 @@ export interface StoreOptions extends RunOptions {
 }
 
 /** Each job uses a subtransaction. PostgreSQL caches only 64 per connection, and exceeding that would slow down every query on the server. */
-const MAX_JOBS = 50;
+export const MAX_JOBS = 50;
 /** A transaction stops taking jobs after this many milliseconds, so that slow jobs do not prolong the locks held by earlier jobs. */
 const TIME_FOR_JOBS = 100;
 /** Deadlocks and lost connections only fail an attempt once it has had this many. */

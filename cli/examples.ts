@@ -1,0 +1,88 @@
+// The examples in `--help` and in docs/reference/commands.md.
+import type { Command } from 'commander';
+
+const ID = '7d1c0a52-3f6e-4b19-a4c7-5e20d9f1b833';
+const BILLING = 'postgres://app@db.example/billing';
+
+/** Maps each command to the arguments of its examples. A test checks that none is missing, and that the options exist. */
+export const EXAMPLES: Record<string, readonly string[]> = {
+  init: ['--no-broker', `--from ${BILLING} --dry-run`],
+  start: ['--watch'],
+  stop: [''],
+  logs: [''],
+  clean: [''],
+  consumer: ['--lanes payments', '--until-idle --max-time 50s'],
+  web: [''],
+  source: ['billing'],
+  'kafka-relay': [''],
+  status: ['--kind welcome'],
+  'dead-letters causes': ['--since 1h'],
+  'dead-letters list': ['--kind welcome --search timeout'],
+  'dead-letters show': [`${ID} --body > body.json`],
+  'dead-letters export': ['--kind welcome > letters.jsonl'],
+  'dead-letters redrive': ['--kind welcome --canary --wait', '--all --dry-run'],
+  'dead-letters discard': [`${ID} --comment 'The account was closed'`],
+  'dead-letters restore': [ID],
+  'dead-letters edit': [`${ID} body.json --wait`],
+  'dead-letters rebuild': ['--wait'],
+  'operations list': ['--kind welcome'],
+  'operations show': [`${ID} --wait`],
+  'operations pause': [ID],
+  'operations resume': [`${ID} --timeout 10m`],
+  'operations cancel': [ID],
+  'lanes list': [''],
+  'lanes pause': ['welcome'],
+  'lanes resume': ['welcome'],
+  'groups blocked': [''],
+  'groups held': [''],
+  'groups release': [ID],
+  'messages list': ['--kind welcome --state retrying'],
+  'messages find': ['ada@example.com'],
+  'messages show': [ID],
+  'messages scheduled': ['--kind reminder'],
+  'messages running': [''],
+  'messages cancel': [ID],
+  'messages run': [ID],
+  'messages retry': ['--kind welcome --rate 50'],
+  'schedules run': ['report'],
+  erase: [`--kind welcome --key ada@example.com --reason 'Request 1042' --dry-run`],
+  audit: ['--limit 100'],
+  attach: [`${BILLING} public.invoices`, `${BILLING} 'public.*' --dry-run`],
+  detach: [`${BILLING} public.invoices`],
+  verify: ['public.invoices --repair'],
+  republish: ['public.invoices --from 1000 --to 2000 --wait'],
+  balance: [''],
+  retire: ['billing public.invoices --dry-run'],
+  'import-queue': ['billing.dlq --kind invoice --dry-run'],
+  doctor: [''],
+  migrate: ['--dry-run'],
+  grants: ['sender app --apply'],
+  'notify test': ['slack'],
+  'desk-user': ['add ada --role operator'],
+  'token create': ['deploy --role operator --expires 1y'],
+  'token list': [''],
+  'token revoke': ['deploy'],
+  'recovery take-over': [''],
+  'recovery forget-broker': [''],
+  'recovery done': [''],
+  'recovery pause-copy': [''],
+  'recovery write-off': ['webhook:payment 3'],
+  'recovery redrive': [ID],
+  libraries: ['--lockfile'],
+};
+
+/** Returns the words that call a command, such as `lanes pause`. */
+export const pathOf = (command: Command): string =>
+  command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
+
+export const examplesOf = (path: string): string[] =>
+  (EXAMPLES[path] ?? []).map((words) => `npx order-ingestion ${path} ${words}`.trim());
+
+export function addExamples(parent: Command): void {
+  for (const command of parent.commands) {
+    const lines = examplesOf(pathOf(command)).map((line) => `  ${line}`);
+    if (lines.length > 0)
+      command.addHelpText('after', ['', lines.length > 1 ? 'Examples:' : 'Example:', ...lines].join('\n'));
+    addExamples(command);
+  }
+}
