@@ -15,7 +15,21 @@ interface Methods {
 /** The last three identify Knex, a transaction of Sequelize, and an entity manager of MikroORM. */
 type Method = keyof Methods | 'transactionProvider' | 'afterCommit' | 'getTransactionContext';
 
-/** A client, pool or transaction of node-postgres, Postgres.js, Drizzle, Kysely, Prisma, TypeORM, Knex, Sequelize or MikroORM. */
+/**
+ * A client, pool or transaction of node-postgres, Postgres.js, Drizzle, Kysely, Prisma, TypeORM, Knex, Sequelize or MikroORM. The `client`
+ * of `store` works, too. For another library, pass `{ query: (text, values) => rows }`, where `text` has the placeholders `$1`, `$2` and so
+ * on.
+ *
+ * A call can only join the transaction of the object that you pass:
+ *
+ * - A pool commits at once, even inside the callback of a transaction. So does an outer object, such as the instance of Knex or TypeORM's
+ *   `dataSource.manager`.
+ * - The instance of Sequelize joins the current transaction as its own queries do: by default in version 7, and after `useCLS` in version
+ *   6.
+ * - An `EntityManager` of MikroORM joins its transaction or that of its context. Without one, it commits at once, and does not wait for
+ *   `flush`.
+ * - A finished transaction is refused, and so is a fork outside MikroORM's surrounding `transactional`.
+ */
 export type SqlClient =
   { [Name in Method]: Record<Name, (...given: never[]) => unknown> }[Method] | { _: { session: object } };
 

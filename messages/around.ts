@@ -4,30 +4,45 @@ import { nextStep } from './saved-steps.ts';
 import type { HandlerContext, Query } from './steps.ts';
 import type { StoreClient } from './store.ts';
 
-/** Describes the call that `around` wraps. */
+/** What the config's `around` function learns about the call that it wraps. */
 export interface AroundJob
   extends
     Metadata,
     Pick<HandlerContext, 'messageId' | 'attempt' | 'version' | 'scheduledAt' | 'signal' | 'log' | 'services'> {
   /** The name of the kind. */
   kind: string;
-  /** The function that `next` calls. Steps and the handlers of `on` count as `handle`. */
+  /** The function that `next` calls. Steps and the handlers in `on` count as `handle`. */
   hook: 'handle' | 'onDelete' | 'store' | 'storeMany' | 'storeDeletion' | 'storeDead';
-  /** The step that the attempt runs, if the kind has steps. */
+  /** The name of the current step, if the kind has steps. */
   step?: string | undefined;
-  /** The message's data, or the key of a deleted row. Undefined for `storeMany`, whose messages may belong to different tenants. */
+  /** The job's data, or the key of a deleted row. It is undefined for `storeMany`, because a batch can mix tenants. */
   data: unknown;
-  /** Only set for `handle` and `onDelete`. */
+  /** The `query` that `handle` or `onDelete` gets, for example to set the tenant for row-level security. */
   query?: Query | undefined;
-  /** Only set for the functions that store. */
+  /** The `client` that `store`, `storeMany`, `storeDeletion` or `storeDead` gets. */
   client?: StoreClient | undefined;
-  /** For `storeMany`, a job for each message. The batch itself has the `messageId`, `attempt` and `log` of the first one. */
+  /** For `storeMany`, an entry for each job. The batch itself has the `messageId`, `attempt` and `log` of the first job. */
   batch?: readonly AroundJob[] | undefined;
 }
 
 /**
- * Wraps each call of a kind's functions. It must call `next` once, which rejects if the function throws. The attempt succeeds only if both
- * the function and the wrapper do. The wrapper's return value is awaited, but not used.
+ * The config's `around` function, which runs your own code around every handler, step and `store`. It wraps each call separately, so it
+ * runs twice for a kind with `handle` and `store`. It does not wrap listeners, copies of tables, or functions such as `title` and `group`.
+ *
+ * Call `next` exactly once, or the attempt fails. `next()` resolves without a value when the kind's function has ended, or rejects with its
+ * error. The attempt waits for that function even if you do not, and fails even if you swallow the error. If you throw another error, that
+ * one decides how the attempt fails, so you can turn a library's error into {@link Unavailable}.
+ *
+ * The timeout of the wrapped function includes the wrapper. It aborts `job.signal`, but does not reject `next()`.
+ *
+ * @example
+ * ```ts
+ * import { AsyncLocalStorage } from 'node:async_hooks';
+ * import type { Around } from 'order-ingestion/client';
+ *
+ * const currentJob = new AsyncLocalStorage<string>();
+ * export const around: Around = (job, next) => currentJob.run(job.messageId, next);
+ * ```
  */
 export type Around = (job: AroundJob, next: () => Promise<void>) => unknown;
 

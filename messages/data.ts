@@ -20,10 +20,10 @@ export const ANY_DATA: StandardSchemaV1 = {
   '~standard': { version: 1, vendor: 'order-ingestion', validate: (value) => ({ value }) },
 };
 
-/** The data that a sender provides. */
+/** The type of the data that you send for a schema. */
 export type InputOf<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : OutputOf<Schema>;
 
-/** The data that a handler receives. */
+/** The type of the data that a handler gets, after the schema's defaults and transformations. */
 export type OutputOf<Schema> = Schema extends StandardSchemaV1
   ? StandardSchemaV1.InferOutput<Schema>
   : Schema extends TypeBoxSchema

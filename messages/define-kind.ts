@@ -17,19 +17,8 @@ import {
 } from './data.ts';
 import { exampleOf } from './example.ts';
 import { storableText } from './failure.ts';
-import type { From } from './from.ts';
-import {
-  type AnsweringKind,
-  type AnyKind,
-  type DebounceTimes,
-  DEFAULT_ANSWER,
-  type GroupKey,
-  type HttpRoute,
-  type Kind,
-  type KindOptions,
-  type Schedule,
-} from './message-kind.ts';
-import type { When } from './later.ts';
+import type { KindDefinition } from './kind-definition.ts';
+import { type AnsweringKind, type AnyKind, DEFAULT_ANSWER, type HttpRoute, type Kind } from './message-kind.ts';
 import { roundFractions } from './numbers.ts';
 import type { Hiding, ResultOfSteps, Returning } from './outcome.ts';
 import { envelopeOf } from './outgoing.ts';
@@ -37,132 +26,25 @@ import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, rout
 import { keyReaderOf, type RowKey } from './row-key.ts';
 import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
 import { faultOfFormerSteps } from './saved-steps.ts';
-import { type JobContext, type Row, runSteps, type Step, type StepContext } from './steps.ts';
-import type { Store, StoreContext, StoreDeadContext, StoreMany } from './store.ts';
+import { type JobContext, runSteps, type Step } from './steps.ts';
+import type { StoreContext, StoreDeadContext } from './store.ts';
 
-/** A message whose kind was created by `defineKind`. `data` is the sender's input after the schema's defaults and transformations. */
+export type { KindDefinition };
+
+/** A job's data with its envelope. It appears in the type of a kind, and you rarely need to name it. */
 export interface DataMessage<Data, Input = Data> {
+  /** The ID of the job. */
   message_id: string;
+  /** The system that sent the job. */
   origin?: { system: string };
+  /** The data after the schema's defaults and transformations. */
   data: Data;
   /** A type-only marker that lets send functions infer the input type. Not present at runtime. */
   readonly '~input'?: Input;
 }
 
-/** The options that `defineKind` passes on to the kind unchanged. */
-type Passed =
-  | 'aliases'
-  | 'primary'
-  | 'lane'
-  | 'ordered'
-  | 'onDead'
-  | 'retries'
-  | 'timeout'
-  | 'keep'
-  | 'sample'
-  | 'table'
-  | 'hasNoMessageId'
-  | 'schema'
-  | 'migrations';
-
-type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
-
-/** Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type. */
-type TypeHandler<Data, Result> = { handle(data: Data, context: JobContext): Result }['handle'];
-
-/** The awaited result type of a kind's handler. For kinds that use the `on` option, `Results` maps each event type to its handler's result. */
+// Repeats the type in `kind-definition.ts`. If that one were exported, the compiler would name it in the declarations of applications.
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
-
-/** Options for `defineKind`. A kind must define `handle`, `on`, `steps`, `store` or `storeMany`. */
-export interface KindDefinition<
-  Schema,
-  Column extends string,
-  Result,
-  StepName extends string,
-  Results = unknown,
-  Steps = unknown,
-  Hidden extends string = never,
-> extends Pick<KindOptions, Passed> {
-  name: string;
-  /** Fields to redact from the desk, the feed, notifications, logs and kept results, such as `email` or `card.number`. Names match at any depth. */
-  hide?: readonly Hidden[] | readonly string[];
-  /**
-   * The schema that validates each message's data and applies defaults and transforms. Must be synchronous. Kinds that receive webhooks or
-   * read from a queue may omit the schema to accept any JSON.
-   */
-  data?: Schema;
-  /**
-   * Migrates data written for an older schema. Only called when validation fails, and the result is validated again. Return undefined if
-   * the data is not in an older format.
-   */
-  upgrade?(old: Record<string, unknown>): unknown;
-  /** Returns a message's display name, which is visible to anyone who can open the live page. Defaults to the kind name plus any event type. */
-  title?: (data: OutputOf<Schema>) => string;
-  /** Extra validation. Throw an `InvalidMessageError` if the data can never be processed. Requests containing such data are rejected. */
-  check?: (data: OutputOf<Schema>) => void;
-  /**
-   * Returns a message's group key, such as its account or tenant, or null for no group. Groups take turns, and can be ordered or have their
-   * own limits. `metadata` describes the webhook or queue delivery, if any.
-   */
-  group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
-  /** Returns an integer from -10,000 to 10,000. Higher numbers start first within their lane and group. Other kinds have the priority 0. */
-  priority?: (data: OutputOf<Schema>, metadata: Metadata) => number;
-  /** Of the messages with one key that have not started, only the last runs. Runs of one key never overlap. A null key exempts a message. */
-  debounce?: DebounceTimes & { key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey };
-  /** A message does not run if another one with its key is scheduled, waits, runs or retries. A null key exempts a message. */
-  unique?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
-  /** Creates one message for each time of a cron expression. These runs never overlap. */
-  schedule?:
-    | NoInfer<Schedule<InputOf<Schema>> & (Record<string, never> extends InputOf<Schema> ? unknown : { data: unknown })>
-    | undefined;
-  /** Schedules webhooks and queue messages, since their senders cannot specify a time. Return undefined to process the message immediately. */
-  later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
-  /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */
-  handle?: (
-    data: OutputOf<Schema>,
-    context: JobContext,
-  ) => [Column] extends [never] ? Result : Promise<RowWith<Column>> | RowWith<Column>;
-  /**
-   * An alternative to `handle` that maps event types, such as `invoice.paid`, to handlers. Other event types are counted and ignored unless
-   * there is a `*` handler.
-   */
-  on?: {
-    [Name in keyof Results]: TypeHandler<
-      OutputOf<Schema>,
-      [Column] extends [never] ? Results[Name] : Promise<RowWith<Column>> | RowWith<Column>
-    >;
-  };
-  /** An alternative to `handle` that runs several steps in declaration order. The last step returns the result. */
-  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, StepContext<NoInfer<StepName>>>>> & Steps;
-  /** Maps each renamed step to its current name, and each removed step to null. */
-  formerSteps?: Readonly<Record<string, string | null>>;
-  /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
-  store?: Store<ResultOf<Result, Results>>;
-  /** A faster alternative to `store` that writes the results of many messages in one call. */
-  storeMany?: StoreMany<ResultOf<Result, Results>>;
-  /**
-   * Runs instead of `handle` when a source row is deleted. `key` contains only the row's key columns, in the same form the handler
-   * receives. Reading any other field throws. Setting this option also guards against races: if an attempt for an older version of a row
-   * finishes late, the current version is processed again, so that its effects come last.
-   */
-  onDelete?: (key: Readonly<OutputOf<Schema>>, context: JobContext) => unknown;
-  /** Runs instead of `store` or `storeMany` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
-  storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
-  /**
-   * Cleans up after the last failure, in the transaction that makes the dead letter. The rules of `store` apply. If it fails, its writes are
-   * rolled back, and the dead letter has both errors. It is not called for data that does not match the schema.
-   */
-  storeDead?: (data: OutputOf<Schema>, context: StoreDeadContext) => unknown;
-  /** The `table` columns that the handler returns, excluding `message_id`. */
-  columns?: readonly Column[];
-  /** The columns that identify a row. An existing row with the same key is replaced. By default, each message gets its own row. */
-  key?: readonly NoInfer<Column>[];
-  /** Makes consumers fetch the kind's messages from another program's queue. */
-  from?: From<InputOf<Schema>>;
-  /** Exposes an HTTP `POST` route for sending messages of this kind. */
-  http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;
-}
-
 type MessageOf<Schema> = DataMessage<OutputOf<Schema>, InputOf<Schema>>;
 type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<string, unknown>>;
 
@@ -180,7 +62,31 @@ const ENVELOPE = {
 };
 
 // Use a single signature, because overloads produce confusing compiler errors.
-/** Defines a message kind. The handler's result is passed to `store` or `storeMany`, or written to `table`. With `keep.result`, it is also kept. */
+/**
+ * Defines a kind of job: its name, the schema of its data, and the code that runs it. Pass the kind to {@link sendIn} to send a job, and
+ * list it in your config or in `startConsumer` to run its jobs. {@link KindDefinition} describes all options.
+ *
+ * A duration is a string with a unit, such as `'250ms'`, `'30s'`, `'1h30m'` or `'2 days'`. The units are `ms`, `s`, `m`, `h`, `d`, `w` and
+ * `y`.
+ *
+ * Throws a `TypeError` if the name, the schema or the handler is missing. Most other options are checked when a config or a consumer gets
+ * the kind.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, Type } from 'order-ingestion/client';
+ *
+ * export const welcome = defineKind({
+ *   name: 'welcome',
+ *   data: Type.Object({ to: Type.String() }),
+ *   lane: { concurrency: 10 },
+ *   retries: { attempts: 8, backoff: { first: '10s', max: '1h' } },
+ *   handle: async ({ to }, { messageId, signal }) => {
+ *     await mailer.send({ to, subject: 'Welcome' }, { signal, idempotencyKey: messageId });
+ *   },
+ * });
+ * ```
+ */
 export function defineKind<
   Schema extends DataSchema = StandardSchemaV1,
   const Column extends string = never,

@@ -4,13 +4,25 @@ import { checkArguments, lenient, NAME } from '../runtime/arguments.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
 import { isError } from '../runtime/errors.ts';
 
+/**
+ * Why an attempt has failed:
+ *
+ * - `transient`: the handler threw an ordinary error, or timed out. Only these failures are retried.
+ * - `invalid_message`: the data is invalid, or your code threw an `InvalidMessageError`.
+ * - `refused_by_endput`: the result cannot be stored, for example because the kind's `table` rejects the row.
+ * - `consumer_crashed`: the job has repeatedly crashed its consumer.
+ * - `canceled` and `erased`: the job was canceled or erased.
+ */
 export type FailureKind =
   'transient' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
+/** The error of a failed attempt. */
 export interface Failure {
+  /** Why the attempt has failed. */
   kind: FailureKind;
+  /** The text of the error and its causes, cut to 1,000 characters. */
   message: string;
-  /** The stack traces of the handler's error and its causes. Only set in the process that ran the handler. */
+  /** The stack traces of the error and its causes, cut to 4,000 characters. Only set in the process that ran the handler. */
   stack?: string;
 }
 
@@ -24,14 +36,44 @@ class StacklessError extends Error {
   }
 }
 
-/** Throw this from a handler if the message can never be processed. The message is dead-lettered without further retries. */
+/**
+ * Throw this from a handler, a step or `store` if a retry cannot help. The job becomes a dead letter at once.
+ *
+ * `sendIn`, a handler's `send` and a publisher also fail with this error if the data or the options of a job are invalid.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, InvalidMessageError, Type } from 'order-ingestion/client';
+ *
+ * export const welcome = defineKind({
+ *   name: 'welcome',
+ *   data: Type.Object({ to: Type.String() }),
+ *   handle: async ({ to }) => {
+ *     if (to.endsWith('.invalid')) throw new InvalidMessageError('this address cannot get mail');
+ *     await mailer.send({ to, subject: 'Welcome' });
+ *   },
+ * });
+ * ```
+ */
 export class InvalidMessageError extends StacklessError {
   readonly code = 'INVALID_MESSAGE';
   override readonly name = 'InvalidMessageError';
 }
 recognizeAcrossCopies(InvalidMessageError, 'InvalidMessageError');
 
-/** Throw this from a handler if a retry may succeed. Unrecognized errors are treated the same way. */
+/**
+ * A failure that may pass. If a handler throws it, the job is retried as after any other error.
+ *
+ * A publisher rejects with this error after its `timeout`. The message may have been sent, so repeat the call with the same key.
+ *
+ * @example
+ * ```ts
+ * import { TransientError } from 'order-ingestion/client';
+ *
+ * const response = await fetch('https://api.example.com/reports');
+ * if (!response.ok) throw new TransientError(`the service answered with ${response.status}`);
+ * ```
+ */
 export class TransientError extends StacklessError {
   readonly code = 'TRANSIENT';
   override readonly name = 'TransientError';
@@ -50,9 +92,17 @@ export function refuseError(returned: unknown, by: string): void {
     throw new InvalidResultError(`${by} returned an error instead of throwing it`, { cause: returned });
 }
 
-/** Options for `RetryLater` and `Unavailable`. */
+/** The options of {@link RetryLater} and {@link Unavailable}. They also take the `cause` of an ordinary error. */
 export interface HoldOptions extends ErrorOptions {
-  /** Set to `group` to pause this message's entire group without affecting other groups. A message without a group waits alone. */
+  /**
+   * With `'group'`, the job's whole group waits, while other groups continue. Use it if only one tenant's service is down. After the wait,
+   * one job of the group tries again, and the others follow unless it asks for another hold. A job without a group waits alone.
+   *
+   * The hold applies to all consumers, survives restarts and takes no slots. Running handlers finish. An operator can end it with
+   * `order-ingestion groups release`.
+   *
+   * @defaultValue `RetryLater` delays only its own job, and `Unavailable` holds the whole lane.
+   */
   scope?: 'group' | undefined;
 }
 
@@ -62,19 +112,32 @@ function scopeOf(options: HoldOptions | undefined): HoldOptions['scope'] {
   throw new RangeError(`scope must be 'group' or left out, and not ${inspect(scope)}`);
 }
 
-/** Throw this from a handler to choose when the message is retried, for example after an HTTP 429 response. This still counts as a failed attempt. */
+/**
+ * Throw this from a handler to choose when the job is tried again, for example after an HTTP 429 response. The attempt counts as failed, so
+ * the job becomes a dead letter if it was the last one.
+ *
+ * @example
+ * ```ts
+ * import { RetryLater } from 'order-ingestion/client';
+ *
+ * const response = await fetch('https://api.example.com/reports');
+ * if (response.status === 429) throw new RetryLater(response.headers.get('retry-after') ?? '30s');
+ * ```
+ */
 export class RetryLater extends StacklessError {
   readonly code = 'RETRY_LATER';
   override readonly name = 'RetryLater';
-  /** In milliseconds. */
+  /** The time until the next attempt, in milliseconds. */
   readonly delay: number;
+  /** `'group'` if the job's whole group waits. */
   readonly scope: HoldOptions['scope'];
 
   /**
-   * `delay` is a duration such as `30s`, a number of seconds, or a point in time: a `Date`, an HTTP date, ISO 8601 with a time zone, or a Unix
-   * timestamp. Throws a `RangeError` for any other string. Delays are capped at a year, with a note in the error message if the cap applies.
+   * `delay` is a duration such as `'30s'`, a number of seconds such as `'120'`, or a time: a `Date`, an HTTP date, ISO 8601 with a time
+   * zone, or a Unix timestamp. Any other string causes a `RangeError`. A delay of more than a year is shortened to a year.
    */
   constructor(delay: string | Date, message?: string, options?: HoldOptions);
+  /** Takes options without a text for the error, as in `new RetryLater('1m', { scope: 'group' })`. */
   constructor(delay: string | Date, options: HoldOptions);
   constructor(delay: string | Date, second?: string | HoldOptions, third?: HoldOptions) {
     const text = delay instanceof Date ? delay.toISOString() : delay;
@@ -93,15 +156,29 @@ export class RetryLater extends StacklessError {
 recognizeAcrossCopies(RetryLater, 'RetryLater');
 
 /**
- * Throw this from a handler or `store` when a required service is down, as in `new Unavailable('the payment provider')`. This does not count as an
- * attempt. The lane pauses and periodically retries a single message, then resumes once a retry gets through.
+ * Throw this from a handler or `store` if a service that all jobs need is down. The attempt does not count, so an outage makes no dead
+ * letters.
+ *
+ * The lane is held, and one job probes the service at intervals that grow from 1 to 30 seconds. Once a probe gets through, the other jobs
+ * follow gradually. To hold only one group, pass `{ scope: 'group' }`.
+ *
+ * @example
+ * ```ts
+ * import { Unavailable } from 'order-ingestion/client';
+ *
+ * const response = await fetch('https://api.example.com/reports');
+ * if (response.status === 503) throw new Unavailable('the report service');
+ * ```
  */
 export class Unavailable extends StacklessError {
   readonly code = 'UNAVAILABLE';
   override readonly name = 'Unavailable';
+  /** The name of the service that is down. */
   readonly service: string;
+  /** `'group'` if only the job's group is held. */
   readonly scope: HoldOptions['scope'];
 
+  /** `service` names what is down, such as `'the mail service'`. Operators see this name. */
   constructor(service: string, options?: HoldOptions) {
     super(`${service} is unavailable`, options);
     checkArguments('Unavailable', { service: [service, lenient(NAME)] });

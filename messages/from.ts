@@ -2,12 +2,20 @@
 import type { Bytes } from './bytes.ts';
 import type { Metadata } from './received.ts';
 
-/** The routing, headers and properties of a delivery. */
+/** What the functions in `from` learn about a RabbitMQ message, apart from its body. */
 export interface QueueDelivery {
+  /** The queue from which the message was read. */
   queue: string;
+  /** The exchange to which the message was published. It is empty for the default exchange. */
   exchange: string;
+  /** The routing key with which the message was published. */
   routingKey: string;
+  /**
+   * The AMQP headers. Times become ISO 8601 strings, and numbers that JavaScript would round become strings. So do byte arrays, in Base64
+   * unless they are UTF-8. The attributes of a CloudEvent appear as `ce-id`, `ce-source` and so on.
+   */
   headers: Readonly<Record<string, unknown>>;
+  /** The other AMQP properties. */
   properties: Readonly<
     Partial<
       Record<'messageId' | 'correlationId' | 'type' | 'contentType' | 'contentEncoding', string> &
@@ -17,26 +25,76 @@ export interface QueueDelivery {
   >;
 }
 
-/** Where a kind's messages come from: an existing queue, or an exchange that we bind our own queue to. */
+/**
+ * The `from` option of a kind: an existing RabbitMQ `queue`, or an `exchange` with a `routingKey`. A message is acknowledged once it is in
+ * your database, so a crash loses nothing, but can repeat a message that has no key.
+ *
+ * For an ordered or debounced kind, one consumer reads the queue at a time, and only while no other program consumes it. Another consumer
+ * takes over within 10 seconds after RabbitMQ notices the loss of the first.
+ */
 export type From<Data = unknown> = FromOptions<Data> &
   (
-    | { queue: string; exchange?: never; routingKey?: never }
-    | { exchange: string; routingKey: string | readonly string[]; queue?: never }
+    | {
+        /** An existing classic or quorum queue, which is never declared or changed. Streams are refused. */
+        queue: string;
+        exchange?: never;
+        routingKey?: never;
+      }
+    | {
+        /**
+         * An existing exchange. Use it if another program needs the messages, too, or instead of an auto-delete queue. Consumers declare
+         * and bind the quorum queue `from_<kind>`, which gets the messages that are published from then on. They never remove that queue or
+         * a binding, and a kind that is renamed with `aliases` keeps the queue.
+         */
+        exchange: string;
+        /** The keys with which the queue is bound to `exchange`. Use `'#'` for all of a topic exchange, and `''` for a fanout. */
+        routingKey: string | readonly string[];
+        queue?: never;
+      }
   );
 
+/** The options of `from` that apply to both a queue and an exchange. */
 export interface FromOptions<Data> {
-  /** The broker and virtual host. Defaults to `RABBITMQ_URL`. */
+  /**
+   * The URL of another broker or virtual host. If the option is present, it must have a value.
+   *
+   * @defaultValue The setting `RABBITMQ_URL`.
+   */
   url?: string | undefined;
-  /** The source name shown in the balance. Defaults to the queue name. */
+  /**
+   * The name under which the balance counts these messages, after the prefix `queue:`. Set it if two brokers have queues with the same
+   * name. It has 1 to 57 letters, digits, dots, hyphens and underscores.
+   *
+   * @defaultValue The name of the queue.
+   */
   source?: string;
-  /** Decodes the body into JSON-serializable data. Must be synchronous. By default, the body is parsed as JSON. */
+  /**
+   * Turns a body in another format, such as Protobuf, into JSON data. It must be synchronous. For a CloudEvent, it gets the event's `data`.
+   *
+   * A body that cannot be decoded becomes a dead letter with its bytes. A redrive decodes it again, but a key that only the redrive finds
+   * does not identify duplicates.
+   *
+   * @defaultValue The body is parsed as JSON, whatever its content type.
+   */
   decode?: (body: Bytes, delivery: QueueDelivery) => unknown;
-  /** Returns the deduplication key. Defaults to the CloudEvent source and ID, falling back to the AMQP message ID. `data` has not been validated yet. */
+  /**
+   * Returns the key that identifies duplicates. Messages with the same key take effect once, even if their bodies differ.
+   *
+   * Return a string or an integer, or undefined, null or `''` for no key. Anything else makes a dead letter. The function must be
+   * synchronous, and `data` has not been validated yet.
+   *
+   * @defaultValue The `source` and `id` of a CloudEvent, or else the AMQP property `message_id`.
+   */
   key?: (message: QueueDelivery & { data: Data }) => string | number | bigint | null | undefined;
-  /** Selects the handler in `on`. Defaults to the CloudEvent type, then the AMQP type, then the routing key if `exchange` is set. */
+  /**
+   * Returns the event type, which selects the handler in `on`. The function must be synchronous, and `data` has not been validated yet.
+   *
+   * @defaultValue The type of a CloudEvent, or else the AMQP property `type`, or else the routing key if `exchange` is set.
+   */
   type?: (message: QueueDelivery & { data: Data }) => string | null | undefined;
 }
 
+/** The name of a queue, or a function that chooses one for a dead letter. */
 export type ReturnTo = string | ((letter: Metadata & { diedIn: string | undefined }) => string | undefined);
 
 /** The `deadLettersOf` options that apply to each dead letter. */

@@ -3,11 +3,19 @@ import { isDuration, parseDuration, parseTime } from '../runtime/configuration.t
 import { BodyError } from './body.ts';
 import { MAX_TIME_AHEAD } from './failure.ts';
 
-/** When a message is due. Set `delay` or `at`, but not both. */
+/**
+ * When a job is due. Set `delay` or `at`, but not both. Without either, the job is due at once.
+ *
+ * A job normally starts within a second of its time, by the clock of your database. Sending its key again does not change the time, so
+ * cancel the job first. A redrive ignores the time.
+ */
 export interface When {
-  /** A duration such as `30s`, `15m`, `2h` or `3d`. At most a year. */
+  /** How long the job waits, such as `'30s'`, `'2h'` or `'3d'`, up to a year. It counts from the call, by the clock of the sending process. */
   delay?: string | undefined;
-  /** At most a year from now. Strings need a time zone, as in `2027-03-01T09:00:00+01:00`. A past time means immediately. */
+  /**
+   * The time at which the job is due, up to a year ahead. A string needs a time zone, as in `2027-03-01T09:00:00+01:00`. A time in the past
+   * means at once.
+   */
   at?: Date | string | undefined;
 }
 

@@ -6,7 +6,12 @@ import { isError } from '../runtime/errors.ts';
 type Level = 'debug' | 'info' | 'warn' | 'error';
 type Line = [text: string] | [fields: object, text?: string];
 
-/** A pino-style logger that writes to the consumer's log: `log.info({ to }, 'sent')`. Every line includes `kind` and `message_id`. */
+/**
+ * The `log` in a context, with the methods `debug`, `info`, `warn` and `error`. Pass a text, or fields and a text, as in
+ * `log.info({ to }, 'sent')`. Each line goes to the consumer's log with the job's `kind` and `message_id`.
+ *
+ * If the kind has `hide`, the hidden values are masked, and a logged error keeps only its type, message and stack.
+ */
 export type Log = Record<Level, (...line: Line) => void>;
 
 interface Logged {

@@ -1,6 +1,7 @@
 import type { TObject } from 'typebox';
 import type { RecordedContent } from './attempt-record.ts';
 import type { SendingBack } from './from.ts';
+import type { DebounceTimes, GroupKey, PassedOptions, ProjectKeepOptions, Schedule } from './kind-options.ts';
 import type { When } from './later.ts';
 import type { Checker } from './numbers.ts';
 import type { Metadata } from './received.ts';
@@ -10,66 +11,63 @@ import type { StoreContext, StoreDeadContext, StoreEntry, StoreManyContext } fro
 import { hasMethods, NAME, rule } from '../runtime/arguments.ts';
 
 export type { AttemptContext, Query, Row };
+export type {
+  DebounceTimes,
+  GroupKey,
+  KeepOptions,
+  LaneOptions,
+  LimitOptions,
+  ProjectKeepOptions,
+  RetryOptions,
+  Schedule,
+} from './kind-options.ts';
 
 /**
- * Processes one message and returns the row to store in the destination. Side effects must be idempotent, because the handler runs again if the
- * process dies before the attempt is settled. Throw an `InvalidMessageError` if retrying cannot help. Any other error counts as one failed attempt.
+ * The type of a handler that you write apart from its kind, and that returns a row. Its side effects must be idempotent, because an attempt
+ * runs again if its consumer dies. To use `log`, `send` or `services`, write `Handler<Data, HandlerContext>`.
  */
 export type Handler<Message, Context extends AttemptContext = AttemptContext> = (
   message: Message,
   context: Context,
 ) => Promise<Row | StepDone> | Row | StepDone;
 
-/** A string or an integer. `42` and `'42'` are the same group. */
-export type GroupKey = string | number | bigint | null;
-
-/** A kind of message. The rest of the system uses kinds only through this interface. */
+/**
+ * A kind of job, as {@link defineKind} returns it. Pass it to functions such as `sendIn`. Consumers call its methods, so you rarely need
+ * them. They take a job's whole envelope instead of its data. To run a handler in a test, use `tryKind`.
+ */
 export interface Kind<Message, Result = Row> extends KindOptions {
-  /** Sent as the AMQP `type` property of each message. */
+  /** The name of the kind. In RabbitMQ, it is the `type` property of each message. */
   name: string;
-  /** Validates the parsed body of a message. Throws an error that names the first invalid field. */
+  /** Validates the parsed envelope of a job. Throws an error that names the first invalid field. */
   read(body: unknown): Message;
-  /** Returns the message's display name, if any. The body has not been validated. */
+  /** Returns the title of a job, if it has one. The envelope has not been validated. */
   title(body: unknown): string | undefined;
+  /** Returns what the attempt log shows about a job. */
   record(message: Message): RecordedContent;
+  /** Runs the handler, or the next step. */
   handle(message: Message, context: AttemptContext): Promise<Result | StepDone> | Result | StepDone;
   /** Runs instead of `handle` when a source row is deleted. */
   onDelete?(key: RowKey, context: AttemptContext): unknown;
-  /** See `Store`. */
+  /** Writes the handler's result. See {@link Store}. */
   store?(result: Result, context: StoreContext): unknown;
-  /** See `StoreMany`. */
+  /** Writes the results of many jobs. See {@link StoreMany}. */
   storeMany?(batch: StoreEntry<Result>[], context: StoreManyContext): unknown;
   /** Runs instead of `store` or `storeMany` when a source row is deleted. */
   storeDeletion?(key: RowKey, context: StoreContext): unknown;
-  /** Runs in the transaction that makes a readable message a dead letter. */
+  /** Runs in the transaction that makes a job with valid data a dead letter. */
   storeDead?(message: Message, context: StoreDeadContext): unknown;
-  /** Throws an `InvalidMessageError` if the message can never be stored. Also validates edits before they are published. */
+  /** Throws an `InvalidMessageError` to refuse a job when it is sent or edited. */
   check?(message: Message): void;
-  /** Returns the message's group, such as its account or tenant, or null for no group. Groups are served round-robin. */
+  /** Returns the group of a job, or null for no group. */
   group?(message: Message): GroupKey;
-  /** Returns an integer. Messages with higher numbers start first. */
+  /** Returns the priority of a job. Higher numbers start first. */
   priority?(message: Message): number;
+  /** Lets a new job replace the waiting ones that have its debounce key. */
   debounce?: DebounceTimes & { key(message: Message): GroupKey };
-  /** Returns a key. A message does not run if another one with its key has not ended. */
+  /** Returns a key that only one unfinished job can hold. */
   unique?(message: Message): GroupKey;
-  /** Sets the due time for webhooks and queue messages, since their senders cannot. Return undefined to run immediately. */
+  /** Returns when a webhook or a message from an existing queue is due, or undefined for at once. */
   later?(message: Message): When | undefined;
-}
-
-export interface Schedule<Data = unknown> {
-  /** Five fields, such as `0 3 * * *`, or six with the seconds first. */
-  cron: string;
-  /** A name such as `Europe/Lisbon`. Defaults to UTC. */
-  timeZone?: string | undefined;
-  /** The data of each run. Defaults to `{}`. */
-  data?: Data;
-}
-
-export interface DebounceTimes {
-  /** How long a message waits for a newer one, such as `5s`. With `0s`, it is only replaced while it waits for a free slot or an earlier run. */
-  wait: string;
-  /** The longest time that newer messages can postpone a run, counted from the first one. By default, there is no limit. */
-  maxWait?: string | undefined;
 }
 
 /** Whether the kind's messages can replace each other. Uniqueness is a rule of debouncing, so both have a debounce key. */
@@ -78,64 +76,38 @@ export const hasDebounceKey = ({ debounce, unique }: Partial<AnyKind>): boolean 
 /** Whether the kind's messages have to be accepted in the order in which they were sent. Their order decides which one is replaced. */
 export const needsSendOrder = (kind: AnyKind): boolean => kind.ordered === true || hasDebounceKey(kind);
 
-/** The members of `Kind` that do not depend on the message type. */
-export interface KindOptions {
-  /** The kind's previous names, oldest first. Messages sent under an old name are still processed by this kind. */
-  aliases?: readonly string[];
-  /** Marks the primary kind, which handles untyped messages and uses `primary_queue` unless it specifies a lane. Defaults to the first kind in the config. */
-  primary?: true;
-  /** The sink that receives the handler's results. Inferred from `store` and `table` by default. */
+/** The members of a kind that do not depend on the type of its data. */
+export interface KindOptions extends PassedOptions {
+  /** Where the handler's results go. By default, this follows from `store` and `table`. */
   sink?: SinkName;
+  /** The times at which the kind runs by itself. */
   schedule?: Schedule | undefined;
-  /** The step names, in order. */
+  /** The names of the steps, in order. */
   steps?: readonly string[];
   /** Maps each renamed step to its current name, and each removed step to null. */
   formerSteps?: Readonly<Record<string, string | null>>;
-  /** Whether the kind has a handler for a received message's type. If not, the message is counted and ignored. By default, all types are handled. */
+  /** Whether the kind has a handler for an event's type. If not, the event is counted and ignored. */
   handles?(metadata: Metadata & { error?: string | undefined }): boolean;
   /** @internal The keys of `on`. */
   handledTypes?: readonly string[];
-  /** The lane that processes this kind's messages: either a name or an options object with limits. */
-  lane?: string | LaneOptions;
-  /** Processes each group's messages one at a time, in the order they were accepted. Requires `group`. */
-  ordered?: boolean;
-  /** Whether a dead letter blocks the rest of its ordered group until it is redriven or discarded. Defaults to `block`. */
-  onDead?: 'block' | 'pass';
-  retries?: RetryOptions;
-  /** Replaces `HANDLER_TIMEOUT` for this kind: up to `48h` for each attempt or step. Operators can watch and cancel its running jobs. */
-  timeout?: string;
-  /** How long finished messages are kept. Omitted fields fall back to the config's `keep`. */
-  keep?: KeepOptions | 'forever' | undefined;
-  /** Fields to redact from the desk, the feed, notifications and logs, such as `email` or `card.number`. Names match at any depth. */
+  /** The fields whose values appear as `[hidden]`. */
   hide?: readonly string[];
   /**
    * Returns the column values that identify a message's source row. The body has not been validated, so some may be missing. Edits cannot
    * change these values, and only one message is stored per combination.
    */
   identify?(body: unknown): Row;
-  /** The destination table, schema-qualified unless it is in `public`. Example: `clinic.visits`. */
-  table?: string;
-  /** The columns that the handler returns, excluding `message_id`. */
+  /** The columns of `table` that the handler returns, without `message_id`. */
   columns?: readonly string[];
-  hasNoMessageId?: true;
-  /** The table's key columns. An existing row with the same key is replaced. By default, each message gets its own row, keyed by `message_id`. */
+  /** The columns that identify a row in `table`. */
   key?: readonly string[];
   /** Set if each message is a source row containing the kind's `columns` in PostgreSQL text format. Only sources may send these messages. */
   verbatim?: true;
-  /** An SQL file that creates the table. Undefined if the table already exists. */
-  schema?: URL;
-  /**
-   * A folder of SQL migrations for the table. Each runs once per database, in name order, even if the table is new. All kinds share one
-   * migration history, so use unique names such as `0002_visits.sql`.
-   */
-  migrations?: URL;
-  /** Returns a template body that an operator can fill in to replace an unreadable message. */
+  /** Returns an envelope that an operator can fill in to replace an unreadable one. */
   template?(messageId: string, source: string): Record<string, unknown>;
-  /** A shell command that sends sample messages. Shown on the live page until the first message arrives. */
-  sample?: string;
-  /** Undefined if the kind's messages only arrive through the broker. */
+  /** The kind's HTTP route, if it has one. */
   http?: HttpRoute;
-  /** Non-fatal problems in the kind's definition. They are reported as config warnings. */
+  /** Mistakes in the kind's definition that do not prevent a start. They appear among the warnings of the config. */
   warnings?: readonly string[];
   /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
   sendsBack?: SendingBack;
@@ -158,13 +130,26 @@ export type TextRow = Readonly<Record<string, string | null>>;
 export interface Copying {
   /** True if `copyOf` was called without a column list. The kind's `columns` is then empty, and each message supplies its own columns. */
   hasAllColumns: boolean;
-  /** Creates the destination table and keeps it in sync with source migrations. Defaults to false. */
+  /**
+   * Creates the table in the destination, and adapts it to the migrations of the source.
+   * @defaultValue `false`
+   */
   create: boolean;
-  /** Which attempts to log. `failures` logs only failed attempts and attempts that follow a failure. Defaults to `all`. */
+  /**
+   * Which attempts are recorded. `failures` records only failed attempts and the attempt after each, which saves work. The others are then
+   * missing from Kafka and the exchange `attempts`, but still count in totals and metrics.
+   * @defaultValue `'all'`
+   */
   record: 'all' | 'failures';
-  /** Columns that never leave the source. */
+  /**
+   * Columns that never leave the source. They cannot be part of the key. If the table lacks one of them, it stops, because the name may be
+   * misspelled. On a pattern, this applies to the tables that have the column.
+   */
   except?: readonly string[] | undefined;
-  /** An SQL condition evaluated in the source. A row that no longer matches is treated as deleted. */
+  /**
+   * An SQL condition, such as `not is_test`, that selects the rows to publish. A row that does not match is published as a deletion, so its
+   * key still reaches RabbitMQ. The condition must depend only on the row: no subqueries, no clock and no volatile functions.
+   */
   where?: string | undefined;
   /** Transforms a row before it leaves the source. Must be deterministic and must not change the key. */
   map?: ((row: TextRow) => TextRow) | undefined;
@@ -184,20 +169,23 @@ export interface AttachedTable {
   pattern?: string | undefined;
 }
 
-/** A kind whose handler returns a row for its table. */
+/** A kind whose handler returns a row for its `table`. */
 export interface TableKind<Message = unknown> extends Kind<Message> {
+  /** The table in which each job stores a row. */
   table: string;
+  /** The columns that the handler returns, without `message_id`. */
   columns: readonly string[];
 }
 
-/** A `TableKind` whose HTTP route, if it has one, is guaranteed to have a response text (`answer`). Webhook routes have no such text. */
+/** What `defineKind` returns for a kind with a `table`. If it has an HTTP route other than a webhook, that route has an `answer`. */
 export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
 
 export const DEFAULT_ANSWER = 'The message was accepted.';
 
 export const hasTable = (kind: AnyKind): kind is TableKind => kind.table !== undefined;
 
-/** Kinds refer to sinks by name, so that importing a kind does not load a database driver. */
+// Kinds refer to sinks by name, so that importing a kind does not load a database driver.
+/** Where a kind's results go: nowhere, into a row of its `table`, into the copy of a source table, or to `store` or `storeMany`. */
 export type SinkName = 'none' | 'row' | 'copy' | 'store';
 
 export const hasStore = (kind: AnyKind): boolean => kind.store !== undefined || kind.storeMany !== undefined;
@@ -205,73 +193,50 @@ export const hasStore = (kind: AnyKind): boolean => kind.store !== undefined || 
 export const sinkNameOf = (kind: AnyKind): SinkName =>
   kind.sink ?? (hasStore(kind) ? 'store' : kind.table === undefined ? 'none' : 'row');
 
-/** Controls how consumers process a kind's messages. */
-export interface LaneOptions {
-  /** Kinds with the same lane name share a lane. By default, each kind has its own lane. */
-  name?: string;
-  /** The maximum number of concurrent handlers per consumer. Defaults to one per in-flight message. */
-  concurrency?: number;
-  /** The per-consumer rate limit for starting handlers, such as `50/s`, `100/10s` or `1000/d`. */
-  rate?: string;
-  /** Limits for the whole lane, across all consumers. */
-  total?: LimitOptions;
-  /** Limits for each group, across all consumers. */
-  perGroup?: LimitOptions;
-}
-
-export type LimitOptions = Pick<LaneOptions, 'concurrency' | 'rate'>;
-
-/** A kind's retry policy. Omitted fields fall back to the `MAX_ATTEMPTS` and `RETRY_DELAYS` settings. */
-export interface RetryOptions {
-  /** How many attempts a message gets before it is dead-lettered. */
-  attempts?: number;
-  /** The delay before each retry, such as `['1s', '10s', '5m']`. The last one repeats. */
-  delays?: readonly string[];
-  /** An alternative to `delays`. The delay starts at `first`, and doubles with each retry until it reaches `max`. */
-  backoff?: { first: string; max: string };
-  /** Randomizes each delay by up to this fraction: 0.2 means plus or minus 20%. Defaults to 0. */
-  jitter?: number;
-}
-
-/** How long finished messages stay in the destination. Each value is `forever` or a duration such as `30d`, `12h`, `5m` or `90s`. */
-export interface KeepOptions {
-  /** For messages that have succeeded. */
-  stored?: string | undefined;
-  /** For discarded and canceled messages. */
-  discarded?: string | undefined;
-  /** For the data of messages that have succeeded. By default, or with `false`, it is not kept. */
-  data?: string | false | undefined;
-  /** For what their handlers have returned, as JSON of up to 256 KiB. By default, or with `false`, it is not kept. */
-  result?: string | false | undefined;
-}
-
-export interface ProjectKeepOptions extends KeepOptions {
-  /** For the audit log and finished operations. Defaults to the longer of `stored` and `discarded`. */
-  audit?: string | undefined;
-}
-
+/**
+ * The `http` option of a kind. Clients post a job's data as JSON, and get status 202 with its `message_id` once the job is in your
+ * database. Invalid data gets 400, a job above 256 KiB gets 413, and 503 means that the database is unavailable. `?delay=3d` or `?at=`
+ * delays the job.
+ *
+ * A request that repeats an `Idempotency-Key` and its body within `IDEMPOTENCY_KEY_TTL` (24 hours) adds no job. With another body, it gets
+ * 409. Without a key, the same body adds no job within `REPEATED_BODY_TTL` (5 minutes), unless the kind has `ordered`, `debounce` or `unique`.
+ *
+ * With `webhook`, the route follows the rules of that option instead.
+ */
 export interface HttpRoute {
+  /** The path of the route, such as `/readings`. Each kind needs its own. */
   path: string;
-  /** The request body's schema. The body becomes the message's `data`. */
+  /** The schema of the request body. `defineKind` derives it from the kind's `data`. */
   data: TObject;
   /** @internal `data` only documents the body, because the kind also accepts data that it has to complete or convert. */
   isValidatedByKind?: true;
-  /** If set, requests must come from an operator or carry an API token with the `sender` role. By default, anyone can send. */
+  /**
+   * With `'sender'`, a request needs the token of a sender or an operator. Others get 401 or 403.
+   *
+   * @defaultValue Anyone who can reach the route can send.
+   */
   role?: 'sender';
-  /** The response text for an accepted request. Defaults to "The message was accepted." */
+  /**
+   * The text in the response to an accepted request.
+   *
+   * @defaultValue `'The message was accepted.'`
+   */
   answer?: string;
   /**
-   * Fills in server-side fields, such as names and timestamps. The result is stored instead of the request body. `acceptLanguage` is the
-   * request's Accept-Language header.
+   * Fills in values that the client does not decide, such as the time. It only gets valid data, and its result becomes the job's data.
+   * `acceptLanguage` is the request's `Accept-Language` header.
    */
   complete?(data: object, context: { query: Query; acceptLanguage: string | undefined }): Promise<object>;
   /**
-   * Resolves with true if a message has permanently failed from the sender's point of view, for example because a payment was declined.
-   * Repeating the request then creates a new message. By default, dead and discarded messages count as failed.
+   * Resolves with true if a job has ended without success for the client, for example because a payment was declined. The same request
+   * without an `Idempotency-Key` then creates a new job.
+   *
+   * @defaultValue Dead and discarded jobs have failed.
    */
   hasFailed?: (messageId: string, query: Query) => Promise<boolean>;
 }
 
+/** A kind with any data and any result. */
 export type AnyKind = Kind<unknown, unknown>;
 
 /** @internal */
@@ -283,7 +248,7 @@ export const NAMED = rule(KIND_OR_NAME.expected, (value) =>
   NAME.accepts((value as AnyKind | undefined)?.name ?? value),
 );
 
-/** The configured kinds, keyed by name. `get` also accepts aliases. */
+/** The kinds of a config, by name. `get` also accepts aliases. */
 export type Kinds = ReadonlyMap<string, AnyKind> & {
   /** The config's `keep` option. */
   readonly keep?: ProjectKeepOptions | 'forever' | undefined;

@@ -3,7 +3,11 @@ import type { AnyKind, Kind } from './message-kind.ts';
 import type { Ended, Row } from './steps.ts';
 import type { Wait, WaitResult } from './wait.ts';
 
-/** A message's ID, or its kind with the ID or its key. `system` is only for the keys of a publisher with that option. */
+/**
+ * Names a job by its ID, `{ kind, id }` or `{ kind, key }`. With the kind, the result is typed, and the kind's `aliases` and `hide` apply.
+ *
+ * The key is one that you gave to `sendIn`, to a handler's `send` or to a publisher. If that publisher has a `system`, add it.
+ */
 export type MessageRef<Of extends AnyKind = AnyKind> =
   string | { kind: Of; key: string; system?: string | undefined } | { kind: Of; id: string };
 
@@ -19,32 +23,38 @@ export const otherKindError = (caller: string, { id, kind }: Target): TypeError 
     `${caller}: message ${id} is not of kind "${kind?.name ?? ''}". Check the ID. If you have renamed the kind, add its old name to aliases`,
   );
 
-/** Carries the result type of a kind with steps or a table. No member uses that type, so such kinds stay assignable to each other. */
+/** Carries the result type of a kind with steps or a table, for {@link ResultOfKind}. You do not need to name it. */
 export interface Returning<Result> {
-  /** Not present at runtime. */
+  // No member uses the result type, so that such kinds stay assignable to each other. This one is not present at runtime.
   readonly '~result'?: Returning<Result>;
 }
 
-/** TypeScript does not know which property comes last, so this is the result of any step. Waits only count if all steps wait. */
+/**
+ * The result type of a kind with steps. TypeScript does not know which step is last, so this is the union of the results of all steps. It
+ * leaves out waits, unless all steps wait.
+ */
 export type ResultOfSteps<Steps> = Steps[keyof Steps] extends (...given: never[]) => infer Result
   ? OfStep<Awaited<Result>> | ([Awaited<Result>] extends [Wait] ? WaitResult : never)
   : unknown;
 type OfStep<Result> = Result extends symbol | Wait ? never : Result extends Ended ? Row : Result;
 
-/** Carries the names in a kind's `hide`, as `Returning` carries its result. */
+/** Carries the names in a kind's `hide`, for {@link ResultOfKind} and {@link DataOfKind}. You do not need to name it. */
 export interface Hiding<Name extends string> {
   /** Not present at runtime. */
   readonly '~hidden'?: Hiding<Name>;
 }
 
-/** The type of a kind's kept result: after a round trip through JSON, and with `[hidden]` wherever `hide` may have put it. */
+/**
+ * The type of a kind's kept result, as in `ResultOfKind<typeof report>`. The result has passed through JSON, so a `Date` is a string. If
+ * the kind has `hide`, the type includes `'[hidden]'` wherever a value may be masked.
+ */
 export type ResultOfKind<Of> = MaskedFor<Of, JsonOfKind<Of>>;
 
 type MaskedFor<Of, Value> = '~hidden' extends keyof Of
   ? Masked<Value, Of['~hidden'] extends Hiding<infer Name> | undefined ? Lowercase<Name> : never>
   : Value;
 
-/** A hidden field is replaced as a whole. Any other number or string may repeat a hidden value. */
+/** A type after `hide` has applied. A hidden field may be `'[hidden]'` as a whole, and so may any number or string that repeats a hidden value. */
 export type Masked<Value, Name extends string> = Value extends number
   ? Value | '[hidden]'
   : Value extends string
@@ -79,7 +89,10 @@ type JsonOfKind<Of> = AsJson<
       : unknown
 >;
 
-/** The type of the data that a kind's handler gets, with `[hidden]` wherever `hide` may have put it. */
+/**
+ * The type of the data that {@link findMessages} returns for a kind. It is what the handler gets, with `'[hidden]'` wherever `hide` may
+ * mask a value.
+ */
 export type DataOfKind<Of extends AnyKind> = MaskedFor<
   Of,
   ReturnType<Of['read']> extends { data: infer Data } ? Data : ReturnType<Of['read']>
@@ -88,7 +101,7 @@ export type DataOfKind<Of extends AnyKind> = MaskedFor<
 // oxlint-disable-next-line typescript/no-invalid-void-type -- a handler may return nothing
 type Omitted = void | symbol | ((...given: never[]) => unknown);
 
-/** `Absent` is what becomes of a value that JSON omits. */
+/** The type of a value after it has passed through JSON. `Absent` is what becomes of a value that JSON omits. */
 export type AsJson<Value, Absent = null> = unknown extends Value
   ? unknown
   : Value extends string | number | boolean | null

@@ -1,17 +1,19 @@
 // Messages from other programs, such as webhooks, come with metadata. It is stored in the envelope's `received` field.
 import { BodyError, fieldsOf } from './body.ts';
 
-/** Metadata for webhooks and queue messages. Other messages have none of these fields. */
+/** What a handler learns about a webhook, or about a message from an existing RabbitMQ queue. Other jobs have none of these fields. */
 export interface Metadata {
   /** The event type, such as `invoice.paid`. */
   type?: string | undefined;
-  /** The event subtype. For example, GitHub sends `issues` events with actions such as `opened`. */
+  /** The event's subtype. For example, GitHub sends `issues` events with actions such as `opened`. */
   action?: string | undefined;
-  /** The HTTP or AMQP headers. */
+  /** The HTTP or AMQP headers. A webhook has them in lowercase, and by default without those that suggest a credential. */
   headers?: Readonly<Record<string, unknown>> | undefined;
+  /** The exchange to which the message was published. */
   exchange?: string | undefined;
+  /** The routing key with which the message was published. */
   routingKey?: string | undefined;
-  /** The queue the message was read from. */
+  /** The queue from which the message was read. */
   queue?: string | undefined;
   /** The AMQP properties other than the headers, such as `messageId` and `correlationId`. */
   properties?: Readonly<Record<string, unknown>> | undefined;

@@ -11,54 +11,87 @@ import { Wait, type WaitResult } from './wait.ts';
 
 /** A column value. Objects may be dates, buffers, arrays or the content of a JSON column. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
+/**
+ * What the handler of a kind with a `table` returns: a value for each column. Pass money as a string to avoid rounding.
+ *
+ * - An object or an array is stored as JSON, an array or a composite value, depending on the column. `toPostgres` and `toJSON` are called.
+ * - In a JSON column, a string with a JSON object or array is stored as that value. Any other string becomes a JSON string.
+ * - A `Date` is stored as its instant. Columns of type `date` and `timestamp` get the local time of the consumer.
+ * - Binary data is stored as bytes in a `bytea` column, and otherwise as UTF-8 text.
+ */
 export type Row = Readonly<Record<string, Value>>;
 
+/** Runs an SQL statement in your database, and resolves with its rows. `text` has the placeholders `$1`, `$2` and so on. */
 export type Query = <Result extends object>(text: string, values: readonly unknown[]) => Promise<Result[]>;
 
-/** The minimal context that a test needs to call a handler directly. Consumers pass a full `JobContext`. */
+/** The smallest context with which a test can call a handler directly. Consumers pass a full {@link JobContext}. */
 export interface AttemptContext extends Metadata {
-  /** Stable across attempts. Use it as the idempotency key for side effects. */
+  /**
+   * The ID of the job, which is the same in every attempt. Use it as the idempotency key for other services, together with the step's name
+   * if there are steps. All versions of a source table's row share one ID, so use the row's key and `version` there.
+   */
   messageId: string;
-  /** Starts at 1 and resets for each step. */
+  /** The number of this attempt. It starts at 1, and again for each step and after a redrive. */
   attempt: number;
-  /** True if no retry is left, so that a failure makes a dead letter. Consumers always set it, but a test double may omit it. */
+  /** True if no retry is left, so that a failure makes the job a dead letter. Consumers always set it. */
   isLastAttempt?: boolean;
+  /** The results of the finished steps, by name. They have passed through JSON, so a `Date` is a string. */
   results: Progress['results'];
-  /** The time that a run of a `schedule` is for, even if it starts late or is retried. Undefined for messages that were sent. */
+  /** The time that a run of a `schedule` is for, even if the run starts late or is retried. It is undefined for jobs that were sent. */
   scheduledAt?: Date;
   /**
-   * The source row's version, if the source provides one. An attempt may still be running after a newer version has been stored. The
-   * destination ignores the stale result, and other services can use this number to do the same.
+   * The version of a source table's row. An attempt for an older version can still be running after a newer one was stored. Its result is
+   * ignored, and you can pass this number to other services so that they do the same.
    */
   version?: number;
   /**
-   * Runs a statement in the destination and resolves with its rows. It autocommits unless the handler has sent `begin`. It always commits
-   * separately from the handler's result, so it may run twice. If the destination becomes unavailable, the attempt does not count.
-   * Transactions, settings and locks last only until the attempt ends.
+   * Runs an SQL statement in your database, and resolves with its rows. Statements run one at a time, and commit separately from the job. A
+   * retry runs them again, so use `query` to read and `store` to write. If the database becomes unavailable, the attempt does not count.
+   *
+   * `query('begin', [])` opens a transaction, which may be idle for 15 seconds. It is rolled back if the attempt fails, and returning while
+   * it is open makes the job a dead letter.
+   *
+   * The handlers of a lane share up to five connections, and waiting for one does not count toward the timeout. An attempt keeps its
+   * connection while it has a transaction or session state, such as settings, temporary tables or advisory locks. That state ends with the
+   * attempt, and is refused behind a pooler in transaction mode. If an SQL function creates such state, call it inside a transaction.
    */
   query: Query;
-  /** Aborted on timeout, at shutdown, and when an operator cancels the job. The handler's result is then ignored. */
+  /**
+   * Aborts when the attempt times out, when a stopping consumer cannot wait any longer, and when the job is canceled. The handler's result
+   * is then ignored, so pass the signal to every slow call. After a cancel, `signal.reason.code` is `'CANCELED'`.
+   */
   signal: AbortSignal;
-  /** `log` and `send` are optional here. Type the context as `HandlerContext` if you need them. */
+  /** Writes to the consumer's log. To rely on it, type the context as {@link HandlerContext}. */
   log?: Log;
+  /** Sends a follow-up job. To rely on it, type the context as {@link HandlerContext}. */
   send?: Send;
+  /** Reports how much of the attempt is done. To rely on it, type the context as {@link JobContext}. */
   progress?: JobContext['progress'];
 }
 
-/** A context with `log`, `send` and `services`. */
+/** A context that is sure to have `log`, `send` and your application's `services`. {@link JobContext} adds `progress`. */
 export interface HandlerContext extends AttemptContext, WithServices {
+  /** Writes to the consumer's log, as in `log.info({ to }, 'sent')`. Each line has the job's `kind` and `message_id`. */
   log: Log;
+  /** Sends a follow-up job and returns its ID. The job exists if and only if this attempt's result commits. See {@link Send}. */
   send: Send;
 }
 
-/** The context passed to handlers, steps and `onDelete`. */
+/** The second argument of handlers, steps and `onDelete`. */
 export interface JobContext extends HandlerContext {
-  /** Reports how much of this attempt is done, from 0 to 1. The kind's page shows it. Calls are cheap and never throw. */
+  /**
+   * Reports how much of this attempt is done, from 0 to 1. The dashboard and `outcome` show it. You can call it as often as you like, and
+   * it never throws. For a message that RabbitMQ delivers straight to its handler, it only logs a warning, so give that kind a `timeout`.
+   */
   progress: (fraction: number) => void;
 }
 
-/** The context of the steps in `defineKind`. For exact types, write `results.split as WaitResult<ResultOfKind<typeof line>>`. */
+/** The second argument of the steps in `defineKind`. */
 export interface StepContext<Name extends string> extends JobContext {
+  /**
+   * The results of the finished steps, by name, after they have passed through JSON. TypeScript cannot infer their types, so cast them, as
+   * in `results.split as WaitResult<ResultOfKind<typeof child>>`.
+   */
   // oxlint-disable-next-line typescript/no-explicit-any -- TypeScript cannot type one function of an object by the result of another
   results: JobContext['results'] & Readonly<Partial<Record<Name, any>>>;
 }
@@ -86,15 +119,14 @@ export interface Progress {
 
 const STEP_DONE = Symbol.for('order-ingestion: step done');
 
-/**
- * Returned by a handler instead of a row, to advance to the next step or to rerun the current step after `delay` ms. Use `isStepDone`
- * rather than `instanceof`, because a kind may come from another copy of this package.
- */
+/** What a kind's `handle` method returns after a step other than the last. You never create one yourself. */
 export class StepDone {
   readonly [STEP_DONE] = true;
+  /** The name of the step. */
   readonly step: string;
-  /** Undefined if the step needs to run again. */
+  /** The result of the step, or undefined if it has to run again. */
   readonly result: unknown;
+  /** The time until the job continues, in milliseconds. */
   readonly delay: number;
   constructor(step: string, result: unknown, delay = 0) {
     this.step = step;
@@ -103,17 +135,58 @@ export class StepDone {
   }
 }
 
+/** Use this instead of `instanceof`, because a kind may come from another copy of this package. */
 export const isStepDone = (result: unknown): result is StepDone =>
   typeof result === 'object' && result !== null && STEP_DONE in result;
 
 /** Milliseconds until a step that returned `notYet` runs again. */
 export const NOT_YET_DELAY = 2_000;
 
-/** Return this from a step that polls an external system. The attempt does not count. */
+/**
+ * Return this from a step that polls a service. The step runs again after 2 seconds without using up an attempt, so it has to decide when
+ * to give up. Follow-ups that this run of the step has sent are dropped. If the service can notify you, use {@link waitFor} instead.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, notYet, Type } from 'order-ingestion/client';
+ *
+ * export const download = defineKind({
+ *   name: 'download',
+ *   data: Type.Object({ url: Type.String() }),
+ *   steps: {
+ *     poll: async ({ url }, { signal }) => {
+ *       const { status } = await fetch(url, { method: 'HEAD', signal });
+ *       return status === 202 ? notYet : { status };
+ *     },
+ *   },
+ * });
+ * ```
+ */
 export const notYet = Symbol.for('order-ingestion: not yet');
 
-/** A step returns this to complete the message early, with the row to store. */
+/**
+ * Return this from a step to skip the remaining steps. The job succeeds with the given result. If that has a string `status`, the attempt
+ * log shows it. Earlier steps are not undone, so release what they have reserved first.
+ *
+ * @example
+ * ```ts
+ * import { defineKind, Ended, Type } from 'order-ingestion/client';
+ *
+ * export const remind = defineKind({
+ *   name: 'remind',
+ *   data: Type.Object({ to: Type.String() }),
+ *   steps: {
+ *     look: async ({ to }, { query }) => {
+ *       const users = await query('select 1 from users where email = $1', [to]);
+ *       return users.length === 0 ? new Ended({ status: 'no such user' }) : null;
+ *     },
+ *     mail: ({ to }) => mailer.send({ to, subject: 'Reminder' }),
+ *   },
+ * });
+ * ```
+ */
 export class Ended {
+  /** The result of the job. For a kind with a `table`, it is the row to store. */
   readonly row: Row;
   constructor(row: Row) {
     this.row = row;
@@ -124,7 +197,10 @@ recognizeAcrossCopies(Ended, 'Ended');
 /** A step that ends a message early can give the reason in the `status` column of its result. Returns that reason for the attempt log. */
 export const endingOf = ({ status }: Row): string | undefined => (typeof status === 'string' ? status : undefined);
 
-/** One step. It may run more than once, so use `messageId` and the step's name as the idempotency key for side effects. */
+/**
+ * The type of a step that you write apart from its kind. A step may run twice, so use `messageId` and the step's name as the idempotency
+ * key. To use `log`, `send` or `services`, write `Step<Data, HandlerContext>`.
+ */
 export type Step<Data, Context extends AttemptContext = AttemptContext> = (data: Data, context: Context) => unknown;
 
 /** Creates a handler that runs the next step of a message. The last step returns the row. */

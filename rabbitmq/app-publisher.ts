@@ -28,35 +28,57 @@ import { orderedKey, ORDERS_EXCHANGE } from './topology.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { checkArguments, NAME, optional, OBJECT, rule } from '../runtime/arguments.ts';
 
+/** The options of {@link createPublisher}. */
 export interface PublisherOptions {
-  /** Your application's name, shown as the message source in the desk and the balance. Keys are scoped to this name. The default, `application`, shares them with `sendIn` and handlers. */
+  /**
+   * The name of your application in the dashboard and the balance. It has 1 to 63 characters, and cannot be `storefront`. Each system has
+   * its own keys. The default system shares its keys with `sendIn` and handlers.
+   *
+   * @defaultValue `'application'`
+   */
   system?: string;
-  /** The timeout for each call, in milliseconds. Defaults to 30,000. */
+  /**
+   * How long a call keeps trying before it rejects with a `TransientError`, in milliseconds.
+   *
+   * @defaultValue `30000`
+   */
   timeout?: number;
-  /** Must match the consumers' `RABBITMQ_PREFIX`. Defaults to `process.env.RABBITMQ_PREFIX`, or no prefix if that is unset. */
+  /**
+   * The prefix of the exchanges and queues, which must equal the consumers' `RABBITMQ_PREFIX`. A publisher does not read the config.
+   *
+   * @defaultValue The environment variable `RABBITMQ_PREFIX`, or no prefix.
+   */
   prefix?: string;
 }
 
-type SendOptions = { key?: string | undefined; traceparent?: string } & When;
+type SendOptions = {
+  /**
+   * Messages with the same system, kind and key are processed once. If you send one key with different data or times, either message may
+   * run.
+   *
+   * @defaultValue Each call is a new message.
+   */
+  key?: string | undefined;
+  /**
+   * The W3C Trace Context that the message continues.
+   *
+   * @defaultValue That of the active OpenTelemetry span.
+   */
+  traceparent?: string;
+} & When;
 
 export interface Publisher {
   /**
-   * Sends a message and resolves with its ID once the broker has stored it. Reconnects if necessary. Concurrent calls are batched.
+   * Sends a message, and resolves with its ID once RabbitMQ has confirmed it. The options are `key`, `delay` or `at`, and `traceparent`.
+   * Concurrent calls are batched, so use `sendMany` instead of awaiting each call in a loop.
    *
-   * `key` identifies the message, like the ID of a row: a message with the same kind and key is processed once, however often it is sent.
-   * Without a key, each call sends a new message.
+   * Rejects with an `InvalidMessageError` if the data or the time is invalid, and with a `TransientError` after the timeout. In that case,
+   * the message may have been sent, so repeat the call with the same key. For an ordered kind, repeat it before you send the next message.
+   * Calls that you do not await keep their order until one has to be repeated.
    *
-   * Messages of an ordered kind take effect in the order of the calls, if you wait for each one, or as long as the connection holds.
-   *
-   * If you pass the name of a kind instead of the kind itself, the data are not checked before they are sent. If they do not fit, the
-   * message becomes a dead letter.
-   *
-   * With `delay` or `at`, the message waits in the destination database until that time.
-   *
-   * `traceparent` is the W3C Trace Context that the message continues. It defaults to the active OpenTelemetry span.
-   *
-   * Rejects with an `InvalidMessageError` if the data or the time do not fit, and with a `TransientError` after the timeout. The message may have been
-   * sent in that case. Send it again with the same key.
+   * If you pass only the name of a kind, the data is not validated, and invalid data becomes a dead letter with another ID. The kind then
+   * only counts as ordered once a consumer has started with it. If its lane has another name, the message passes through the lane
+   * `primary`, and waits while that lane is paused.
    */
   send<Input = object>(
     kind: Kind<DataMessage<unknown, Input>, unknown> | string,
@@ -66,24 +88,37 @@ export interface Publisher {
   /**
    * Sends messages of one kind, and resolves with their IDs in the same order. Each entry has `data` and the options of `send`.
    *
-   * If an entry is invalid, none is sent. After a `TransientError`, some may have been sent, so repeat the whole call with the same keys.
+   * If an entry is invalid, none is sent. The call is not a transaction, so after a `TransientError`, repeat it with the same keys. The
+   * timeout applies to the whole call, so pass a few thousand messages at a time.
    */
   sendMany<Input = object>(
     kind: Kind<DataMessage<unknown, Input>, unknown> | string,
     messages: readonly ({ data: NoInfer<Input> } & SendOptions)[],
   ): Promise<string[]>;
   /**
-   * Cancels the waiting message that this `system` sent with the given key. `canceled` means that no further attempt will start and the key can be
-   * reused. `too_late` means that the message may be running or has finished. `unknown` means that the destination database has no such message.
-   * Rejects with a `TransientError` if no consumer replies within the timeout. In that case, retry the call before reusing the key.
+   * Cancels the waiting message that this `system` has sent with the key. It never interrupts a handler, which `cancelIn` can do. The
+   * answer is:
+   *
+   * - `canceled`: no further attempt will start, and you can use the key again. A repeated call gets the same answer.
+   * - `too_late`: the message is running or has finished, so its key stays taken. A retry that waits in RabbitMQ cannot be canceled in its
+   *   last 5 seconds.
+   * - `unknown`: your database has no such message. One that is neither delayed nor ordered may still be in RabbitMQ, and will run.
+   *
+   * Rejects with a `TransientError` if no consumer answers within the timeout. The command is then still queued, so repeat the call before
+   * you use the key again. If one machine cancels a key and another sends it again, their clocks must agree.
+   *
+   * Anyone who may publish to the exchange can cancel a message whose system, kind and key they know. If you do not trust them, use keys
+   * that cannot be guessed.
    */
   cancel(kind: AnyKind | string, options: { key: string }): Promise<'canceled' | 'too_late' | 'unknown'>;
   /**
-   * Makes the waiting message with this key due immediately. Ordered groups keep their order. `too_late` means that the message has
-   * finished, or does not wait in `step`. Otherwise behaves like `cancel`.
+   * Makes the waiting message with this key due at once. The order of its group and the limits of its lane still apply. If the message
+   * waits or sleeps in a step, that wait ends as a timeout. Pass `step` to end only the wait of that step.
+   *
+   * `too_late` means that the message has finished, or does not wait in `step`. `unknown` and the errors are those of `cancel`.
    */
   runNow(kind: AnyKind | string, options: { key: string; step?: string }): Promise<'due' | 'too_late' | 'unknown'>;
-  /** Waits for pending calls, then closes the connection. An open connection keeps the process alive. */
+  /** Waits for pending calls, and closes the connection. An open connection keeps your process alive. */
   close(): Promise<void>;
 }
 

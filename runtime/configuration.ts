@@ -5,7 +5,22 @@ import { conflictsIn, nameIn } from './released-names.ts';
 import { faultOfAddress } from './url-login.ts';
 import { recognizeAcrossCopies } from './copies.ts';
 
-/** A setting is missing or invalid. The message lists all errors, not just the first. */
+/**
+ * A mistake in the config, the settings or the setup of your database, such as a missing migration or permission. Repeating the call does
+ * not help. The text lists all mistakes that were found, one on each line.
+ *
+ * @example
+ * ```ts
+ * import { ConfigurationError, sendIn } from 'order-ingestion/client';
+ *
+ * try {
+ *   await sendIn(db, welcome, { to: user.email });
+ * } catch (error) {
+ *   if (error instanceof ConfigurationError) console.error('Fix the setup:', error.message);
+ *   throw error;
+ * }
+ * ```
+ */
 export class ConfigurationError extends Error {
   readonly code = 'CONFIGURATION_INVALID';
   override readonly name = 'ConfigurationError';

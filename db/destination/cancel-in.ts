@@ -12,6 +12,13 @@ const IN_DESTINATION = `
 const IN_OUTBOX =
   'select ingestion.complete_entry(ingestion.send($1::text, $2::text::json), null, $3::text::uuid)::text';
 
+/**
+ * What {@link cancelIn} has found at the time of the call:
+ *
+ * - `accepted`: the job has not ended, or is already canceled. It can still end before your commit, which `outcome` will show.
+ * - `too_late`: the job has ended, so its key stays taken. Or it came straight from RabbitMQ, and its first attempt is running.
+ * - `unknown`: your database has no such job. If a publisher has just sent it, use the publisher's `cancel`.
+ */
 export type CancelInResult = 'accepted' | 'too_late' | 'unknown';
 
 export async function cancelThrough(client: SqlClient, { id, alias, kind }: Target): Promise<CancelInResult> {

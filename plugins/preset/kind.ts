@@ -11,28 +11,25 @@ import { checkArguments, FUNCTION, OBJECT, rule, STRING } from '../../runtime/ar
 
 declare module '../../messages/message-kind.ts' {
   interface KindOptions {
-    /**
-     * Set if the kind's rows are orders and its `schema` tracks product sales, like the built-in `order` kind. Enables products, revenue
-     * and order search on the live page.
-     */
+    /** For the demonstration: the kind's rows are orders, so the dashboard shows products, revenue and a search for orders. */
     hasProducts?: true;
     /** Set by `copyOf` on a kind that copies a source table. */
     isCopy?: true;
   }
 
   interface HttpRoute {
-    /** Sells the products from `offer` on the `/shop` page. `data` must accept that page's orders; see the `purchase` kind. */
+    /** For the demonstration: sells the products from `offer` on the page `/shop`. The kind's `data` must accept that page's orders. */
     isShop?: true;
-    /** Lists the products that can be ordered. Served by `GET` on the same path. */
+    /** For the demonstration: lists the products that can be ordered, for a `GET` request to the same path. */
     offer?: (query: Query) => Promise<Record<string, unknown>[]>;
-    /** Returns a PDF for the customer who sent the message, or undefined if none exists yet. The file name defaults to the message ID. */
+    /** For the demonstration: returns a PDF for the customer, or undefined if there is none yet. The default file name is the job's ID. */
     document?: (messageId: string, query: Query) => Promise<{ name: string; pdf: Buffer } | Buffer | undefined>;
-    /** Records a customer's cancellation. The kind's steps must check for it. Resolves with false if it is too late to cancel. */
+    /** For the demonstration: records a customer's cancellation, which the steps must check for. Resolves with false if it is too late. */
     cancel?: (messageId: string, query: Query) => Promise<boolean>;
   }
 }
 
-/** The former name of `HttpRoute`. */
+/** The former name of {@link HttpRoute}. */
 export type HttpEntrance = HttpRoute;
 
 /** The `data` schema is optional for webhooks. */
@@ -74,8 +71,27 @@ export const defineKind = ((definition: never) => {
 }) as typeof defineCoreKind;
 
 /**
- * Copies the rows of a source table to a table with the same columns. A row with the same primary key is replaced. Use it as the `kind` of a
- * table in the config.
+ * Copies the rows of a source table to a table with the same columns in the destination. A row with the same key is replaced. Use the result
+ * as the `kind` of a table in the config. Deleted rows stay in the copy unless that table has `deletes: 'follow'`.
+ *
+ * @example
+ * ```ts
+ * import { copyOf, defineConfig } from 'order-ingestion';
+ *
+ * export default defineConfig({
+ *   sources: {
+ *     app: {
+ *       url: process.env.APP_DATABASE_URL,
+ *       tables: {
+ *         'public.users': {
+ *           kind: copyOf({ create: true, except: ['password_hash'] }),
+ *           deletes: 'follow',
+ *         },
+ *       },
+ *     },
+ *   },
+ * });
+ * ```
  */
 export function copyOf(options: Parameters<typeof coreCopyOf>[0] = {}) {
   checkArguments('copyOf', { options: [options, OBJECT] });

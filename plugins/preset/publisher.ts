@@ -19,17 +19,18 @@ import {
 } from '../../rabbitmq/app-publisher.ts';
 import { checkArguments, objectWith, optional, rule, STRING } from '../../runtime/arguments.ts';
 
-/**
- * Makes methods optional to implement, yet callable without an undefined check. This relies on a TypeScript quirk: a mapped type member
- * that inherits its `?` and mentions `void` does not get `undefined` added. The programs in `test/releases` fail if that changes.
- */
+// Makes methods optional to implement, yet callable without an undefined check. This relies on a TypeScript quirk: a mapped type member
+// that inherits its `?` and mentions `void` does not get `undefined` added. The programs in `test/releases` fail if that changes.
 // oxlint-disable-next-line typescript/no-invalid-void-type -- see above
 type Omissible<Methods> = { [Name in keyof Partial<Methods>]: Methods[Name] | (Methods[Name] & void) };
 
-/** The result of `createPublisher`, or a test double. A double only needs `sendMany`, `cancel` and `runNow` if the code under test calls them. */
+/**
+ * The type for code that takes either a real publisher or a test double. A double only needs `sendMany`, `cancel` and `runNow` if the code
+ * under test calls them.
+ */
 export interface Publisher
   extends Pick<Implementation, 'close'>, Omissible<Pick<Implementation, 'sendMany' | 'cancel' | 'runNow'>> {
-  /** Requires a key, because doubles rely on it. In `CompletePublisher`, which `createPublisher` returns, the key is optional. */
+  /** Sends a message, and resolves with its ID. Here the `key` is required. In {@link CompletePublisher}, it is optional. */
   send<Input = object>(
     kind: Kind<DataMessage<unknown, Input>, unknown> | string,
     data: NoInfer<Input>,
@@ -37,20 +38,21 @@ export interface Publisher
   ): Promise<string>;
 }
 
-/**
- * The counterpart of `Omissible`. Unlike a required property, the variable of a namespace accepts an optional one. So a `Publisher` still
- * fits where the result of `createPublisher` is expected, as in 1.3.0.
- */
+// The counterpart of `Omissible`. Unlike a required property, the variable of a namespace accepts an optional one. So a `Publisher` still
+// fits where the result of `createPublisher` is expected, as in 1.3.0.
 /* oxlint-disable typescript/no-namespace, no-unused-vars -- see above */
 declare namespace laterMethods {
+  /** Sends many messages of one kind, and resolves with their IDs. See {@link Publisher} for the details. */
   let sendMany: Implementation['sendMany'];
+  /** Cancels a waiting message by its key. See {@link Publisher} for the answers. */
   let cancel: Implementation['cancel'];
+  /** Makes a waiting message due at once. See {@link Publisher} for the answers. */
   let runNow: Implementation['runNow'];
 }
 /* oxlint-enable typescript/no-namespace, no-unused-vars */
 type LaterMethods = typeof laterMethods;
 
-/** The result of `createPublisher`. */
+/** Sends messages through RabbitMQ. {@link createPublisher} returns it. */
 export interface CompletePublisher extends Pick<Implementation, 'send' | 'close'>, LaterMethods {}
 
 const BROKER_URL = rule(
@@ -63,7 +65,25 @@ const OPTIONS = objectWith<PublisherOptions>({
   prefix: optional(STRING),
 });
 
-/** Creates a publisher for your application's messages. It connects on the first send. `url` may be a comma-separated list of cluster nodes. */
+/**
+ * Creates a publisher, which sends messages through RabbitMQ. Create one for your application. It connects on first use, and reconnects by
+ * itself. A consumer must have run once, because consumers create the queues. Without RabbitMQ, use {@link sendIn}.
+ *
+ * `url` is the URL of the broker, or the URLs of a cluster's nodes, separated by commas. Throws a {@link ConfigurationError} if the URL,
+ * `system` or `prefix` is invalid.
+ *
+ * A new publisher disconnects idle ones with the same URL, `system` and `prefix`, so hot reloads leak no connections. They reconnect if you
+ * use them again.
+ *
+ * @example
+ * ```ts
+ * import { createPublisher } from 'order-ingestion/client';
+ *
+ * const publisher = createPublisher('amqp://127.0.0.1:5672');
+ * await publisher.send(welcome, { to: user.email }, { key: `welcome:${user.id}` });
+ * await publisher.close();
+ * ```
+ */
 export function createPublisher(url: string, options: PublisherOptions = {}): CompletePublisher {
   checkArguments('createPublisher', { url: [url, BROKER_URL], options: [options, OPTIONS] });
   const publisher = create(url, { ...options });
@@ -82,14 +102,28 @@ export function createPublisher(url: string, options: PublisherOptions = {}): Co
   };
 }
 
-/** Sends a message for each entry, in order, and resolves with their IDs. If an entry is invalid, none is sent. */
+/**
+ * Sends a job for each entry of an array in the transaction of `client`, and resolves with their IDs in the same order. If an entry is
+ * invalid, no job is sent. To send an array as the data of one job, wrap it in another array.
+ *
+ * A call takes up to 64 MiB, including about 100 bytes for each entry. It blocks the event loop while it validates the entries, so prefer a
+ * few thousand at a time.
+ *
+ * @example
+ * ```ts
+ * import { sendIn } from 'order-ingestion/client';
+ *
+ * const mails = [{ to: 'ada@example.com' }, { to: 'ben@example.com' }];
+ * const ids = await sendIn(tx, welcome, mails, { key: ({ to }) => to });
+ * ```
+ */
 export function sendIn<Input>(
   client: SqlClient,
   kind: Kind<DataMessage<unknown, Input>, unknown>,
   data: readonly NoInfer<Input>[],
   options?: SendInArrayOptions<NoInfer<Input>>,
 ): Promise<string[]>;
-/** The same with one time for all entries. */
+/** Sends a job for each entry of an array, with the same `delay` or `at` for all. */
 export function sendIn<Input>(
   client: SqlClient,
   kind: Kind<DataMessage<unknown, Input>, unknown>,
@@ -98,9 +132,27 @@ export function sendIn<Input>(
   options?: SendInOptions<(data: NoInfer<Input>) => string>,
 ): Promise<string[]>;
 /**
- * Sends a message in the transaction of `client`, and resolves with its ID. The message exists if and only if that transaction commits.
- * The database must be the destination or an attached one. Rejects with an `InvalidMessageError` before it writes anything if the data or
- * the options are invalid.
+ * Sends a job in the transaction of `client`, and resolves with its ID. The job exists if and only if that transaction commits. Pass the
+ * transaction itself, and await the call before the transaction ends. With a pool, the job commits at once.
+ *
+ * Rejects with an {@link InvalidMessageError} if the data or the options are invalid, or if the job exceeds 256 KiB. Nothing is written
+ * then, so the transaction stays usable. Rejects with a {@link ConfigurationError} if the database is not migrated, or if its role lacks
+ * the grants of a sender. If no consumer has the kind yet, the job waits for one.
+ *
+ * An open transaction blocks no other sender or consumer, even with the same key, unless you run `set constraints all immediate` after the
+ * call. At repeatable read or serializable, a commit with keys can fail with a serialization error, so repeat the transaction as usual.
+ * Two-phase commit is not supported.
+ *
+ * In a source database, the job goes through the outbox, and its data can have at most 250,000 bytes.
+ *
+ * @example
+ * ```ts
+ * import { sendIn } from 'order-ingestion/client';
+ *
+ * await tx.query('insert into users (email) values ($1)', [user.email]);
+ * await sendIn(tx, welcome, { to: user.email }, { key: user.email, delay: '10m' });
+ * await tx.query('commit');
+ * ```
  */
 export function sendIn<Input>(
   client: SqlClient,

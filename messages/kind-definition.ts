@@ -1,0 +1,263 @@
+// The argument of `defineKind`.
+import type { InputOf, OutputOf } from './data.ts';
+import type { From } from './from.ts';
+import type { DebounceTimes, GroupKey, PassedOptions, Schedule } from './kind-options.ts';
+import type { When } from './later.ts';
+import type { HttpRoute } from './message-kind.ts';
+import type { Metadata } from './received.ts';
+import type { JobContext, Row, Step, StepContext } from './steps.ts';
+import type { Store, StoreContext, StoreDeadContext, StoreMany } from './store.ts';
+
+type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
+
+// Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type.
+type TypeHandler<Data, Result> = { handle(data: Data, context: JobContext): Result }['handle'];
+
+/** The awaited result type of a kind's handler. For kinds that use the `on` option, `Results` maps each event type to its handler's result. */
+type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
+
+/** The options of {@link defineKind}. A kind needs a `name`, usually `data`, and one of `handle`, `steps`, `on`, `store` and `storeMany`. */
+export interface KindDefinition<
+  Schema,
+  Column extends string,
+  Result,
+  StepName extends string,
+  Results = unknown,
+  Steps = unknown,
+  Hidden extends string = never,
+> extends PassedOptions {
+  /**
+   * The name of the kind in your database, the dashboard, logs and metrics. Each kind of a config needs its own. To rename a kind, see
+   * `aliases`.
+   */
+  name: string;
+  /**
+   * Fields whose values appear as `[hidden]` in the dashboard, commands, notifications, logs and kept results, such as
+   * `['email', 'card.number']`. Handlers and listeners still get the values, and the job's data in your database still contains them.
+   *
+   * A name matches at any depth and in any case, also in arrays, headers and the results of steps. `card.number` matches `number` only
+   * inside `card`. The values are also masked in titles, errors and the lines of the context's `log`.
+   *
+   * Hiding does not cover other fields that repeat a value, values that your code has changed, or the output of `console` and your own
+   * logger. It also misses follow-ups whose kind does not list the field, and titles and errors from before you added it.
+   */
+  hide?: readonly Hidden[] | readonly string[];
+  /**
+   * The schema of a job's data. Use a synchronous Standard Schema, such as one from Zod, Valibot or ArkType, or a TypeBox schema from
+   * `Type`. It is required unless the kind has `on`, `from` or `http.webhook`. Those kinds accept any JSON without it.
+   *
+   * You send the schema's input, which must be JSON, so use `z.coerce.date()` for dates. Your functions get the schema's output. The schema
+   * runs again for each attempt, so pass a value such as the current time instead of making it a default. A transformation should report an
+   * issue instead of throwing. TypeBox and `z.looseObject` keep unknown fields, while `z.object` removes them.
+   *
+   * If a number has more digits than JavaScript can hold, such as a 64-bit ID, your functions get a string with the exact digits. If the
+   * field allows only a number, the job is invalid. The exception is a fraction below 10^13 with more than six decimal places, which is
+   * rounded.
+   *
+   * With TypeBox, a `default` has no effect in plain JSON Schema inside `Type.Unsafe`, and a nested schema of another library validates
+   * nothing.
+   */
+  data?: Schema;
+  /**
+   * Converts the data of jobs that were sent for an older schema. Return undefined if the data is not in an older format.
+   *
+   * The function must be synchronous. It only gets data that the schema refuses, so the old format must be invalid: make a renamed field
+   * required, without a default. Its result is validated again, and the stored data stays as it was sent.
+   */
+  upgrade?(old: Record<string, unknown>): unknown;
+  /**
+   * Returns a short name for a job, by which you can search in the dashboard. It is cut at 256 characters. Everyone who can open the
+   * dashboard sees it, so leave personal data out.
+   *
+   * @defaultValue The name of the kind, followed by the event type if there is one.
+   */
+  title?: (data: OutputOf<Schema>) => string;
+  /**
+   * Validates what the schema cannot express. Throw an {@link InvalidMessageError} to refuse the data when a job is sent or edited. The
+   * function must be synchronous.
+   *
+   * Consumers call it only for jobs from the SQL function `ingestion.send_job`, so data that was accepted is not refused later. If other
+   * programs publish this kind to RabbitMQ, call the function in the handler, too.
+   */
+  check?: (data: OutputOf<Schema>) => void;
+  /**
+   * Returns the group of a job, such as its tenant or account, or null for no group. Groups take turns, so a few jobs of one tenant do not
+   * wait for a burst of another. A group can also be `ordered`, or have limits in `lane.perGroup`.
+   *
+   * The function must be synchronous and depend only on its arguments. If it throws or returns anything but a {@link GroupKey}, even
+   * undefined, the job is invalid. `metadata` is empty unless the job is a webhook or comes from an existing queue.
+   *
+   * Turns count starts, not time, and all jobs without a group share one turn. Kinds that share a lane also share its groups, and need the
+   * same `ordered` and `onDead`. If you change the function, the first new consumer moves the unfinished jobs to their new groups, which
+   * delays its start.
+   */
+  group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
+  /**
+   * Returns the priority of a job, as an integer from -10,000 to 10,000. When the lane has a free slot, the job with the highest number
+   * starts. Jobs with equal numbers start in the order of their arrival. Any other result makes the job invalid.
+   *
+   * Running handlers are not interrupted, and a low priority waits for as long as there are higher ones. With `group`, the groups still
+   * take turns, and the priority applies within each. The function must be synchronous. It is called when a job arrives or is redriven, and
+   * the result also applies to retries. It cannot be combined with `ordered`.
+   *
+   * Messages from a publisher first pass through RabbitMQ in order. To overtake those that are still there, use `sendIn` or HTTP.
+   *
+   * @defaultValue `0`, also for the other kinds in the lane.
+   */
+  priority?: (data: OutputOf<Schema>, metadata: Metadata) => number;
+  /**
+   * Runs only the last job of a burst, as in `{ key: (page) => page.id, wait: '5s', maxWait: '1m' }`. A new job replaces those with the
+   * same debounce key that have not started, and takes their place in the queue. They end in the state `replaced`.
+   *
+   * Jobs with one key never overlap. A job that arrives while another runs waits until that one has ended, including its retries. A job
+   * with a `delay` joins the burst when its delay is over. A redriven dead letter neither replaces another job nor is replaced.
+   *
+   * It cannot be combined with `ordered` or `unique`, or used for the rows of a source table. Such a kind can send a follow-up that is
+   * debounced.
+   */
+  debounce?: DebounceTimes & {
+    /** Returns the debounce key of a job, or null for a job that always runs. It must be synchronous. Each kind has its own keys. */
+    key: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
+  };
+  /**
+   * Returns a key that only one unfinished job of this kind can hold, or null for a job that always runs. While a job is scheduled, waits,
+   * runs or retries, a new job with the same key does not run. It ends in the state `replaced`, and its `replacedBy` names the job that
+   * holds the key.
+   *
+   * The key is free again once its job has succeeded, died or been canceled, so a handler can send its own successor. Do not also pass the
+   * value as the `key` of `sendIn`, which stays taken after the job has ended. A redriven dead letter runs after the job that holds its
+   * key.
+   *
+   * The function must be synchronous. It runs in the sending process, so it does not cover jobs that a version without `unique` sends. It
+   * cannot be combined with `ordered` or `debounce`.
+   */
+  unique?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
+  /**
+   * Runs the kind at the times of a cron expression, as in `{ cron: '0 3 * * *', timeZone: 'Europe/Lisbon' }`. Each time creates one job,
+   * however many consumers there are. The context has that time as `scheduledAt`.
+   *
+   * Runs never overlap. If times are missed, because the previous run has not ended or all consumers are down, the latest one runs once.
+   * The schedule continues after a run has died or been canceled. Jobs of the kind that you send yourself can overlap with its runs.
+   *
+   * A new or changed schedule applies from the moment when its first consumer starts, but a time that the old one has already missed still
+   * runs. During a deploy, the consumer that started last decides. If all consumers with its schedule stop, the others restore their own
+   * within two minutes. A removed schedule stops with the last consumer that has it. A renamed kind keeps its schedule through `aliases`.
+   *
+   * It cannot be combined with `group`, `ordered`, `priority`, `debounce` or `unique`. For a job per tenant, send follow-ups of another
+   * kind.
+   */
+  schedule?:
+    | NoInfer<Schedule<InputOf<Schema>> & (Record<string, never> extends InputOf<Schema> ? unknown : { data: unknown })>
+    | undefined;
+  /**
+   * Returns when a webhook or a message from an existing queue is due, as in `(data) => ({ at: data.startsAt })`, or undefined for at once.
+   * It must be synchronous, and an invalid time makes a dead letter. It requires `http.webhook` or `from`. For other jobs, pass `delay` or
+   * `at` when you send them.
+   */
+  later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
+  /**
+   * Does the work of a job. The attempt succeeds when the function returns. If it throws, the job is retried as `retries` says, and then
+   * becomes a dead letter. To decide otherwise, throw {@link InvalidMessageError}, {@link RetryLater} or {@link Unavailable}.
+   *
+   * An attempt runs again if its consumer dies, so calls to other services must be idempotent. Pass them the context's `messageId` and
+   * `signal`.
+   *
+   * The result goes to `store` or `storeMany`, and is kept if `keep.result` is set. With a `table`, it must be a row with all `columns`.
+   * Returning an error instead of throwing it makes the job a dead letter.
+   */
+  handle?: (
+    data: OutputOf<Schema>,
+    context: JobContext,
+  ) => [Column] extends [never] ? Result : Promise<RowWith<Column>> | RowWith<Column>;
+  /**
+   * Replaces `handle` with a handler for each event type of a webhook or a queue, as in `{ 'invoice.paid': handler }`. The most specific
+   * name wins: the type with its action, such as `issues.opened`, then the type, and then `'*'`.
+   *
+   * An event whose type has no handler is counted, but neither validated nor stored. Unless you handle `'*'`, an event without a type
+   * becomes a dead letter, and so does a waiting job whose handler you have removed.
+   *
+   * All types share the schema in `data`. Without a schema, each handler can declare its own TypeScript type, which nothing checks at run
+   * time.
+   */
+  on?: {
+    [Name in keyof Results]: TypeHandler<
+      OutputOf<Schema>,
+      [Column] extends [never] ? Results[Name] : Promise<RowWith<Column>> | RowWith<Column>
+    >;
+  };
+  /**
+   * Replaces `handle` with named functions that run one after another, each with its own attempts and timeout. Later steps find the results
+   * of earlier ones in the context's `results`. The last step returns the result of the job. A step can also return {@link waitFor},
+   * {@link sleepFor}, {@link notYet} or {@link Ended}.
+   *
+   * Results reach later steps as JSON, so a `Date` becomes a string. A value that JSON would lose, such as a `Set`, makes the job a dead
+   * letter.
+   *
+   * A step may run twice until its result is saved, even concurrently. Finished steps are never undone, and a redrive continues at the step
+   * that failed. A dead letter's data can only be edited if no step has finished.
+   *
+   * You can add steps in any deploy. A job continues with the first step that has no saved result, so a new step also runs for unfinished
+   * jobs, even if later steps have already run. To rename or remove a step, use `formerSteps`.
+   */
+  steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, StepContext<NoInfer<StepName>>>>> & Steps;
+  /**
+   * Maps each renamed step to its current name, and each removed step to null, as in `{ charge: 'pay', survey: null }`. You also need it to
+   * roll back a deploy that has added a step. Remove an entry once the earlier jobs have finished.
+   *
+   * Without an entry, a consumer leaves a job to others if a version with steps that it lacks has worked on the job. A wait that has begun
+   * stays in effect. If no step is left to run, the saved result of the last one is the result of the job. The result of a removed step is
+   * ignored, so keep a step that guards a later one, such as an approval, until its jobs have finished.
+   */
+  formerSteps?: Readonly<Record<string, string | null>>;
+  /**
+   * Writes to your database in the transaction that marks the job as succeeded, so the writes take effect exactly once. It gets the result
+   * of the handler or the last step, or the job's data if there is no handler. See {@link Store} for the rules. A kind can have only one of
+   * `store`, `storeMany` and `table`.
+   */
+  store?: Store<ResultOf<Result, Results>>;
+  /** A faster alternative to `store` that writes the results of up to 1,000 jobs in one call. See {@link StoreMany} for the rules. */
+  storeMany?: StoreMany<ResultOf<Result, Results>>;
+  /**
+   * Runs instead of `handle` when a row of a source table is deleted or truncated, when its key changes, or when it no longer matches
+   * `where`. It may get a key that your handler has never seen. `key` has only the key columns, and reading any other field throws.
+   * Transformations of the schema apply to single columns, but not to the whole object.
+   *
+   * With this option, a row's current version is processed again if an attempt for an older version may have finished after it. That
+   * repeats all steps, `store`, and follow-ups without a key. To make this possible, the destination keeps the current data of each row.
+   *
+   * Restart the source when you add the option. Earlier deletions are not reported, and neither is a retired table.
+   */
+  onDelete?: (key: Readonly<OutputOf<Schema>>, context: JobContext) => unknown;
+  /**
+   * Runs instead of `store` or `storeMany` when a row of a source table is deleted, one row at a time, and after `onDelete` has succeeded.
+   * It gets the same `key` as `onDelete`, and the rules of {@link Store} apply. It requires `store` or `storeMany`.
+   */
+  storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
+  /**
+   * Cleans up after the last failure, in the transaction that makes the job a dead letter. It gets the job's data, and the rules of
+   * {@link Store} apply. The writes commit once for each death, so again if a redriven job fails.
+   *
+   * If the function throws, its writes are rolled back, and the job still dies with both errors. If it throws {@link Unavailable}, the last
+   * attempt runs again. It is not called for a job that is canceled or erased, or for one without valid data, such as the deletion of a
+   * row.
+   */
+  storeDead?: (data: OutputOf<Schema>, context: StoreDeadContext) => unknown;
+  /**
+   * The columns of `table` that the handler returns, without `message_id`. A name such as `pageUrl` needs no quotes. Other columns get
+   * their defaults.
+   */
+  columns?: readonly Column[];
+  /**
+   * The `columns` that identify a row in `table`. A job replaces the row that has the same key, and the job that is stored last wins. So a
+   * slow or retried job can overwrite the row of a later one, unless the kind is `ordered` with the key as its `group`.
+   *
+   * Rows are replaced with `MERGE`, which cannot write to a table with rules, or to a view before PostgreSQL 17.
+   *
+   * @defaultValue Each job gets its own row.
+   */
+  key?: readonly NoInfer<Column>[];
+  /** Makes consumers read the kind's messages from a RabbitMQ queue or exchange to which another program publishes. */
+  from?: From<InputOf<Schema>>;
+  /** Lets clients send jobs of this kind with a `POST` request, or receives a webhook. The dashboard's server serves the route. */
+  http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;
+}
