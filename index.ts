@@ -3,7 +3,7 @@
 import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
 import { requireBroker } from './config/broker.ts';
-import { type Config, environmentOf, environmentOfSource } from './config/define.ts';
+import type { Config } from './config/define.ts';
 import {
   configFor,
   type ConsumerOptions,
@@ -16,7 +16,7 @@ import {
 import type { ShortRun } from './consumer/until-idle/run.ts';
 import type { StoreSteps } from './plugins/preset/migrate.ts';
 import type { Finding } from './doctor/finding.ts';
-import type { AnyKind, Kinds } from './messages/message-kind.ts';
+import type { AnyKind } from './messages/message-kind.ts';
 import type {
   DeadLettersOptions,
   ImportOptions,
@@ -26,24 +26,19 @@ import type {
 import { adaptConfig, adaptKinds } from './plugins/preset/adapt.ts';
 import { originOf } from './plugins/preset/source.ts';
 import { configOfList, isList } from './plugins/preset/without-config.ts';
-import { requireFullEdition } from './runtime/edition.ts';
 import type { ConsumerHandle, HostUser, IdleResult, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
-import { refuseInBundle, requireFilesInBundle } from './runtime/package-files.ts';
-import { checkArguments, NAME, optional, STRING, STRINGS } from './runtime/arguments.ts';
+import { refuseInBundle } from './runtime/package-files.ts';
+import { checkArguments, NAME, STRING } from './runtime/arguments.ts';
 import {
   CONFIG,
-  CONFIG_OR_KINDS,
   CONFIG_OR_LIST,
   CONSUMER_OPTIONS,
   DESK_OPTIONS,
   ENV,
   FASTIFY,
   IDLE_OPTIONS,
-  IMPORT_OPTIONS,
-  REPUBLISH_OPTIONS,
   START_OPTIONS,
-  VERIFY_OPTIONS,
   WEB_URL,
 } from './plugins/preset/arguments.ts';
 
@@ -63,26 +58,60 @@ export { order } from './plugins/orders/kind.ts';
 export type { Order, OrderMessage } from './plugins/orders/message.ts';
 export { deadLettersOf } from './plugins/queues/dead-letters/kind.ts';
 export type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport };
+export {
+  deskUser,
+  importQueue,
+  migrate,
+  planMigrations,
+  previewImport,
+  republish,
+  runDoctor,
+  verify,
+} from './plugins/preset/commands.ts';
+export {
+  clean,
+  logs,
+  runConsumer,
+  runKafkaRelay,
+  runSource,
+  runStorefront,
+  runWeb,
+  start,
+  stop,
+} from './plugins/preset/processes.ts';
 
 export type { HostLogger } from './runtime/logger.ts';
 export type { ConsumerOptions, IdleOptions, IdleResult, Running, StartOptions };
+/** The handle of a consumer that {@link startConsumer} has started. */
 export type RunningConsumer = Running & ConsumerHandle;
+/** The handle of a service that listens on a port. */
 export type RunningServer = Running & Address;
-/** If `INTAKE_PORT` is set, `intake` is the address of the server listening on that port. */
+/** The handle that {@link startWeb} returns. If `INTAKE_PORT` is set, `intake` is the address of the separate port for webhooks. */
 export type RunningWeb = RunningServer & { intake?: Address };
 
 /**
- * Starts a consumer for these kinds on PostgreSQL alone, and resolves once it is consuming. Rejects with a `ConfigurationError` if the
- * database cannot be used. `query` makes the handle a client for `sendIn` and `outcome`. Call `stop` to let your program end.
+ * Starts a consumer for a list of kinds, without a config. This consumer runs on PostgreSQL alone, keeps data and results for 7 days, and logs
+ * only warnings and errors. It does not wait for the database at the start, but rejects with a `ConfigurationError` if the database cannot be
+ * used. Its handle also has `query`, so you can pass it as the client to `sendIn` and `outcome`. That client uses one more connection, and
+ * refuses transactions.
  */
 export function startConsumer(
   kinds: readonly AnyKind[],
   options?: ConsumerOptions,
 ): Promise<RunningConsumer & { query(text: string, values?: unknown[]): Promise<{ rows: Record<string, unknown>[] }> }>;
 /**
- * Starts a consumer inside your application, and resolves once it is consuming. Waits for unavailable servers unless `options.signal` is
- * aborted. Rejects with a `ConfigurationError` if the settings are invalid. Your application remains responsible for signal handling and
- * process exit, so call `stop` during shutdown.
+ * Starts a consumer, which runs your jobs, inside your application. Resolves once the consumer is ready, and waits for as long as a server is
+ * unavailable or refuses the login. To limit that wait, pass `signal`. If the settings are invalid, it rejects with a `ConfigurationError`.
+ *
+ * The consumer never handles signals or exits the process, so call `stop` when your application shuts down.
+ *
+ * @example
+ * ```ts
+ * import { startConsumer } from 'order-ingestion';
+ *
+ * const consumer = await startConsumer(config, { signal: AbortSignal.timeout(60_000) });
+ * process.once('SIGTERM', () => void consumer.stop());
+ * ```
  */
 export function startConsumer(config: Config, options?: ConsumerOptions): Promise<RunningConsumer>;
 export async function startConsumer(
@@ -99,8 +128,22 @@ const NEXT_EXITS =
   'Next.js exits on SIGTERM while jobs are running, which counts as a crash. Set NEXT_MANUAL_SIG_HANDLE=true, and await stop() before you exit';
 
 /**
- * Processes the messages that are due, and resolves once it has closed everything. Needs `broker: false`. Rejects with the code `RUN_FAILED`
- * if the destination stays unavailable. Equivalent to `order-ingestion consumer --until-idle`.
+ * Runs the jobs that are due, closes its connections, and resolves. Use it under cron or on a serverless platform. The config must have
+ * `broker: false`. The command `order-ingestion consumer --until-idle` does the same.
+ *
+ * A run includes follow-ups, and starts a schedule once if it has become due. Jobs that are not due yet, that are in a paused lane, or that
+ * would wait more than 5 seconds for a rate limit or an unavailable service are left to a later run. Runs may overlap.
+ *
+ * A failed job does not make the call reject. It rejects with the code `RUN_FAILED` if the database is unavailable for a minute or when the
+ * time is up, if a cleanup keeps failing, or if a kind's table accepts no rows.
+ *
+ * @example
+ * ```ts
+ * import { consumeUntilIdle } from 'order-ingestion';
+ *
+ * const { isIdle, attempts } = await consumeUntilIdle(config, { maxTime: '50s' });
+ * console.log(`${attempts} attempts`, isIdle ? 'and nothing is due' : 'and the time is up');
+ * ```
  */
 export async function consumeUntilIdle(config: Config, options: IdleOptions = {}): Promise<IdleResult> {
   checkArguments('consumeUntilIdle', { config: [config, CONFIG], options: [options, IDLE_OPTIONS] });
@@ -127,9 +170,23 @@ async function consumerOfList(kinds: readonly AnyKind[], options: ConsumerOption
 const requireDatabase = async (config: Config, options: StartOptions) =>
   (await import('./doctor/before-start.ts')).requireDatabase(environmentFor(config, options), options);
 
-/** Starts a private dashboard for these kinds on a free port. Anyone who opens `loginUrl` is an operator until it stops. See `startConsumer`. */
+/**
+ * Starts a dashboard for a list of kinds, without a config. This dashboard listens on a free port, is always private, and creates no user. Its
+ * handle also has `loginUrl`. Anyone who opens that link is an operator until the dashboard stops, so keep it out of shared logs.
+ */
 export function startWeb(kinds: readonly AnyKind[], options?: StartOptions): Promise<RunningWeb & { loginUrl: string }>;
-/** Starts the web process inside your application, on a separate port. See `startConsumer`. */
+/**
+ * Starts the web process inside your application. It serves the dashboard, the HTTP API and webhooks on its own port, `WEB_HTTP_PORT`. It
+ * waits, rejects and stops like {@link startConsumer}.
+ *
+ * @example
+ * ```ts
+ * import { startWeb } from 'order-ingestion';
+ *
+ * const web = await startWeb(config, { settings: { WEB_HTTP_PORT: 8000 } });
+ * console.log(`The dashboard is at ${web.url}`);
+ * ```
+ */
 export function startWeb(config: Config, options?: StartOptions): Promise<RunningWeb>;
 export async function startWeb(given: Config | readonly AnyKind[], options: StartOptions = {}): Promise<RunningWeb> {
   checkArguments('startWeb', { config: [given, CONFIG_OR_LIST], options: [options, START_OPTIONS] });
@@ -143,11 +200,16 @@ export async function startWeb(given: Config | readonly AnyKind[], options: Star
 }
 
 export type { HostUser };
+/** The options of {@link deskPlugin}. You can also pass the `prefix` of Fastify. */
 export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'databaseUrl' | 'databasePassword'> {
+  /** The result of {@link defineConfig}. */
   config: Config;
   /**
-   * Returns the authenticated user, or undefined to reject the request. Runs after your application's hooks. To access fields added by
-   * those hooks, declare `request` as a `FastifyRequest`.
+   * Returns the user who has made a request. To refuse the request, return undefined or throw. This function replaces passwords, single
+   * sign-on and `DESK_READING`, and also protects files and metrics. Only API tokens and signed webhooks bypass it. For an open live feed, it
+   * is called again every 30 seconds.
+   *
+   * It runs after your application's hooks. To read fields that they have added, declare `request` as a `FastifyRequest`.
    */
   authorize(
     this: unknown,
@@ -156,8 +218,23 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'da
 }
 
 /**
- * A Fastify plugin that mounts the web process in your application, under the `prefix` passed to `register`. The web process stops when the
- * application closes. Rejects with a `ConfigurationError` if the settings are invalid.
+ * A Fastify 5 plugin that serves the dashboard inside your application, behind your own login. It logs to `app.log`, and stops with
+ * `app.close()`. Your hooks run first and must not read the body. Your parsers, error handler and `onSend` hooks do not apply.
+ *
+ * Invalid settings make `register` reject with a `ConfigurationError`. Everything else starts in the background, so an outage does not stop
+ * your application. Until the dashboard is ready, requests wait up to 10 seconds and then get the status 503.
+ *
+ * @example
+ * ```ts
+ * import { deskPlugin, type HostUser } from 'order-ingestion';
+ *
+ * const sessions = new Map<string, HostUser>(); // stands for the sessions of your application
+ * await app.register(deskPlugin, {
+ *   prefix: '/ops',
+ *   config,
+ *   authorize: ({ headers }) => sessions.get(String(headers.cookie)),
+ * });
+ * ```
  */
 export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
   checkArguments('deskPlugin', { app: [app, FASTIFY], options: [options, DESK_OPTIONS] });
@@ -171,7 +248,18 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
   });
 }
 
-/** Starts the named source inside your application. See `startConsumer`. */
+/**
+ * Starts a source, which publishes the changes of a database's tables, inside your application. `name` is its key in the config's `sources`.
+ * It needs RabbitMQ. It waits, rejects and stops like {@link startConsumer}.
+ *
+ * @example
+ * ```ts
+ * import { startSource } from 'order-ingestion';
+ *
+ * const source = await startSource(config, 'billing');
+ * process.once('SIGTERM', () => void source.stop());
+ * ```
+ */
 export async function startSource(config: Config, name: string, options: StartOptions = {}): Promise<RunningServer> {
   checkArguments('startSource', { config: [config, CONFIG], name: [name, NAME], options: [options, START_OPTIONS] });
   refuseInBundle('startSource');
@@ -188,163 +276,36 @@ const embed = async <Handle extends object>(service: Service<Handle>, options: S
   (await import('./runtime/embedded.ts')).startService(service, options);
 
 /**
- * Runs a consumer until it is stopped, using settings from `env` and the config. If the settings are invalid, prints the errors and exits
- * with code 1. Equivalent to `order-ingestion consumer`.
- */
-export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds): Promise<void> {
-  checkArguments('runConsumer', { env: [env, ENV], config: [config, CONFIG_OR_KINDS] });
-  const { runConsumer: run } = await import('./consumer/process.ts');
-  if (!('kinds' in config)) return run(env, adaptKinds(config));
-  return run(environmentOf(config, env), adaptKinds(config.kinds), config.listeners, forConsumer(config));
-}
-
-/** Runs the API for the source named by `env.SYSTEM`, using the source's `url` and `port` from the config if set. See `runConsumer`. */
-export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
-  checkArguments('runSource', { env: [env, ENV], config: [config, CONFIG] });
-  refuseInBundle('runSource');
-  requireBroker(config.kinds, 'A source');
-  const { runSource: run } = await import('./apis/source/process.ts');
-  const own = environmentOfSource(config, env);
-  return run(own, adaptKinds(config.kinds), originOf(config, own.SYSTEM ?? ''), config.warnings);
-}
-
-/** Runs the web process, which serves the pages, the desk and the HTTP API. See `runConsumer`. */
-export async function runWeb(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
-  checkArguments('runWeb', { env: [env, ENV], config: [config, CONFIG] });
-  refuseInBundle('runWeb');
-  const { runWeb: run } = await import('./apis/web/process.ts');
-  return run(environmentOf(config, env), adaptKinds(config.kinds), config);
-}
-
-/** A legacy alias for `runWeb`. */
-export const runStorefront = runWeb;
-
-/** Runs the relay that publishes every attempt to Kafka. See `runConsumer`. */
-export async function runKafkaRelay(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
-  checkArguments('runKafkaRelay', { env: [env, ENV], config: [config, CONFIG] });
-  requireFullEdition('Kafka');
-  refuseInBundle('runKafkaRelay');
-  requireBroker(config.kinds, 'The Kafka relay');
-  const { runKafkaRelay: run } = await import('./kafka-relay/process.ts');
-  return run(environmentOf(config, env), config.warnings);
-}
-
-/**
- * Runs read-only checks on the settings and every configured server. Any finding with status `problem` must be fixed. `order-ingestion
- * doctor` prints the same findings.
- */
-export async function runDoctor(env: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
-  checkArguments('runDoctor', { env: [env, ENV], config: [config, CONFIG] });
-  const { runDoctor: run } = await import('./doctor/doctor.ts');
-  return run(environmentOf(config, env), adaptConfig(config));
-}
-
-/**
- * Runs the whole system on this machine until SIGINT, SIGTERM or SIGHUP, as `order-ingestion start` does. Resolves with the exit code.
- */
-export async function start(env: NodeJS.ProcessEnv, config: Config): Promise<number> {
-  checkArguments('start', { env: [env, ENV], config: [config, CONFIG] });
-  refuseInBundle('start');
-  return (await import('./local/start.ts')).start(env, adaptConfig(config));
-}
-
-/** Stops the locally running system and keeps its data. */
-export async function stop(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
-  checkArguments('stop', { env: [env, ENV], config: [config, optional(CONFIG)] });
-  return (await import('./local/start.ts')).stop(env, () => Promise.resolve(config));
-}
-
-/** Stops the locally running system and deletes its data and logs. */
-export async function clean(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
-  checkArguments('clean', { env: [env, ENV], config: [config, CONFIG] });
-  return (await import('./local/start.ts')).clean(env, config);
-}
-
-/** Tails the local system's logs until this process is stopped. */
-export async function logs(env: NodeJS.ProcessEnv): Promise<void> {
-  checkArguments('logs', { env: [env, ENV] });
-  return (await import('./local/screen.ts')).followLogs(env);
-}
-
-/** Lists the pending migrations for the configured databases, without running them. */
-export async function planMigrations(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
-  checkArguments('planMigrations', { env: [env, ENV], config: [config, CONFIG] });
-  const { planMigrations: plan } = await import('./plugins/preset/migrate.ts');
-  return plan(await forMigrations(env, config));
-}
-
-/** Runs pending migrations, like `order-ingestion migrate`, and resolves with the steps applied. Waits if another process is migrating. */
-export async function migrate(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
-  checkArguments('migrate', { env: [env, ENV], config: [config, CONFIG] });
-  const { runMigrations } = await import('./plugins/preset/migrate.ts');
-  return runMigrations(await forMigrations(env, config));
-}
-
-async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
-  requireFilesInBundle(config.kinds.values());
-  const { createLogger } = await import('./runtime/logger.ts');
-  const logger = createLogger('migrate', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-  return { env: environmentOf(config, env), kinds: adaptKinds(config.kinds), logger };
-}
-
-/**
- * Checks that every source row is accounted for, by querying the web process at `url` (default: INGESTION_URL). `code` is the exit code of
- * `order-ingestion balance`: 0 if all rows are accounted for, 1 if not, 2 while messages are in progress, 3 if the web process does not respond.
+ * Asks the web process whether every row of every source is accounted for, like `order-ingestion balance`. While messages are in progress, it
+ * keeps asking for up to 30 seconds. `url` defaults to `INGESTION_URL`, or to the web process on this machine.
+ *
+ * Resolves with the `text` that the command prints, and its exit `code`: 0 if all rows are accounted for, 1 if not, 2 if messages are still in
+ * progress, and 3 if the web process does not respond.
+ *
+ * @example
+ * ```ts
+ * import { balance } from 'order-ingestion';
+ *
+ * const { code, text } = await balance(process.env, 'http://127.0.0.1:8000');
+ * if (code !== 0) console.error(text);
+ * ```
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   checkArguments('balance', { env: [env, ENV], url: [url, WEB_URL] });
   return (await import('./cli/desk/balance.ts')).askBalance(env, url);
 }
 
-/** Compares the rows of source tables with the destination, as `order-ingestion verify` does. */
-export async function verify(
-  env: NodeJS.ProcessEnv,
-  config: Config,
-  options: VerifyOptions = {},
-): Promise<VerifyReport> {
-  checkArguments('verify', { env: [env, ENV], config: [config, CONFIG], options: [options, VERIFY_OPTIONS] });
-  return (await import('./apis/verify/command.ts')).runVerify(environmentOf(config, env), config, options);
-}
-
-/** Republishes a whole table or a key range, as `order-ingestion republish` does. */
-export async function republish(
-  env: NodeJS.ProcessEnv,
-  config: Config,
-  options: RepublishOptions,
-): Promise<RepublishReport> {
-  checkArguments('republish', { env: [env, ENV], config: [config, CONFIG], options: [options, REPUBLISH_OPTIONS] });
-  return (await import('./apis/verify/republish.ts')).runRepublish(environmentOf(config, env), config, options);
-}
-
-/** Moves a queue's messages to the destination, like `order-ingestion import-queue`. On failure, unimported messages stay in the queue. */
-export async function importQueue(
-  env: NodeJS.ProcessEnv,
-  config: Config,
-  options: ImportOptions,
-): Promise<ImportReport> {
-  checkArguments('importQueue', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { importQueue: run } = await import('./plugins/queues/dead-letters/import.ts');
-  return run(environmentOf(config, env), config.kinds, options);
-}
-
-/** A dry run of `importQueue`. Counts the messages and their failure causes without removing anything from the queue. */
-export async function previewImport(
-  env: NodeJS.ProcessEnv,
-  config: Config,
-  options: ImportOptions,
-): Promise<ImportPreview> {
-  checkArguments('previewImport', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { previewImport: run } = await import('./plugins/queues/dead-letters/preview.ts');
-  return run(environmentOf(config, env), config.kinds, options);
-}
-
-/** Runs an `order-ingestion desk-user` subcommand, such as `['list']`, and prints the result. Resolves with the exit code. */
-export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
-  checkArguments('deskUser', { env: [env, ENV], args: [args, STRINGS] });
-  return (await import('./apis/web/access/desk-user.ts')).runDeskUser(env, args);
-}
-
-/** Scaffolds a project in `folder`, or adds any missing parts to an existing project. Resolves with a summary of the changes. */
+/**
+ * Writes a new project into `folder`, or adds the missing parts to an existing one, like `order-ingestion init`. Resolves with a text that
+ * says what has changed.
+ *
+ * @example
+ * ```ts
+ * import { init } from 'order-ingestion';
+ *
+ * console.log(await init(process.cwd()));
+ * ```
+ */
 export async function init(folder: string): Promise<string> {
   checkArguments('init', { folder: [folder, STRING] });
   refuseInBundle('init');

@@ -4,9 +4,16 @@ import { type DatabasePassword, registerPassword } from '../runtime/database-pas
 import { nameIn } from '../runtime/released-names.ts';
 
 export interface DatabaseOptions {
-  /** The URL of the destination, such as `process.env.DATABASE_URL`. In a config, it is the default for `DESTINATION_DATABASE_URL`. */
+  /**
+   * The URL of the PostgreSQL database that holds your jobs, such as `process.env.DATABASE_URL`. The setting `DESTINATION_DATABASE_URL`
+   * overrides the config's value, and the option of a function such as `startConsumer` overrides both.
+   * @defaultValue `DESTINATION_DATABASE_URL`
+   */
   databaseUrl?: string | undefined;
-  /** Called for each new connection to the destination. The result replaces any password in the URL. */
+  /**
+   * Returns the password for that database, such as an IAM token, which replaces any password in the URL. It is called for each new
+   * connection, so cache a token that is expensive to get. If it throws, the process logs the error and retries, as in an outage.
+   */
   databasePassword?: DatabasePassword | undefined;
 }
 

@@ -30,13 +30,21 @@ import {
   settingOfDatabaseUrl,
 } from './database.ts';
 
-/** A source API, which publishes tables from another application's database. */
+/** A source publishes the rows of another database's tables, and then follows their changes. */
 export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
-  /** The API port. Defaults to `HTTP_PORT` or a free port. */
+  /**
+   * The port of the source's HTTP API.
+   * @defaultValue `HTTP_PORT`, or a free port under `order-ingestion start`
+   */
   port?: number;
-  /** The other application's database URL, such as `process.env.BILLING_DATABASE_URL`. */
+  /** The URL of the database whose tables are published, such as `process.env.BILLING_DATABASE_URL`. */
   url?: string | undefined;
-  /** The attached tables, keyed by SQL name (`public.invoices`) or pattern (`public.*`). */
+  /**
+   * The tables to publish, by SQL name (`public.invoices`) or by pattern (`public.*`). A pattern also matches tables that are created later.
+   * Use an array to give a table several kinds, or `[]` to leave it out.
+   *
+   * Entries are never merged. An exact name wins, then the pattern with the most characters other than `*`, and then the first pattern.
+   */
   tables?: SourceTables<OfKind>;
 }
 
@@ -46,9 +54,9 @@ export interface Program {
   main: string;
   /** The environment variable that passes the port to the program. The program is ready once `/health/ready` responds on that port. */
   portVariable: string;
-  /** The default port. If it is taken, a free one is used. */
+  /** The preferred port. If it is taken, the program gets a free one. */
   port: number;
-  /** The setting that passes the program's URL to the other processes, such as `MAIL_URL`. If you set it yourself, the program is not started. */
+  /** The environment variable that passes the program's URL to the other processes. If you set it yourself, the program is not started. */
   urlVariable?: string;
   /** A path to append to the URL in `urlVariable`. */
   path?: string;
@@ -58,33 +66,52 @@ export interface Program {
   note?: string;
 }
 
+/** The options of {@link defineConfig}. A config needs at least one kind, either in `kinds` or for a table of a source. */
 export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> extends DatabaseOptions {
   /**
-   * The message kinds to process. `primary_queue` is used by the kind with `primary: true`, or by the first kind by default. You don't need
-   * to list kinds that are used in source tables.
+   * The kinds that consumers run. You don't need to list the kinds of tables in `sources`. With RabbitMQ, the kind with `primary: true`, or
+   * else the first kind, uses `primary_queue` and gets the messages that have no type.
    */
   kinds?: readonly OfKind[];
-  /** Set this to false to run on PostgreSQL alone. Attached tables, `from`, the publisher and Kafka need RabbitMQ. */
+  /**
+   * Whether the system uses RabbitMQ. Set it to `false` to run on PostgreSQL alone. Sources, the option `from`, `createPublisher` and Kafka
+   * need RabbitMQ.
+   * @defaultValue `true`
+   */
   broker?: boolean | undefined;
-  /** Source APIs by name. */
+  /** The databases whose tables you copy or process, by name. A name has up to 63 lowercase letters, digits and `_`, and begins with a letter. */
   sources?: Readonly<Record<string, Source<OfKind>>>;
-  /** Starts your application, and returns what handlers get as `services`. Only consumers call it, once, before their first attempt. */
+  /**
+   * Starts your application, and returns what handlers get as `context.services`. Each consumer calls it once, before its first job. Other
+   * processes never call it.
+   */
   services?: StartServices | undefined;
-  /** Wraps each call of a handler, a step, a deletion hook or a function that stores, for example to set up a tenant's context. */
+  /** Wraps each call of a handler, a step, `onDelete` and the functions that store, for example to set up a tenant's context. */
   around?: Around | undefined;
-  /** Listeners observe each consumer, for example to count attempts in your own metrics. */
+  /** Functions that each consumer calls when an attempt starts or ends, for example to update your own metrics. */
   listeners?: readonly Listener[];
-  /** Where web processes report dead letters and other problems, such as `[slack(process.env.SLACK_URL)]`. */
+  /** The channels to which the web process reports dead letters and other problems. Create them with {@link slack} or {@link webhook}. */
   notify?: readonly Channel[];
-  /** How long to retain finished messages, such as `{ stored: '30d', discarded: '90d' }`. Defaults to forever. Can be overridden per kind. */
+  /**
+   * How long finished jobs stay in the database, such as `{ stored: '30d', discarded: '90d' }`. A kind can override this with its own `keep`.
+   * @defaultValue `'forever'`, without data and results
+   */
   keep?: ProjectKeepOptions | 'forever';
-  /** Default values for settings. Environment variables take precedence. Put secrets in the environment, not here. */
+  /**
+   * Default values for settings, such as `{ MAX_ATTEMPTS: 5 }`. Environment variables override them. Secrets, including URLs with a password,
+   * are refused here.
+   */
   settings?: Settings;
+  /** Other programs that `order-ingestion start` runs beside the system, by name, such as the simulation of a service. */
   programs?: Readonly<Record<string, Program>>;
-  /** The Compose file that `start` uses to run everything when Docker is available. If omitted, `start` does not use Docker. */
+  /**
+   * A Compose file with which `order-ingestion start` runs everything if Docker is available. Without this option, `start` does not use
+   * Docker.
+   */
   compose?: string;
 }
 
+/** A validated config, which {@link defineConfig} returns. Pass it to the functions that start a process or run a command. */
 export interface Config {
   readonly kinds: Kinds;
   readonly sources: Readonly<Record<string, ConfiguredSource>>;

@@ -17,6 +17,10 @@ const CORE = {
 export const KNOWN_SETTINGS = { ...CORE, ...FORMER_CORE_SETTINGS };
 
 type Current = Partial<Static<TObject<typeof KNOWN_SETTINGS>>>;
+/**
+ * Settings by the names of their environment variables, such as `{ MAX_ATTEMPTS: 5, LOG_LEVEL: 'warn' }`. The reference of the settings lists
+ * them all.
+ */
 export type Settings = Current & {
   [Name in keyof typeof RELEASED_NAMES as (typeof RELEASED_NAMES)[Name]]?: Current[Name];
 };

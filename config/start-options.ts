@@ -8,30 +8,43 @@ import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
 import { findSetting, unknownSetting } from './settings.ts';
 import { bindPassword, type DatabaseOptions, faultsOfDatabaseUrl, settingOfDatabaseUrl } from './database.ts';
 
-/** Options for `startConsumer`, `startWeb` and `startSource`. */
+/** The options of {@link startWeb} and {@link startSource}. */
 export interface StartOptions extends DatabaseOptions {
-  /** Settings that override the environment and the config. Unlike config settings, these may contain secrets. */
+  /** Settings that override the environment and the config. Unlike those of the config, they may contain secrets. */
   settings?: ConfigDefinition['settings'];
   /**
-   * The environment variables to read. Defaults to the CLI's lookup order: `process.env`, then `.env`, then the server addresses from any
-   * `order-ingestion start` running in the current folder.
+   * The environment variables to read settings from. If you pass them, `.env` is not read.
+   * @defaultValue `process.env`, then `.env`, then the addresses of the servers that `order-ingestion start` runs in the current folder
    */
   env?: NodeJS.ProcessEnv;
-  /** A pino logger, such as `app.log` in Fastify. By default, logs go to stdout. */
+  /**
+   * A pino logger, such as `app.log` in Fastify. It replaces `LOG_LEVEL` and `LOG_FORMAT`, and each line gets the field `component`.
+   * @defaultValue a logger that writes to stdout
+   */
   logger?: HostLogger;
-  /** Aborts startup while it is waiting for a server, for example with `AbortSignal.timeout(30_000)`. Has no effect after startup. */
+  /**
+   * Aborts a start that is still waiting, for example with `AbortSignal.timeout(30_000)`. The call then rejects with the code `START_ABORTED`.
+   * After the start, the signal has no effect.
+   */
   signal?: AbortSignal;
 }
 
+/** The options of {@link startConsumer}. */
 export interface ConsumerOptions extends StartOptions {
-  /** The services of an application that is already running. The config's function `services` is then not called. */
+  /** What handlers get as `context.services`, from an application that is already running. The config's function `services` is then not called. */
   services?: Services | undefined;
 }
 
+/** The options of {@link consumeUntilIdle}. */
 export interface IdleOptions extends ConsumerOptions {
-  /** The longest time that the run may take, such as `50s`. */
+  /**
+   * The longest time that the run may take, such as `50s`. No job starts in the last quarter of this time, or in the last `STOP_TIMEOUT` if
+   * that is shorter. Jobs that still run at the end are interrupted without using up an attempt, so allow more time than your longest job
+   * needs.
+   * @defaultValue no limit
+   */
   maxTime?: string | undefined;
-  /** Ends the run early, after the work in flight. During startup, it makes the call reject. */
+  /** Ends the run early, after the jobs in flight. During the start, it makes the call reject. */
   signal?: AbortSignal;
 }
 

@@ -6,17 +6,33 @@ import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { isSecret, isStandardSecret } from '../runtime/signatures.ts';
 import { checkArguments, hasMethods, OBJECT, rule, STRING } from '../runtime/arguments.ts';
 
+/** The options of {@link slack}. */
 export interface ChannelOptions {
-  /** The minimum interval between digests for the same cause, from `10s` to `24h`. Defaults to `15m`. */
+  /**
+   * The shortest time between two notifications about the same cause, from `10s` to `24h`. Choose a short time for a channel that pages
+   * people.
+   * @defaultValue `'15m'`
+   */
   every?: string;
-  /** Limits notifications to these kinds, given as names or kind objects. Defaults to all kinds. */
+  /**
+   * Reports only the problems of these kinds, and problems whose kinds are unknown, such as an outage.
+   * @defaultValue all kinds
+   */
   kinds?: readonly (string | { readonly name: string })[];
-  /** Identifies the channel in logs, metrics and the destination. Defaults to `slack` or `webhook`, then `slack-2` and so on. */
+  /**
+   * Identifies the channel in logs, metrics and the database, with up to 63 letters, digits, `_` and `-`. A renamed channel reports all
+   * current problems again.
+   * @defaultValue `slack` or `webhook`, then `slack-2` and so on
+   */
   name?: string;
 }
 
+/** The options of {@link webhook}. */
 export interface WebhookChannelOptions extends ChannelOptions {
-  /** The signing secret: `whsec_` followed by base64. To rotate secrets, pass `[current, previous]`, and requests are signed with both. */
+  /**
+   * The signing secret, which you can create with `echo whsec_$(openssl rand -base64 32)`. During a rotation, pass `[current, previous]` to
+   * sign with both.
+   */
   secret: string | undefined | readonly (string | undefined)[];
 }
 
@@ -39,13 +55,39 @@ export interface ConfiguredChannel extends Omit<Channel, 'options'> {
 /** It may be missing, because only the web process needs it. */
 const CHANNEL_URL = rule('a URL', (value) => !value || STRING.accepts(value) || hasMethods(value, 'toJSON'));
 
-/** Posts notifications to a Slack incoming webhook. If `url` is undefined, the web process refuses to start. */
+/**
+ * Creates a channel for the config's `notify` that posts to an incoming webhook of Slack. Only the web process needs `url`, and it does not
+ * start without one. Set `DESK_URL` so that the links in notifications work.
+ *
+ * @example
+ * ```ts
+ * import { defineConfig, slack } from 'order-ingestion';
+ *
+ * export default defineConfig({
+ *   kinds: [welcome],
+ *   notify: [slack(process.env.SLACK_URL, { every: '1h' })],
+ * });
+ * ```
+ */
 export function slack(url: string | undefined, options: ChannelOptions = {}): Channel {
   checkArguments('slack', { url: [url, CHANNEL_URL], options: [options, OBJECT] });
   return { type: 'slack', options, credentials: () => ({ url, secrets: [] }) };
 }
 
-/** Posts JSON notifications, signed per the Standard Webhooks spec. If `url` or `secret` is undefined, the web process refuses to start. */
+/**
+ * Creates a channel for the config's `notify` that posts JSON to your URL, signed as specified by Standard Webhooks. Any response other than
+ * 2xx is retried, and redirects are not followed. Only the web process needs `url` and `secret`, and it does not start without them.
+ *
+ * @example
+ * ```ts
+ * import { defineConfig, webhook } from 'order-ingestion';
+ *
+ * export default defineConfig({
+ *   kinds: [welcome],
+ *   notify: [webhook(process.env.PAGER_URL, { secret: process.env.PAGER_SECRET })],
+ * });
+ * ```
+ */
 export function webhook(url: string | undefined, options: WebhookChannelOptions): Channel {
   checkArguments('webhook', { url: [url, CHANNEL_URL], options: [options, OBJECT] });
   const { secret, ...others } = options;

@@ -1,22 +1,23 @@
 import type { Attempt, Message } from './message.ts';
 
 /**
- * Observes a consumer. Listeners are not awaited, and their errors are only logged. They must not mutate their arguments. Events are not
- * durable: after a crash, some may be lost or duplicated.
+ * Functions that a consumer calls as it works. Their promises are not awaited, and their errors are only logged. They must not change their
+ * arguments. After a crash, an event can be lost or repeated.
  */
 export interface Listener {
-  /** Called when messages arrive. Their next attempt runs as soon as the lane allows. */
+  /** Called when jobs are due for an attempt. Each starts as soon as its lane allows. */
   received?: (messages: readonly Message[]) => unknown;
   /** Called when an attempt starts. No `ended` event follows if the attempt does not count, for example because a service is unavailable. */
   started?: (message: Message) => unknown;
-  /** Called when an attempt ends. The outcome is not committed yet, and the destination may still reject it. */
+  /** Called when a handler has returned or failed. The outcome is not committed yet, and the database may still reject it. */
   ended?: (attempt: Attempt) => unknown;
-  /** Called after the attempts' outcomes are committed. */
+  /** Called after the outcomes of these attempts are committed. */
   settled?: (attempts: readonly Attempt[]) => unknown;
-  /** Called when a message becomes a dead letter. The attempt is also passed to `settled`. */
+  /** Called when a job has become a dead letter. The attempt is also passed to `settled`. */
   dead?: (attempt: DeadAttempt) => unknown;
 }
 
+/** An attempt that has made its job a dead letter. */
 export type DeadAttempt = Attempt & { outcome: { state: 'dead' } };
 
 export const EVENTS = ['received', 'started', 'ended', 'settled', 'dead'] satisfies (keyof Listener)[];

@@ -8,7 +8,15 @@ import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';
 import type { Position, Progress } from './steps.ts';
 
-/** Why a message is dead or discarded. `canceled` and `erased` are permanent discards. A canceled message was never dead in its current cycle. */
+/**
+ * Why a job is dead or discarded:
+ *
+ * - `attempts_exhausted`: its last attempt has failed.
+ * - `invalid_message`: its data is invalid, or its handler has thrown an `InvalidMessageError`.
+ * - `refused_by_endput`: the database has refused its result.
+ * - `consumer_crashed`: it kept crashing its consumer.
+ * - `canceled` and `erased`: it was discarded for good.
+ */
 export type DeadLetterReason =
   'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
@@ -128,8 +136,14 @@ export interface MessageBase extends Arrived, Position {
 }
 
 /**
- * A message, built from its destination row or its first delivery. The state is `new` until the row exists. `settledAt` is when the last attempt ended and
- * `dueAt` is when the next is due, on this process's clock. A `waiting` message without an error has either finished a step or not been attempted yet.
+ * A job as a listener sees it. These are the fields that you will usually need:
+ *
+ * - `messageId`, `kind` and `source`: its ID, the name of its kind, and the system that has sent it.
+ * - `attempt`: the number of finished attempts. A redrive resets it to 0, and increases `cycle`.
+ * - `state`: `new` until it has a row in the database, and then `waiting`, `stored`, `deleted`, `dead` or `discarded`.
+ * - `error` and `reason`: the last {@link Failure}, and the {@link DeadLetterReason} of a dead or discarded job. A waiting job without an
+ *   error has finished a step, or has not been attempted yet.
+ * - `settledAt` and `dueAt`: when the last attempt ended and when the next is due, on this process's clock.
  */
 export type Message = MessageBase &
   (
@@ -174,7 +188,16 @@ export interface NewWait {
   mayExist: boolean;
 }
 
-/** The message's state after an attempt, plus any follow-ups. A failed attempt only has those of `storeDead`. */
+/**
+ * What an attempt has led to. Its `state` is one of these:
+ *
+ * - `stored`: the job has succeeded.
+ * - `deleted`: the deletion of a source's row was applied.
+ * - `waiting`: the next attempt is due after `delay` milliseconds. It has an `error`, unless a step has finished or was postponed.
+ * - `dead`: the job is a dead letter, with `reason`, `error` and `title`.
+ *
+ * `followUps` lists the jobs that the attempt has sent. A failed attempt only has those of `storeDead`.
+ */
 export type Outcome = NextState & {
   followUps?: readonly FollowUp[];
   /** @internal */
@@ -211,11 +234,13 @@ type NextState =
 /** A dead letter's reason, error and display title. */
 export type Dead = Omit<Extract<NextState, { state: 'dead' }>, 'state'>;
 
-/** A finished attempt. */
+/** A finished attempt, as a listener sees it. */
 export interface Attempt {
-  /** The message before the attempt. */
+  /** The job as it was before the attempt. */
   message: Message;
+  /** The state of the job after the attempt. */
   outcome: Outcome;
+  /** When the attempt ended. */
   endedAt: Date;
   /** Milliseconds spent in the handler. Undefined if no handler ran. */
   durationMs: number | undefined;

@@ -14,20 +14,33 @@ import { filledIn, isPattern, plainNameOf } from './table-names.ts';
 
 export type { AttachedTable };
 
-/** Configures how a source table's rows are processed. */
+/**
+ * Says what happens to the rows of a source's table. After you change `columns`, `except` or `where`, restart the source, which then publishes
+ * all rows again.
+ */
 export interface SourceTable<OfKind extends AnyKind = AnyKind> {
-  /** The message kind for the table's rows. Use `copyOf` to store them unchanged. */
+  /** The kind that processes each row. Use {@link copyOf} to copy the rows, or a kind of your own to run a handler. */
   kind: OfKind | ((table: string) => OfKind);
   /**
-   * What happens to the destination row when the source row is deleted: `keep` leaves it, and `follow` deletes it. Defaults to `keep`, or
-   * to `follow` if the kind has no table and defines `onDelete` or `storeDeletion`. Those callbacks run in either mode.
+   * What happens to a row in the destination when the source's row is deleted: `keep` leaves it, and `follow` deletes it. The kind's
+   * `onDelete` and `storeDeletion` run in both cases.
+   * @defaultValue `'keep'`, or `'follow'` if the kind has no table and has `onDelete` or `storeDeletion`
    */
   deletes?: 'keep' | 'follow';
-  /** The columns passed to handlers. Defaults to all. `copyOf` has its own `columns` option. */
+  /**
+   * The columns that the handler gets. For a copy, pass this option and the next two to `copyOf` instead.
+   * @defaultValue all columns
+   */
   columns?: readonly string[];
-  /** Columns that never leave the source. */
+  /**
+   * Columns that never leave the source. They cannot be part of the key. If the table lacks one of them, it stops, because the name may be
+   * misspelled. On a pattern, this applies to the tables that have the column.
+   */
   except?: readonly string[];
-  /** An SQL condition evaluated in the source. A row that no longer matches is treated as deleted. */
+  /**
+   * An SQL condition, such as `not is_test`, that selects the rows to publish. A row that does not match is published as a deletion, so its
+   * key still reaches RabbitMQ. The condition must depend only on the row: no subqueries, no clock and no volatile functions.
+   */
   where?: string;
 }
 
@@ -46,9 +59,16 @@ export interface TablePattern {
 
 /** Controls whether a source publishes columns and tables that a migration has added or moved. */
 export interface Decisions {
-  /** With `wait`, new columns and tables with secret-looking names are withheld until the config allows them. Defaults to `publish`. */
+  /**
+   * With `wait`, a new column or table whose name suggests a secret, such as `privateKey`, is not published until you hide it or add it to
+   * `allow`.
+   * @defaultValue `'publish'`
+   */
   newSecrets?: 'wait' | 'publish' | undefined;
-  /** An allowlist of tables and columns that would otherwise be withheld, such as `public.users.shareToken`. Warnings show the entry to add. */
+  /**
+   * Columns and tables that may be published although they look like secrets or like hidden data, such as `public.links.shareToken`.
+   * `order-ingestion status` quotes the text to add. Allowing a column publishes all rows of its table again.
+   */
   allow?: readonly string[] | undefined;
 }
 
@@ -78,26 +98,55 @@ interface RowMessage {
   data: Readonly<Record<string, string | null>>;
 }
 
+/**
+ * The options of {@link copyOf}. After you change `columns`, `except`, `where` or `map`, restart the source, which then publishes all rows
+ * again.
+ */
 export interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'map'>> {
-  /** Transforms a row before it leaves the source. Must be deterministic and must not change the key. */
+  /**
+   * Changes a row before it leaves the source, for example to mask a value. It gets each value as PostgreSQL's text or null, and must return
+   * the same columns with the same key. It must be synchronous and deterministic. If it throws, the row becomes a dead letter.
+   *
+   * The source notices a change by the text of the function. If you only change something that it calls, use {@link republish}.
+   */
   map?: ((row: TextRow) => Readonly<Record<string, string | number | bigint | boolean | null>>) | undefined;
-  /** The columns to copy. Defaults to all, including columns added later. Key columns are always copied. */
+  /**
+   * The columns to copy besides the key.
+   * @defaultValue all columns, including those that are added later
+   */
   columns?: readonly string[];
-  /** The destination table. Defaults to the same name as in the source. `*` expands to the source table's name, as in `replica.*`. */
+  /**
+   * The table in the destination. `*` stands for the name of the source's table, as in `replica.*`.
+   * @defaultValue the name of the source's table
+   */
   table?: string;
-  /** The kind's name. Defaults to the table name. `*` expands to that default, as in `billing.*`. */
+  /**
+   * The name of the kind. `*` stands for the default, as in `billing.*`. Two sources with tables of the same name need this option.
+   * @defaultValue the table's name, without `public.`, and with `_` for spaces and special characters
+   */
   name?: string;
-  /** The kind's previous names. */
+  /** The kind's previous names, oldest first. */
   aliases?: readonly string[];
-  /** Makes this the primary kind, which handles messages without a type. */
+  /** Makes this the primary kind, which gets the messages that have no type. */
   primary?: true;
-  /** By default, all copies share the `copies` lane. They run no handlers, so they do not block each other. */
+  /**
+   * The lane of the kind. Copies run no handlers, so they can share a lane without blocking each other.
+   * @defaultValue `'copies'`
+   */
   lane?: string | LaneOptions;
+  /**
+   * How often and when a row that fails is tried again.
+   * @defaultValue the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`
+   */
   retries?: RetryOptions;
+  /**
+   * How long the records of finished messages are kept. This never deletes a copied row.
+   * @defaultValue the config's `keep`
+   */
   keep?: AnyKind['keep'];
-  /** Columns that are copied, but redacted from the desk, the feed, notifications and logs. */
+  /** Columns that are copied, but are hidden on the dashboard and in the live feed, notifications and logs. */
   hide?: readonly string[];
-  /** An SQL file that creates the table in the destination if it does not exist. */
+  /** An SQL file that creates the table in the destination, unless the table exists. */
   schema?: URL;
 }
 

@@ -3,36 +3,41 @@ import { type Address, createClosers, type Service } from './lifecycle.ts';
 import { CodedError, isError } from './errors.ts';
 import { createEmbeddedLogger, type HostLogger } from './logger.ts';
 
-/** A service that runs inside an application. */
+/** A service that runs inside your application. */
 export interface Running {
   /**
-   * Finishes the work in flight and closes all connections. Further calls return the same promise. Rejects if that takes longer than
-   * `STOP_TIMEOUT`.
+   * Finishes the work in flight and closes all connections. Handlers that still run 2 seconds before `STOP_TIMEOUT` are interrupted, and their
+   * jobs run again without using up an attempt. Rejects with the code `STOP_TIMEOUT` if closing takes longer. You can call it more than once.
    */
   stop(): Promise<void>;
-  /** Resolves once the service has stopped. The value is the fatal error that stopped it, if any. Never rejects. */
+  /** Resolves once the service has stopped: with undefined after `stop`, or with the permanent error that has stopped it. It never rejects. */
   readonly stopped: Promise<Error | undefined>;
 }
 
-/** `url` and `port` refer to the health server. An embedded consumer starts that server only if `CONSUMER_HTTP_PORT` is set. */
+/**
+ * The health and the metrics of a consumer. It only has `url` and `port` if you set `CONSUMER_HTTP_PORT`, which starts a server for health
+ * checks.
+ */
 export interface ConsumerHandle extends Partial<Address> {
-  /** If some or all processing has stopped, returns the same reason as `/health/ready`. Otherwise, returns undefined. */
+  /** Returns undefined if the consumer is ready, and otherwise the reason that `/health/ready` would give. Use it in your own health check. */
   notReady(): string | undefined;
-  /** Resolves with the metrics in Prometheus text format. */
+  /** Resolves with the metrics in the text format of Prometheus, without `process_*` and `nodejs_*`. */
   metrics(): Promise<string>;
 }
 
 /** How a call of `consumeUntilIdle` has ended. */
 export interface IdleResult {
-  /** False if `maxTime` or the signal ended the run first, so that messages may still be due. */
+  /** True if nothing is due anymore. False if `maxTime` or the signal has ended the run first. */
   isIdle: boolean;
   /** The number of finished attempts, including failed ones. */
   attempts: number;
 }
 
-/** A user of the host application that mounts the desk. The audit log shows the name as `host:NAME`. */
+/** A user of your application who may open the dashboard. */
 export interface HostUser {
+  /** The audit log shows this name as `host:NAME`. */
   name: string;
+  /** A `viewer` can only read, an `operator` can also act on jobs, and a `sender` can only send jobs over HTTP. */
   role: 'viewer' | 'operator' | 'sender';
 }
 

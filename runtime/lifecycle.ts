@@ -68,6 +68,7 @@ export interface Service<Handle = unknown> {
 export interface Address {
   /** An origin such as `http://127.0.0.1:8000`. */
   url: string;
+  /** The actual port, also if the setting was 0. */
   port: number;
 }
 

@@ -61,7 +61,10 @@ export function createLogger(name: string, configuration: LogSettings, output = 
   return logger;
 }
 
-/** The subset of the pino logger API that we use. Fastify's `app.log` is compatible. */
+/**
+ * A pino logger, such as `app.log` in Fastify, or any object with the same methods `trace`, `debug`, `info`, `warn`, `error`, `fatal` and
+ * `child`.
+ */
 export interface HostLogger extends Record<
   'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal',
   (fields: object, text?: string) => void

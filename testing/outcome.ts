@@ -7,13 +7,16 @@ import { currentWaitOf } from '../messages/waiting.ts';
 import { countDown } from '../runtime/debugger.ts';
 import type { TestWait } from './try-wait.ts';
 
-/** Runs SQL on the destination database and resolves with the rows. If `values` is omitted, `text` may contain multiple statements. */
+/** Runs SQL in the test system's database, and resolves with the rows. Without `values`, `text` may contain several statements. */
 export type TestQuery = <Row extends object = Record<string, unknown>>(
   text: string,
   values?: unknown[],
 ) => Promise<Row[]>;
 
-/** A message's final outcome. The attempt count includes the final attempt. */
+/**
+ * How a job has ended. `attempts` includes the last attempt. `stored` means that the job has succeeded, `replaced` that a later job has taken
+ * its place, and `deleted` that the deletion of a source's row was applied.
+ */
 export type TestOutcome =
   | { state: 'stored' | 'deleted' | 'replaced'; attempts: number; reason?: undefined; error?: undefined }
   | {
@@ -99,7 +102,7 @@ function describeWait(row: MessageRow | undefined): string {
   return `It waits for attempt ${row.attempts + 1}, which is due at ${row.due.toISOString()}${error}`;
 }
 
-/** A wait in a private system. `dueAt` is its deadline. */
+/** A wait in a test system, with `step`, `messages` and `onDead`. `dueAt` is its deadline. */
 export type OpenTestWait = Omit<TestWait, 'timeout'> & { dueAt: Date };
 
 /** `due` is in epoch milliseconds. `missing` describes the first messages that have not ended. */

@@ -45,55 +45,81 @@ import {
 } from '../runtime/arguments.ts';
 import { CONFIG } from '../plugins/preset/arguments.ts';
 
+/** The options of {@link startForTest}. */
 export interface TestOptions {
-  /** Runs against the empty database before the consumer starts. Create your application's tables here. */
+  /** Runs on the empty database before the consumer starts. Create your application's tables here. */
   prepare?: (system: Pick<TestSystem, 'query' | 'env'>) => unknown;
-  /** The services that the kinds use, test doubles, or a function that starts them on this system's `env`. Required if the config has `services`. */
+  /**
+   * What handlers get as `context.services`: test doubles, or a function that starts the real services on this system's `env`, after
+   * `prepare`. It is required if the config has `services`, which a test system never calls.
+   */
   services?:
     | TestServices
     | ((context: ServicesContext & Pick<TestSystem, 'env'>) => TestServices | Promise<TestServices>)
     | undefined;
-  /** Also starts the web process, which serves your kinds' routes. */
+  /**
+   * Also starts the web process, which serves the dashboard and the routes of your kinds.
+   * @defaultValue `false`
+   */
   web?: boolean;
-  /** Overrides the config's settings. Server addresses cannot be overridden. */
+  /** Overrides the config's settings, as in `{ MAX_ATTEMPTS: 2 }`. The addresses of servers cannot be overridden. */
   settings?: Settings;
-  /** Uses the retry delays from the config and its kinds. By default, every delay is replaced with 50 ms. */
+  /**
+   * Keeps the retry delays of the config and its kinds. Otherwise, each is 50 ms, except for those of `RetryLater` and `notYet`.
+   * @defaultValue `false`
+   */
   keepDelays?: boolean;
-  /** Lets schedules create runs at their times. By default, only `runSchedule` does, so that tests do not depend on the time of day. */
+  /**
+   * Lets schedules create jobs at their times. Otherwise, only `runSchedule` does, so that tests do not depend on the time of day.
+   * @defaultValue `false`
+   */
   keepSchedules?: boolean;
-  /** A pino logger. The default logger writes only errors, to stdout. */
+  /**
+   * A pino logger.
+   * @defaultValue a logger that writes only errors to stdout
+   */
   logger?: HostLogger;
-  /** Startup timeout for the consumer and web process in milliseconds, measured from when the servers are up. Defaults to 60,000. */
+  /**
+   * How many milliseconds the consumer and the web process may take to start, once the servers are up.
+   * @defaultValue `60_000`
+   */
   timeout?: number;
 }
 
+/** The system that {@link startForTest} has started. */
 export interface TestSystem {
-  /** This system's environment variables. Pass them to the application under test or to `startSource(config, name, { env })`. */
+  /**
+   * The settings of this system. Pass them to the application under test, or to `startSource(config, name, { env })`. `RABBITMQ_URL` is empty
+   * with `broker: false`.
+   */
   env: Record<string, string> & { DESTINATION_DATABASE_URL: string; RABBITMQ_URL: string };
-  /** The web process URL, if the `web` option is set. */
+  /** The URL of the web process, if you have passed `web: true`. */
   url: string | undefined;
-  /** The web process's intake URL, if `settings` includes `INTAKE_PORT`. */
+  /** The URL of its separate port for webhooks, if `settings` has `INTAKE_PORT: 0`. */
   intakeUrl: string | undefined;
-  /** Sends a message and resolves with its ID. If `kind` is a string, the data is not validated before sending. */
+  /** Sends a job, and resolves with its ID. To send invalid data, pass the name of the kind instead of the kind. */
   send(kind: AnyKind | string, data: object, options?: { key?: string } & When): Promise<string>;
   /**
-   * Waits until a message is stored, dead or canceled. After `timeout` ms (default 10,000), rejects with an error explaining what the
-   * message is waiting for. Rejects immediately if the message sleeps or is scheduled beyond the timeout, or if its group is blocked by a dead letter.
+   * Waits until a job has ended, even if your application has sent it. After `timeout` milliseconds (default: 10,000), it rejects with an
+   * error that says what the job is waiting for. It rejects at once if the job sleeps or is scheduled beyond the timeout, or if a dead letter
+   * blocks its group.
    */
   outcome(messageId: string, options?: { timeout?: number }): Promise<TestOutcome>;
   /**
-   * Runs a scheduled message or pending retry immediately, or lets the deadline of its current wait or sleep pass. Waits up to `timeout` ms
-   * (default 10,000) for the message to be accepted. Rejects if the message has already finished.
+   * Makes a scheduled or retrying job due, or lets the deadline of its current wait or sleep pass. A test system shortens none of these by
+   * itself, except for retry delays. It waits up to `timeout` milliseconds (default: 10,000) for the job to arrive, and rejects if the job has
+   * already ended.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
-  /** Creates a run of a kind's `schedule` and resolves with its message ID. `scheduledAt` defaults to now. */
+  /** Creates a job of a kind's `schedule`, and resolves with its ID. `scheduledAt` defaults to now. */
   runSchedule(kind: AnyKind | string, options?: { scheduledAt?: Date }): Promise<string>;
-  /** Resolves with the follow-ups that a message has committed so far, in send order. */
+  /** Resolves with the follow-ups that a job has committed so far, in the order in which it has sent them. */
   followUps(messageId: string): Promise<{ messageId: string; kind: string }[]>;
+  /** Runs SQL in this system's database, and resolves with the rows. */
   query: TestQuery;
-  /** Runs `work` in a transaction on the destination, for example to call `sendIn`. Commits unless `work` rejects. */
+  /** Runs `work` in a transaction of this system's database, for example to call `sendIn`. Commits unless `work` rejects. */
   transaction<Result>(work: (client: PoolClient) => Promise<Result>): Promise<Result>;
-  /** Stops the system and deletes its data. Subsequent calls return the same promise. */
+  /** Stops the system and deletes its data. You can call it more than once. */
   stop(): Promise<void>;
 }
 
@@ -129,8 +155,23 @@ const DEFAULT_TIMEOUT = 10_000;
 const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRATE|QUEUE_MEMBERS|LOG_LEVEL)$/;
 
 /**
- * Starts an isolated test system. Its servers run on free ports in a temporary folder. The consumer runs in this process, so mocks apply
- * to your handlers. The system ignores settings from the environment and `.env`, does not start the config's sources, and sends no notifications.
+ * Starts temporary servers on free ports, and a consumer in the test's process, so your mocks apply to handlers. RabbitMQ must be installed,
+ * or unpacked by an earlier `order-ingestion start`, unless the config has `broker: false`. The start takes several seconds, so share a system
+ * among the tests of a file. Do not use fake timers.
+ *
+ * A test system never uses your servers. It ignores the environment, `.env`, `from.url`, and the config's settings for URLs, ports, lanes,
+ * migrations, logging and tracing. Listeners and `around` run, but sources, programs and notifications do not.
+ *
+ * @example
+ * ```ts
+ * import { expect } from 'vitest';
+ * import { startForTest } from 'order-ingestion/testing';
+ *
+ * const system = await startForTest(config);
+ * const id = await system.send(welcome, { to: 'ada@example.com' });
+ * expect(await system.outcome(id)).toEqual({ state: 'stored', attempts: 1 });
+ * await system.stop();
+ * ```
  */
 export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
   checkArguments('startForTest', { config: [given, CONFIG], options: [options, OPTIONS] });
@@ -233,8 +274,18 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
 }
 
 /**
- * Resolves once a message waits or sleeps in this step. You can then send its event, or call `system.runNow` to let the deadline pass.
- * Rejects if the message ends first, or after `timeout` ms (default 10,000).
+ * Resolves once a job waits or sleeps in this step. You can then send the job that it waits for, or call `system.runNow` to let the deadline
+ * pass. Rejects if the job ends first, or after `timeout` milliseconds (default: 10,000).
+ *
+ * @example
+ * ```ts
+ * import { startForTest, untilWaiting } from 'order-ingestion/testing';
+ *
+ * const system = await startForTest(config);
+ * const id = await system.send('upload', { file: 'march.csv' });
+ * await untilWaiting(system, id, 'review');
+ * await system.runNow(id); // the wait times out
+ * ```
  */
 export async function untilWaiting(
   system: TestSystem,

@@ -51,23 +51,41 @@ import {
   STRING,
 } from '../runtime/arguments.ts';
 
-/** `Metadata` fields such as `type` and `headers` are passed to the handler as if they had arrived with the message. */
+/** The options of {@link tryKind}. Fields such as `type` and `headers` reach the handler as if they had arrived with the job. */
 export interface TryOptions extends Metadata {
-  /** The attempt number. Defaults to 1. If the final attempt fails, the message is dead. */
+  /**
+   * The number of the attempt. If the last attempt fails, the state is `dead`.
+   * @defaultValue `1`
+   */
   attempt?: number;
-  /** Simulates deleting a source row: runs `onDelete`, then `storeDeletion`. Pass the row's key as the data. */
+  /**
+   * Simulates the deletion of a source's row: runs `onDelete`, and then `storeDeletion`. Pass the row's key as the data.
+   * @defaultValue `false`
+   */
   deleted?: boolean;
-  /** Defaults to a random UUID. */
+  /**
+   * The job's ID.
+   * @defaultValue a random UUID
+   */
   messageId?: string;
-  /** The time of a run. Defaults to now if the kind has a `schedule`. Pass undefined to try a message that was sent. */
+  /**
+   * The time for which a schedule has created the job. Pass undefined to try a job that was sent instead.
+   * @defaultValue now, if the kind has a `schedule`
+   */
   scheduledAt?: Date | undefined;
-  /** Maps step names to results. These steps are treated as already completed. */
+  /** The results of steps that count as finished, by the name of the step. */
   results?: Readonly<Record<string, unknown>>;
-  /** Says how the waits of these steps end. At any other wait for messages, the state is `postponed`. */
+  /** Says how the waits of these steps end. Sleeps pass at once. At any other wait, the attempt stops with the state `postponed`. */
   waits?: Readonly<Record<string, TestWaitEnd>>;
-  /** Stubs the handler's queries by returning rows for each one. By default, queries go to `client`. */
+  /**
+   * Answers each of the handler's queries with rows.
+   * @defaultValue the queries go to `client`
+   */
   query?: (text: string, values: readonly unknown[]) => Promise<object[]> | object[];
-  /** The database client for `store`, `storeMany` or `storeDead`. If the client is already in a transaction, the writes are left uncommitted. */
+  /**
+   * A node-postgres client or pool. `store`, `storeMany` and `storeDead` only run if you pass one, and `storeMany` gets a batch of one. The
+   * writes are committed, unless the client is inside a transaction.
+   */
   client?: TestClient;
   /** The services that the kind uses, or test doubles. */
   services?: TestServices | undefined;
@@ -75,21 +93,30 @@ export interface TryOptions extends Metadata {
   around?: Around | undefined;
 }
 
-/** A structured log line written by the kind. */
+/** A line that the kind has logged. It also has the fields that were passed to `log`. */
 export interface LogLine extends Record<string, unknown> {
+  /** The method of `log` that was called. */
   level: 'debug' | 'info' | 'warn' | 'error';
+  /** The text of the line. */
   msg?: string;
 }
 
-/** A follow-up message sent by the kind. It is only captured, never delivered. */
+/**
+ * A job that the kind has sent. It is only recorded, and never runs. Its data is only validated if the handler has passed the kind itself
+ * instead of its name.
+ */
 export interface TriedFollowUp {
+  /** The name of its kind. */
   kind: string;
   /** The data after a JSON round trip, but before schema conversion. */
   data: unknown;
+  /** Its ID. */
   messageId: string;
+  /** The `key` with which it was sent. */
   key?: string;
+  /** The `delay` with which it was sent. */
   delay?: string;
-  /** The due time, if the message was sent with `delay` or `at`. */
+  /** The due time, if it was sent with `delay` or `at`. */
   at?: Date;
 }
 
@@ -117,16 +144,28 @@ type Ending<Result> =
   | In<'deleted', Result, 'store'>
   | In<'retrying', Result, 'error' | 'delay'>
   | In<'dead', Result, 'error' | 'reason'>
-  /** The handler or `store` threw `Unavailable`, so the attempt does not count. */
   | In<'unavailable', Result, 'service'>
-  /** The kind's `on` option has no handler for this type, so the message would be counted but not processed. */
   | In<'ignored', Result, never>
-  /** A step returned `notYet`, or waits for messages. */
   | In<'postponed', Result, 'step'>;
 
-/** The state that a real consumer would leave the message in after this attempt. */
+/**
+ * The state in which a consumer would leave the job after this attempt. Each `state` has its own fields. The others are undefined, so a test
+ * can read them without narrowing the type.
+ *
+ * | `state` | meaning | fields |
+ * | --- | --- | --- |
+ * | `stored` | The job has succeeded. | `result`, `row` for a `table`, and `store`, which says whether `store` or `storeMany` ran |
+ * | `retrying` | The attempt has failed. | `error`, a {@link Failure}, and `delay` in milliseconds |
+ * | `dead` | The job is a dead letter. | `error`, and `reason`, a {@link DeadLetterReason} |
+ * | `unavailable` | `Unavailable` was thrown, so the attempt does not count. | `service` |
+ * | `postponed` | A step has returned `notYet`, or waits for other jobs. | `step` |
+ * | `ignored` | `on` has no handler for the type. | none |
+ * | `deleted` | The deletion of a source's row was applied. | `store`, which says whether `storeDeletion` ran |
+ */
 export type Tried<Result = unknown> = Ending<Result> & {
+  /** The lines that the kind has logged. */
   logs: LogLine[];
+  /** The jobs that a consumer would create. */
   followUps: TriedFollowUp[];
   /** The fractions that the handler has passed to `progress`, if any. */
   progress?: number[];
@@ -167,8 +206,20 @@ const OPTIONS = objectWith<TryOptions>({
 });
 
 /**
- * Runs one attempt using the real consumer code, with default settings and no servers. The data is round-tripped through JSON and validated
- * by the schema and `check`, so you can also test invalid or older payloads. Steps run in sequence until one fails or has to wait.
+ * Runs one attempt of a job with the consumer's own code and the default settings, but without servers. The data goes through JSON, the
+ * schema, `upgrade` and `check`, so you can also try invalid or older data. Steps run until one fails or has to wait. The row of a kind with a
+ * `table` is checked, but not inserted.
+ *
+ * If the handler throws, the call still resolves, with a state such as `retrying` or `dead`.
+ *
+ * @example
+ * ```ts
+ * import { expect } from 'vitest';
+ * import { tryKind } from 'order-ingestion/testing';
+ *
+ * const tried = await tryKind(welcome, { to: 'ada@example.com' });
+ * expect(tried.state).toBe('stored');
+ * ```
  */
 export async function tryKind<Input, Result>(
   kind: Kind<DataMessage<unknown, Input>, Result>,

@@ -6,15 +6,20 @@ import { withoutUndefined } from '../runtime/options.ts';
 
 /** A wait that a step has begun. */
 export interface TestWait {
+  /** The name of the step. */
   step: string;
-  /** Empty for `sleepFor`. */
+  /** The awaited jobs, each with `kind` and `key` if they are known. Empty for `sleepFor`. */
   messages: { id: string; kind?: string; key?: string }[];
-  /** In milliseconds. */
+  /** The longest time to wait, in milliseconds. */
   timeout: number;
+  /** The option `onDead` of `waitFor`. */
   onDead: 'block' | 'pass';
 }
 
-/** One outcome for each awaited message, whose `state` defaults to `stored`, or `timeout` if none of them ends. */
+/**
+ * How a wait ends in {@link tryKind}. Pass `'timeout'` if none of the awaited jobs ends, or one outcome for each job, whose `state` defaults
+ * to `stored`. If one of the jobs has not ended, the step's result has `timedOut: true`.
+ */
 export type TestWaitEnd = 'timeout' | readonly Partial<MessageOutcome>[];
 
 /** @internal */

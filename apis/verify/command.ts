@@ -12,7 +12,9 @@ import {
 import { findTargets } from './targets.ts';
 import { createVerifier, type Verifier } from '../../tables/verify/verifier.ts';
 
+/** Names the table that a result is about. */
 export interface OfTable {
+  /** The name of the source. */
   source: string;
   /** Null if the source could not list its tables. */
   table: string | null;
@@ -22,22 +24,42 @@ export interface OfTable {
   label: string;
 }
 
+/** The options of {@link verify}. */
 export interface VerifyOptions {
-  /** The sources or tables to compare, such as `public.invoices`, `invoices` or `billing:invoices`. Defaults to all tables. */
+  /**
+   * The sources or tables to compare, such as `public.invoices`, `invoices` or `billing:invoices`.
+   * @defaultValue all tables
+   */
   tables?: readonly string[];
-  /** Republishes mismatched rows, waits for them to be processed, and compares again. */
+  /**
+   * Publishes the differing rows again, waits for them, and compares again. The source and a consumer must be running. With
+   * `deletes: 'follow'`, this deletes extra rows in the destination, even if another program has inserted them.
+   * @defaultValue `false`
+   */
   repair?: boolean;
-  /** Called for each mismatched row found before any repair. */
+  /** Called for each differing row that is found before a repair. `columns` is empty if the differing columns are not known. */
   onDifference?: (difference: OfTable & Difference) => void;
+  /** Called as the comparison of a table advances, with the `rows` that are done `of` the expected number. */
   onProgress?: (progress: OfTable & { rows: number; of: number; isRepairing: boolean }) => void;
 }
 
+/** What {@link verify} has found. */
 export interface VerifyReport {
   /** True if all tables were compared and no differences remain. */
   equal: boolean;
-  /** The command's exit code: 0 if all tables match, 1 if differences remain, or 2 if the comparison was incomplete. */
+  /** The command's exit code: 1 if differences remain, otherwise 2 if a comparison was incomplete, and otherwise 0. */
   code: number;
-  /** `after_repair` is the result of the last comparison, or null if nothing was repaired. */
+  /**
+   * One result for each table and kind. It has the fields of {@link OfTable} and these:
+   *
+   * - `rows`: how many rows of the source were compared. `compared` is `values` for a copy, and `versions` for a handler.
+   * - `missing`, `different` and `surplus`: the differences. `dead` counts those that are dead letters, and `examples` lists the first ones.
+   * - `kept`, `overruled` and `in_flight`: rows that do not count as differences, because of `deletes: 'keep'`, an operator's edit or discard,
+   *   or a change that is on its way.
+   * - `waited_for`: why it is not known whether the rows in flight will arrive, or null.
+   * - `problem`: why the comparison did not finish, or null.
+   * - `after_repair`: the same counts from the last comparison, or null if nothing was repaired.
+   */
   tables: (OfTable & TableResult & { after_repair: TableResult | null })[];
 }
 

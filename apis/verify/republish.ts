@@ -10,32 +10,50 @@ import { findTargets } from './targets.ts';
 /** A key value. For a composite key, pass a list, which may omit trailing columns. */
 type Bound = string | number | bigint | readonly (string | number | bigint)[];
 
+/** The options of {@link republish}. */
 export interface RepublishOptions {
   /** The name of a table, such as `public.invoices` or `invoices`. */
   table: string;
-  /** Required if several sources have a table with this name. */
+  /** The name of the source. It is required if several sources have a table with this name. */
   source?: string;
-  /** The kind that `rerun` and `wait` apply to. Required with `rerun` if the table feeds several kinds. */
+  /** The kind that `rerun` and `wait` apply to. `rerun` requires it if the table has several kinds. */
   kind?: string;
-  /** `from` and `to` are the inclusive bounds of a key range. By default, all rows are published. */
+  /**
+   * The first key to publish. For a composite key, pass a list, which may omit trailing columns.
+   * @defaultValue the first row
+   */
   from?: Bound;
+  /**
+   * The last key to publish, in the same form as `from`.
+   * @defaultValue the last row
+   */
   to?: Bound;
-  /** Reprocesses unchanged rows too: handlers run again, and copies are rewritten. */
+  /**
+   * Also processes unchanged rows: handlers run again, and copies are rewritten. A rerun retries dead letters and replaces the edits of
+   * operators, but skips discarded messages. It deletes nothing, and does not call `onDelete`.
+   * @defaultValue `false`
+   */
   rerun?: boolean;
-  /** Waits until the rows have been processed or progress stalls. */
+  /**
+   * Waits until the rows have been processed, or until nothing has moved for a minute.
+   * @defaultValue `false`
+   */
   wait?: boolean;
   /** With `wait`, reports how many rows have been published so far. */
   onProgress?: (progress: { rows: number; of: number }) => void;
 }
 
+/** What {@link republish} has requested. */
 export interface RepublishReport {
+  /** The name of the source. */
   source: string;
+  /** The full name of the table. */
   table: string;
   /** The requested kind, or all of the table's kinds if none was specified. */
   kinds: string[];
   /** The number of rows to republish. For a whole table, this is an estimate. */
   rows: number;
-  /** Only set with the `wait` option. Null if all rows were processed, otherwise why they were not. Republishing continues after we stop waiting. */
+  /** Only set with `wait`. Null if all rows were processed, and otherwise the reason why not. The source continues to publish them. */
   waited_for?: string | null;
   /** Only set with `wait`. The total number of dead letters for this source and these kinds, including those from before the request. */
   dead?: number;

@@ -22,7 +22,16 @@ export function handleOrder(message: OrderMessage, { attempt }: AttemptContext):
   return row;
 }
 
-/** Builds an order's destination row. If the order is invalid, throws an `InvalidMessageError` with the first violation. */
+/**
+ * Returns an order's row for the table `orders`. If the order is invalid, it throws an `InvalidMessageError` that names the first violation.
+ *
+ * @example
+ * ```ts
+ * import { order, type OrderMessage, orderRow } from 'order-ingestion';
+ *
+ * const ownOrder = { ...order, handle: (message: OrderMessage) => orderRow(message) };
+ * ```
+ */
 export function orderRow(message: OrderMessage): Row {
   // Every order passes here, and `checkArguments` allocates.
   if (!ORDER_MESSAGE.accepts(message)) checkArguments('orderRow', { message: [message, ORDER_MESSAGE] });

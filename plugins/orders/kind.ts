@@ -4,7 +4,17 @@ import { handleOrder, isTime, orderRow } from './handler.ts';
 import { ORDER_TYPE, type OrderMessage, readOrderMessage } from './message.ts';
 import { orderSourcePlugin, ordersPlugin } from './plugin.ts';
 
-/** The built-in kind for orders from source systems. */
+/**
+ * The kind that stores the orders of the demonstration's source systems in the table `orders`. `{ ...order, handle }` replaces its handler and
+ * keeps everything else.
+ *
+ * @example
+ * ```ts
+ * import { defineConfig, order } from 'order-ingestion';
+ *
+ * export default defineConfig({ kinds: [order] });
+ * ```
+ */
 export const order: TableKind<OrderMessage> = {
   name: ORDER_TYPE,
   read: readOrderMessage,

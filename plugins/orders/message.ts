@@ -23,6 +23,10 @@ export const Order = Type.Object({
   created_at: Type.String(),
   security_check: Type.Boolean(),
 });
+/**
+ * The field `order` of an {@link OrderMessage}, with `id`, `product`, `price`, `created_at` and `security_check`. The price is a decimal
+ * string.
+ */
 export type Order = Static<typeof Order>;
 
 /** The body of an order message, schema version 1. Attempts and redrives do not change it. */
@@ -33,6 +37,7 @@ export const OrderMessage = Type.Object({
   origin: Origin,
   order: Order,
 });
+/** The body of a message of the kind {@link order}, with `schema_version`, `message_id`, `processing`, `origin` and `order`. */
 export type OrderMessage = Static<typeof OrderMessage>;
 
 const validator = Compile(OrderMessage);

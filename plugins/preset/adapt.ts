@@ -44,7 +44,16 @@ export const adaptKinds = (kinds: Kinds): Kinds => mapKinds(kinds, adaptKind);
 /** A program may have replaced the kinds that `defineConfig` has adapted. */
 export const adaptConfig = (config: Config): Config => ({ ...config, kinds: adaptKinds(config.kinds) });
 
-/** Builds the kinds map for `runConsumer`. Throws a `TypeError` for a reserved or duplicate name. */
+/**
+ * Builds a map of kinds, which {@link runConsumer} accepts instead of a config. Throws a `TypeError` if a name is reserved or used twice.
+ *
+ * @example
+ * ```ts
+ * import { kindsOf, runConsumer } from 'order-ingestion';
+ *
+ * await runConsumer(process.env, kindsOf(welcome));
+ * ```
+ */
 export function kindsOf<Given extends readonly AnyKind[]>(...kinds: Given): KindsOf<CommonKind<Given[number]>> {
   for (const [n, kind] of kinds.entries()) checkArguments('kindsOf', { [`kinds[${n}]`]: [kind, KIND] });
   return coreKindsOf(...kinds.map(adaptKind)) as KindsOf<CommonKind<Given[number]>>;

@@ -7,10 +7,32 @@ import { adaptKind } from './adapt.ts';
 import type { ConfigOf } from './types.ts';
 import { checkArguments, OBJECT } from '../../runtime/arguments.ts';
 
-/** Validates a config and applies defaults. If it is invalid, throws a `ConfigurationError` listing all errors. */
+/**
+ * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
+ * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
+ */
 export function defineConfig(definition: ConfigDefinition<AnsweringKind>): ConfigOf<AnsweringKind>;
+/**
+ * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
+ * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
+ */
 export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<TableKind>;
-/** Validates a config and applies defaults. If it is invalid, throws a `ConfigurationError` listing all errors. */
+/**
+ * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
+ * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
+ *
+ * @example
+ * ```ts
+ * import { defineConfig } from 'order-ingestion';
+ *
+ * export default defineConfig({
+ *   kinds: [welcome],
+ *   broker: false,
+ *   databaseUrl: process.env.DATABASE_URL,
+ *   keep: { stored: '30d', discarded: '90d' },
+ * });
+ * ```
+ */
 export function defineConfig(definition: ConfigDefinition): ConfigOf<AnyKind>;
 export function defineConfig(definition: ConfigDefinition): Config {
   checkArguments('defineConfig', { definition: [definition, OBJECT] });

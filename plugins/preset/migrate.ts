@@ -22,10 +22,11 @@ interface MigrateOptions {
   onStep?: ((name: string) => void) | undefined;
 }
 
+/** The migrations of one database. */
 export interface StoreSteps {
-  /** The store's name and URL, with the password removed. */
+  /** The name of the database and its URL, without the password. */
   store: string;
-  /** For example `migration 0003_imports`. Empty if the store is up to date. */
+  /** The steps, such as `migration 0003_imports`. Empty if the database is up to date. */
   steps: string[];
 }
 

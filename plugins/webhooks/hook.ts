@@ -83,8 +83,7 @@ export interface WebhookEvent {
  *
  * @example
  * ```ts
- * import type { Webhook } from 'order-ingestion/client';
- * import { InvalidSignatureError, isSameSignature } from 'order-ingestion/webhooks';
+ * import { InvalidSignatureError, isSameSignature, type Webhook } from 'order-ingestion/webhooks';
  *
  * export const webhook: Webhook = ({ headers }) => {
  *   if (!isSameSignature(headers['x-token'], process.env.HOOK_TOKEN))

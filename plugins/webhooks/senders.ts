@@ -13,27 +13,54 @@ import {
 } from './hook.ts';
 import { checkArguments, OBJECT, rule } from '../../runtime/arguments.ts';
 
+/** The option that all built-in senders share. */
 export interface SenderOptions {
-  /** The signing secret. During rotation, pass an array such as `[current, previous]`. Only the first entry is required. */
+  /**
+   * The signing secret. During a rotation, pass `[current, previous]`, where the second may be undefined. Surrounding white space is ignored.
+   * Only the web process needs the secret, and it does not start without a usable one.
+   */
   secret: string | undefined | readonly (string | undefined)[];
 }
 
-/** Options for senders that include a timestamp in the signature. */
+/** The options of {@link stripe} and {@link standardWebhooks}, whose signatures include a time. */
 export interface TimedSenderOptions extends SenderOptions {
-  /** The maximum difference between the signed timestamp and the local clock, in seconds. Defaults to 300. */
+  /**
+   * How many seconds the signed time may differ from the local clock.
+   * @defaultValue `300`
+   */
   tolerance?: number;
 }
 
-/** Options for senders that sign only the body. */
+/** The options of {@link github} and {@link shopify}, which sign only the body. */
 export interface UntimedSenderOptions extends SenderOptions {
   /**
-   * Selects the event's deduplication key. Defaults to the delivery ID header, which is not signed. Using the body also catches requests
-   * replayed with a different delivery ID, but merges distinct events that have identical bodies.
+   * Where the key comes from that identifies duplicates. `id` uses the header with the delivery's ID. That header is not signed, so a captured
+   * request with another ID looks like a new event. `body` uses a hash of the body, which prevents such replays, but merges distinct events
+   * that have equal bodies.
+   * @defaultValue `'id'`
    */
   keyFrom?: 'id' | 'body';
 }
 
-/** Accepts Stripe events. The key is the event's `id`. */
+/**
+ * Verifies the events of Stripe. The key that identifies duplicates is the event's `id`, and the type for `on` is its `type`. The secret is
+ * the endpoint's signing secret, which begins with `whsec_`.
+ *
+ * @example
+ * ```ts
+ * import { defineKind } from 'order-ingestion/client';
+ * import { stripe } from 'order-ingestion/webhooks';
+ *
+ * export const payment = defineKind({
+ *   name: 'payment',
+ *   http: {
+ *     path: '/hooks/stripe',
+ *     webhook: stripe({ secret: process.env.STRIPE_WEBHOOK_SECRET }),
+ *   },
+ *   on: { 'invoice.paid': (event, { log }) => log.info({ event }, 'received') },
+ * });
+ * ```
+ */
 export const stripe = (options: TimedSenderOptions): SenderWebhook =>
   senderOf('stripe', options, ['tolerance'], (request, secrets) => {
     const parts = headerOf(request, 'stripe-signature').split(',');
@@ -44,7 +71,25 @@ export const stripe = (options: TimedSenderOptions): SenderWebhook =>
     return { key: textOf(id) ?? keyOfBody(request), type: textOf(type), json: request.raw };
   });
 
-/** Accepts GitHub events, as JSON or form data. The key is the `X-GitHub-Delivery` header. */
+/**
+ * Verifies the events of GitHub, as JSON or as a form. The key is the header `X-GitHub-Delivery`, the type is `X-GitHub-Event`, and the action
+ * is the body's `action`. GitHub's `ping` is an ordinary event, so with `handle`, your schema has to accept it.
+ *
+ * @example
+ * ```ts
+ * import { defineKind } from 'order-ingestion/client';
+ * import { github } from 'order-ingestion/webhooks';
+ *
+ * export const issue = defineKind({
+ *   name: 'issue',
+ *   http: {
+ *     path: '/hooks/github',
+ *     webhook: github({ secret: process.env.GITHUB_WEBHOOK_SECRET }),
+ *   },
+ *   on: { 'issues.opened': (event, { log }) => log.info({ event }, 'received') },
+ * });
+ * ```
+ */
 export const github = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('github', options, ['keyFrom'], (request, secrets) => {
     checkSignature(withPrefix([headerOf(request, 'x-hub-signature-256')], 'sha256='), secrets, '', request, 'hex');
@@ -59,7 +104,26 @@ export const github = (options: UntimedSenderOptions): SenderWebhook =>
     };
   });
 
-/** Accepts Shopify events. The key is the `Shopify-Webhook-Id` or `X-Shopify-Webhook-Id` header. The event type is the topic. */
+/**
+ * Verifies the events of Shopify. The key is the header `X-Shopify-Webhook-Id`, the type is `X-Shopify-Topic`, and the action is
+ * `Shopify-Action`. The headers may also come without `X-`. IDs that are too large for a JavaScript number arrive as strings, so allow both in
+ * your schema.
+ *
+ * @example
+ * ```ts
+ * import { defineKind } from 'order-ingestion/client';
+ * import { shopify } from 'order-ingestion/webhooks';
+ *
+ * export const customer = defineKind({
+ *   name: 'customer',
+ *   http: {
+ *     path: '/hooks/shopify',
+ *     webhook: shopify({ secret: process.env.SHOPIFY_CLIENT_SECRET }),
+ *   },
+ *   on: { 'customers/create': (event, { log }) => log.info({ event }, 'received') },
+ * });
+ * ```
+ */
 export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('shopify', options, ['keyFrom'], (request, secrets) => {
     const { headers } = request;
@@ -74,7 +138,25 @@ export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
     };
   });
 
-/** Accepts events from Standard Webhooks and Svix senders. The key is the `webhook-id` or `svix-id` header. */
+/**
+ * Verifies the events of any sender that follows Standard Webhooks, including Svix. The key is the header `webhook-id` or `svix-id`, and the
+ * type is the body's `type`. The secret is `whsec_` followed by base64.
+ *
+ * @example
+ * ```ts
+ * import { defineKind } from 'order-ingestion/client';
+ * import { standardWebhooks } from 'order-ingestion/webhooks';
+ *
+ * export const bounce = defineKind({
+ *   name: 'bounce',
+ *   http: {
+ *     path: '/hooks/mail',
+ *     webhook: standardWebhooks({ secret: process.env.MAIL_WEBHOOK_SECRET }),
+ *   },
+ *   on: { 'email.bounced': (event, { log }) => log.info({ event }, 'received') },
+ * });
+ * ```
+ */
 export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
   const keys = secretsOf(options).map((secret) => standardKeyOf(secret.trim()));
   const read = (request: WebhookRequest): WebhookEvent => {

@@ -21,7 +21,7 @@ export const PAGES: ApiPage[] = [
     title: 'order-ingestion/webhooks',
     importLine: "import { github, stripe } from 'order-ingestion/webhooks';",
     introduction:
-      'These functions verify the signatures of webhooks. Pass the result of one as the option `http` of [`defineKind`](client.md#definekind). ' +
+      'These functions verify the signatures of webhooks. Pass the result of one as the option `http.webhook` of [`defineKind`](client.md#definekind). ' +
       'For a guide, see [Webhooks](../../webhooks.md).',
     groups: {
       'Built-in senders': ['stripe', 'github', 'shopify', 'standardWebhooks'],
@@ -51,7 +51,8 @@ export const PAGES: ApiPage[] = [
     importLine: "import { defineConfig, startConsumer } from 'order-ingestion';",
     introduction:
       'The main entry point configures and runs the system. It also exports everything in [`order-ingestion/client`](client.md), ' +
-      'such as `defineKind` and `sendIn`.',
+      'such as `defineKind` and `sendIn`. Importing it loads no driver or server until a function needs one, and every entry point also ' +
+      'works with `require`. A wrong argument causes an error that names it, and an unknown option causes an error or a warning.',
     groups: {
       Configuring: ['defineConfig', 'slack', 'webhook'],
       'Running inside your application': ['startConsumer', 'consumeUntilIdle', 'startWeb', 'deskPlugin', 'startSource'],
@@ -73,26 +74,79 @@ export const PAGES: ApiPage[] = [
   },
 ];
 
-/** Users only pass values of these types on, so the reference leaves their members out. */
-export const OPAQUE = ['Kind', 'TableKind', 'Kinds', 'Config', 'Wait', 'Channel', 'Settings', 'Order', 'OrderMessage'];
+/** The members of these types are not for users, or the comment of the type explains them better than its declaration does. */
+export const OPAQUE = [
+  ...['Kind', 'TableKind', 'Kinds', 'Config', 'Wait', 'Channel', 'Settings', 'HostLogger', 'SqlClient', 'Log', 'Row'],
+  ...[
+    'Message',
+    'Outcome',
+    'JobState',
+    'StepDone',
+    'DataOfKind',
+    'ResultOfKind',
+    'TestDouble',
+    'TestServices',
+    'Order',
+    'OrderMessage',
+  ],
+];
 
-/** Types that only steer the compiler's inference, and the name that a reader sees instead. */
+/** A type that has all members of one of these links to it instead of repeating them. */
+export const SHARED = ['JobContext', 'StoreContext', 'ConsumerOptions', 'Metadata'];
+
+/** These members come first. The others follow in the order of their declarations. */
+export const FIRST_MEMBERS: Record<string, string[]> = {
+  KindDefinition: [
+    ...[
+      'name',
+      'data',
+      'handle',
+      'steps',
+      'on',
+      'store',
+      'storeMany',
+      'storeDead',
+      'retries',
+      'timeout',
+      'lane',
+      'group',
+    ],
+    ...['ordered', 'onDead', 'priority', 'unique', 'debounce', 'schedule', 'keep', 'hide', 'title', 'check', 'upgrade'],
+    ...[
+      'aliases',
+      'formerSteps',
+      'http',
+      'from',
+      'later',
+      'table',
+      'columns',
+      'key',
+      'hasNoMessageId',
+      'schema',
+      'migrations',
+    ],
+  ],
+  ConfigDefinition: ['kinds', 'broker', 'databaseUrl', 'databasePassword', 'keep', 'settings'],
+  ConsumerOptions: ['databaseUrl', 'databasePassword', 'signal', 'logger'],
+  CopyOptions: ['create', 'table', 'columns', 'except', 'where', 'map'],
+  JobContext: ['messageId', 'attempt', 'isLastAttempt', 'signal', 'log', 'send', 'query', 'services'],
+  TimedSenderOptions: ['secret'],
+  UntimedSenderOptions: ['secret'],
+};
+
+/** Types that are not exported or only steer inference, and what a reader sees instead. */
 export const PLAIN_NAMES: Record<string, string> = {
-  OutputOf: 'Data',
-  InputOf: 'Data',
-  Input: 'Data',
-  DataOfKind: 'Data',
-  ResultOf: 'Result',
-  ResultOfKind: 'Result',
-  AnyKind: 'Kind',
-  AnsweringKind: 'Kind',
-  KindWith: 'Kind',
-  OfKind: 'Kind',
-  Of: 'Kind',
-  KindsOf: 'Kinds',
-  ConfigOf: 'Config',
-  RowWith: 'Row',
-  Column: 'string',
-  Hidden: 'string',
-  StepName: 'string',
+  ...{ OutputOf: 'Data', InputOf: 'Data', DataOfKind: 'Data', ResultOf: 'Result', ResultOfKind: 'Result' },
+  ...{ AnyKind: 'Kind', AnsweringKind: 'Kind', KindWith: 'Kind', KindsOf: 'Kinds', ConfigOf: 'Config' },
+  ...{ RowWith: 'Row', Implementation: 'Publisher', Ending: '{ state }' },
+  Bound: 'string | number | bigint | (string | number | bigint)[]',
+  TextRow: 'Record<string, string | null>',
+  SendOptions: '{ key?: string, traceparent?: string } & When',
+};
+
+/** The same for type parameters. */
+export const PLAIN_PARAMETERS: Record<string, string> = {
+  ...{ Input: 'Data', Entry: 'Data', Message: 'Body', Results: 'Result', Steps: 'unknown', Row: 'object' },
+  ...{ Of: 'Kind', OfKind: 'Kind', Given: 'Kind[]', Context: 'JobContext' },
+  ...{ Column: 'string', Hidden: 'string', StepName: 'string', Key: 'string' },
 };

@@ -4,12 +4,12 @@ import {
   Application,
   type Comment,
   type CommentDisplayPart,
-  DeclarationReflection,
+  type DeclarationReflection,
   ReflectionKind,
   type SignatureReflection,
   TSConfigReader,
 } from 'typedoc';
-import { type ApiPage, OPAQUE, PAGES } from './api-layout.ts';
+import { type ApiPage, FIRST_MEMBERS, OPAQUE, PAGES, SHARED } from './api-layout.ts';
 import { literalMembersOf, nameOf, parametersOf, textOf, textOfMember } from './api-types.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -61,6 +61,8 @@ const code = (text: string) => (text.includes('`') ? `\`\` ${text} \`\`` : `\`${
 /** A link to an export. `resolveLinks` completes it once every export has a page. */
 const link = (name: string) => `[${code(name)}](api:${name})`;
 
+const linksOf = (text: string) => [...text.matchAll(/\]\(api:(\w+)/g)].map(([, name = '']) => name);
+
 const markdownOf = (parts: readonly CommentDisplayPart[] = []) =>
   parts
     .map((part) => (part.kind === 'inline-tag' ? link(part.text.trim()) : part.text))
@@ -76,7 +78,8 @@ const signaturesOf = (one: DeclarationReflection): SignatureReflection[] =>
   one.children?.find((child) => child.kindOf(ReflectionKind.Constructor))?.signatures ??
   one.signatures ??
   (one.type?.type === 'reflection' ? (one.type.declaration.signatures ?? []) : []);
-const commentOf = (one: DeclarationReflection) => one.comment ?? signaturesOf(one).find(({ comment }) => comment)?.comment;
+const commentOf = (one: DeclarationReflection) =>
+  one.comment ?? signaturesOf(one).find(({ comment }) => comment)?.comment;
 
 /** Lays out exports. It remembers which types it has described, so that each appears once. */
 class Writer {
@@ -88,28 +91,33 @@ class Writer {
   }
 
   /** Links to the exported types that the text of a type mentions. */
-  #linksIn(type: string, except: string[] = []): string {
+  #linksIn(type: string, except: string[], start = 'See'): string {
     const names = new Set(type.replaceAll(/'[^']*'/g, '').match(/\b[A-Z]\w+/g));
     const known = [...names].filter((name) => this.#declarations.has(name) && !except.includes(name));
-    return known.length > 0 ? `See ${known.map(link).join(', ')}.` : '';
+    return known.length > 0 ? `${start} ${known.map(link).join(', ')}.` : '';
+  }
+
+  /** Follows a type such as `Publisher['cancel']` to the member that it names. */
+  #originOf(member: DeclarationReflection): DeclarationReflection {
+    const owner = member.type?.type === 'indexedAccess' && this.#declarations.get(textOf(member.type.objectType));
+    return (owner ? owner.children?.find(({ name }) => name === member.name) : undefined) ?? member;
   }
 
   #members(members: DeclarationReflection[]): string {
-    const items = members.map((member) => {
-      const comment = commentOf(member);
+    const items = members.map((given) => {
+      const member = this.#originOf(given);
+      const comment = commentOf(given) ?? commentOf(member);
       const type = textOfMember(member);
       const isLink = this.#declarations.has(type);
       const byDefault = tagOf(comment, '@defaultValue').replace(/\.$/, '');
-      const head = `**${code(nameOf(member))}**: ${isLink ? link(type) : code(type)}`;
+      const head = `**${code(nameOf(given))}**: ${isLink ? link(type) : code(type)}`;
       const summary = markdownOf(comment?.summary);
-      const notes = [byDefault && `Default: ${byDefault}.`, !isLink && this.#linksIn(type, ['Kind'])].filter(Boolean);
+      const links = !isLink && this.#linksIn(type, ['Kind', ...linksOf(summary)]);
+      const notes = [byDefault && `Default: ${byDefault}.`, links].filter(Boolean).join(' ');
+      const body = [summary, notes].filter(Boolean).join(/\n\n[-`|][^]*$/.test(summary) ? '\n\n' : ' ');
       const parameters = signaturesOf(member)[0]?.parameters ?? [];
       const inner = [member, ...parameters].flatMap((one) => literalMembersOf(one.type)).filter(commentOf);
-      const text = paragraphs(
-        summary ? `${head}\\\n${[summary, ...notes].join(summary.endsWith('.') ? ' ' : '\n\n')}` : head,
-        examplesOf(comment),
-        this.#members(inner),
-      );
+      const text = paragraphs(summary ? `${head}\\\n${body}` : head, examplesOf(comment), this.#members(inner));
       return `- ${text.replaceAll(/\n(?=.)/g, '\n  ')}`;
     });
     return [...new Set(items)].join('\n\n');
@@ -122,9 +130,19 @@ class Writer {
       !member.name.startsWith('~') &&
       !member.kindOf(ReflectionKind.Constructor) &&
       !(one.kindOf(ReflectionKind.Class) && !member.comment);
+    const first = FIRST_MEMBERS[one.name] ?? [];
     // What a type inherits matters less than its own members.
-    const isInherited = (member: DeclarationReflection) => Number(member.flags.isInherited);
-    return this.#members(members.filter(isShown).toSorted((a, b) => isInherited(a) - isInherited(b)));
+    const rankOf = ({ name, flags }: DeclarationReflection) =>
+      first.includes(name) ? first.indexOf(name) : first.length + Number(flags.isInherited);
+    const base = SHARED.slice(SHARED.indexOf(one.name) + 1)
+      .flatMap((name) => this.#declarations.get(name) ?? [])
+      .find(({ children = [] }) => children.every(({ name }) => members.some((member) => member.name === name)));
+    const shared = base?.children?.map((member) => this.#members([member])) ?? [];
+    const own = members.filter((member) => isShown(member) && !shared.includes(this.#members([member])));
+    return paragraphs(
+      this.#members(own.toSorted((a, b) => rankOf(a) - rankOf(b))),
+      base && `It also has the other properties of ${link(base.name)}.`,
+    );
   }
 
   type(one: DeclarationReflection, heading = '###'): string {
@@ -145,9 +163,9 @@ class Writer {
     if (one.kindOf(ReflectionKind.TypeAlias | ReflectionKind.Interface)) return this.type(one);
     this.described.add(one.name);
     const isClass = one.kindOf(ReflectionKind.Class);
-    const hasExample = ({ comment }: SignatureReflection) => Number(comment?.getTag('@example') !== undefined);
-    // The compiler needs the most specific overload first, but a reader needs the usual one, which has the example.
-    const signatures = signaturesOf(one).toSorted((a, b) => hasExample(b) - hasExample(a));
+    const hasExample = ({ comment }: SignatureReflection) => comment?.getTag('@example') !== undefined;
+    // The compiler needs the most specific overload first, but a reader needs the usual one, which is the last with an example.
+    const signatures = [...new Set([...signaturesOf(one).filter(hasExample).toReversed(), ...signaturesOf(one)])];
     const calls = new Set(
       signatures.map((signature) => {
         const parameters = parametersOf(signature);
@@ -156,7 +174,9 @@ class Writer {
         return line.length <= 90 ? line : `${start}\n  ${parameters.join(',\n  ')}\n${end}`;
       }),
     );
-    const comments = [one.comment, ...signatures.map(({ comment }) => comment)];
+    // An alias of a function has a comment of its own, which replaces those of the signatures.
+    const isAlias = one.kindOf(ReflectionKind.Variable) && one.comment;
+    const comments = [one.comment, ...(isAlias ? [] : signatures.map(({ comment }) => comment))];
     const texts = comments.flatMap((comment) => [
       markdownOf(comment?.summary),
       tagOf(comment, '@returns') && `Returns: ${tagOf(comment, '@returns')}`,
@@ -177,7 +197,7 @@ class Writer {
       ...new Set(texts),
       [...new Set(explained)].join('\n'),
       isClass && this.#membersOf(one),
-      this.#linksIn([...calls].join(' '), [one.name, ...options.map(({ name }) => name)]),
+      this.#linksIn([...calls].join(' '), [one.name, ...options.map(({ name }) => name)], 'Types:'),
       ...options.map((type) => this.type(type, '####')),
     );
   }
@@ -243,7 +263,7 @@ export async function apiPages(): Promise<Record<string, string>> {
     follow(text);
   };
   const follow = (text: string) => {
-    for (const [, name = ''] of text.matchAll(/\]\(api:(\w+)/g)) describe(name);
+    for (const name of linksOf(text)) describe(name);
   };
   for (const { named, first, last } of drafts) {
     for (const name of named) describe(name);
@@ -253,7 +273,9 @@ export async function apiPages(): Promise<Record<string, string>> {
   return resolveLinks(
     drafts.map(({ page, all, first, last, types }) => {
       const isHere = (name: string) => drafts.find((draft) => draft.all.includes(name))?.page === page;
-      const others = all.filter((name) => !writer.described.has(name) && isHere(name) && !page.introduction.includes(code(name)));
+      const others = all.filter(
+        (name) => !writer.described.has(name) && isHere(name) && !page.introduction.includes(code(name)),
+      );
       const text = paragraphs(
         NOTICE,
         `# ${page.title}`,

@@ -21,8 +21,16 @@ const OPTIONS = optionsOf<DeadLettersOptions>({
 const CONCURRENCY = 50;
 
 /**
- * Creates a kind that moves messages from another program's dead-letter queue to the desk. A redrive sends a message back to its original
- * queue. Throws a `TypeError` for invalid options.
+ * Creates a kind that moves everything from another program's dead-letter queue to the dashboard. A redrive sends a message back to the queue
+ * in which it died, at least once. Up to 50 messages are sent at a time, so their order can change, and they cannot be edited. Throws a
+ * `TypeError` if an option is invalid.
+ *
+ * @example
+ * ```ts
+ * import { deadLettersOf, defineConfig } from 'order-ingestion';
+ *
+ * export default defineConfig({ kinds: [deadLettersOf('billing.dlq', { watch: '1m' })] });
+ * ```
  */
 export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): Kind<unknown, unknown> {
   const fault = faultOf(queue, options);

@@ -2,64 +2,113 @@
 import type { ReturnTo } from '../../../messages/from.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 
+/** The options of {@link deadLettersOf}. */
 export interface DeadLettersOptions {
-  /** The name of the kind and its lane. Defaults to the queue name. */
+  /**
+   * The name of the kind and its lane.
+   * @defaultValue the queue's name, with `_` for special characters
+   */
   name?: string;
+  /** The kind's previous names, oldest first. */
   aliases?: readonly string[];
-  /** The broker and virtual host for both the dead-letter queue and the original queues. Defaults to `RABBITMQ_URL`. */
+  /**
+   * The broker and virtual host of both the dead-letter queue and the original queues.
+   * @defaultValue `RABBITMQ_URL`
+   */
   url?: string | undefined;
-  /** The source name shown in the balance. Defaults to the queue name. */
+  /**
+   * The name under which the balance shows these messages, after `queue:`. It has up to 57 letters, digits, `.`, `-` and `_`.
+   * @defaultValue the queue's name
+   */
   source?: string;
-  /** The header that contains the other program's error message. */
+  /**
+   * The header in which the other program writes its error. Its first line becomes the cause, or its last line for a Python traceback. The
+   * headers of common frameworks are recognized without this option.
+   */
   errorHeader?: string;
   /**
-   * The fallback queue for dead letters whose original queue is uncertain. If this is a function, it is called for every dead letter and
-   * receives `diedIn`, the queue named in the headers. Return undefined to use `diedIn`.
+   * The queue for dead letters whose own queue is unknown or only guessed. A function is called for every dead letter, and gets the queue that
+   * the headers name as `diedIn`. Return undefined to use that queue. A change also applies to existing dead letters.
    */
   returnTo?: ReturnTo;
-  /** How long to watch a redriven dead letter. If it does not fail again in that time, it counts as stored. Defaults to `10s`. */
+  /**
+   * How long a message must survive after a redrive to count as `stored`, up to 49 days. Whether the other program has processed it cannot be
+   * seen, so cover that program's backlog and retries. A later death still makes the message dead again.
+   * @defaultValue `'10s'`
+   */
   watch?: string;
-  /** How long to keep dead letters after they are sent back or discarded. `keep.stored` also sets how long they can be resent (default: 7 days). */
+  /**
+   * How long dead letters are kept after they were sent back or discarded. They can be sent again for as long as `keep.stored` says here, or
+   * else for 7 days.
+   * @defaultValue the config's `keep`
+   */
   keep?: AnyKind['keep'];
-  /** The fields and headers to redact, by name. A redrive still sends the real values. */
+  /** The fields and headers to hide, by name. A redrive still sends the real values. */
   hide?: readonly string[];
 }
 
+/** The options of {@link importQueue} and {@link previewImport}. */
 export interface ImportOptions {
+  /** The name of the queue to empty. */
   queue: string;
-  /** The name of the kind to import the messages into. */
+  /** The name of the kind that gets the messages. They are decoded as the kind's `from` would decode them. */
   kind: string;
+  /**
+   * With `dead`, the messages become dead letters, which you can inspect and redrive. With `waiting`, the handler processes them. A kind from
+   * `deadLettersOf` only accepts `dead`.
+   */
   as: 'dead' | 'waiting';
-  /** Defaults to the kind's own broker if it has one, and to `RABBITMQ_URL` otherwise. */
+  /**
+   * The broker and virtual host of the queue.
+   * @defaultValue the kind's own `url`, or else `RABBITMQ_URL`
+   */
   url?: string | undefined;
+  /**
+   * The name under which the balance shows these messages, after `queue:`.
+   * @defaultValue the kind's source if it reads this queue, or else the queue's name
+   */
   source?: string | undefined;
+  /** The header in which the other program has written its error. */
   errorHeader?: string | undefined;
-  /** Allows a preview to read a quorum queue, even though each read counts toward the queue's delivery limit. */
+  /**
+   * Lets a preview read a quorum queue, although each read counts toward the queue's delivery limit.
+   * @defaultValue `false`
+   */
   readQuorum?: boolean | undefined;
-  /** Aborts the import. Prefetched deliveries are still processed. */
+  /** Ends the import early. Messages that were already delivered are still imported. */
   signal?: AbortSignal;
+  /** Called with the counts so far, after each batch of an import. */
   onProgress?: (report: ImportReport) => void;
 }
 
+/** What {@link importQueue} has done. */
 export interface ImportReport {
+  /** The name under which the balance shows the messages. */
   source: string;
   /** The number of ready messages when the import started. */
   found: number;
   /** The number of messages removed from the queue. This is the sum of the four fields below. */
   taken: number;
+  /** Messages that are new. */
   received: number;
+  /** Messages that the kind already had. */
   duplicates: number;
+  /** Messages whose type has no handler in the kind's `on`. */
   ignored: number;
+  /** Dead letters that were sent back earlier, and have died again. */
   deadAgain: number;
 }
 
+/** What {@link previewImport} has found. */
 export interface ImportPreview {
+  /** The number of ready messages in the queue. */
   found: number;
   /** The number of messages read. `undecodable` and `causes` cover only these messages. */
   read: number;
   /** True if reading was skipped because a quorum queue might drop messages that reach its delivery limit. */
   hasDeliveryLimit: boolean;
+  /** The number of messages whose body the kind cannot decode. */
   undecodable: number;
-  /** Sorted by count, descending. */
+  /** The causes of the failures, each with the queue in which the messages died. The most frequent comes first. */
   causes: { cause: string; queue: string | undefined; count: number }[];
 }
