@@ -3,7 +3,6 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { inColumns } from '../runtime/logger.ts';
 import { type Surroundings, sum } from './machine.ts';
-import { ROWS } from './peers/plan.ts';
 import { type BenchResult, type ScenarioResult, whyNotSteady } from './result.ts';
 
 export const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -64,17 +63,6 @@ const TABLES = {
   'desk-reading': 'Dead-letter desk API response times',
   desk: 'Redriving a group of dead letters',
 } as const;
-
-/** docs/performance.md has a marker for each of these tables. */
-const IN_PERFORMANCE: readonly TableResult['name'][] = [
-  'peers',
-  'groups',
-  'triggers',
-  'keeping',
-  'lookups',
-  'costs',
-  'growth',
-];
 
 const TITLES = {
   full: 'From source rows to stored orders',
@@ -148,7 +136,7 @@ export function shortfallsOf(scenarios: readonly ScenarioResult[]): string[] {
   });
 }
 
-const machineOf = (at: Surroundings & { rabbitmq?: string; postgres?: string }): string =>
+export const machineOf = (at: Surroundings & { rabbitmq?: string; postgres?: string }): string =>
   [
     `${at.cores} cores (${at.cpu}) with ${at.memoryGigabytes} GB of memory, shared by all processes and servers: Node ${at.node}`,
     ...(at.rabbitmq === undefined ? [] : [`RabbitMQ ${at.rabbitmq}`]),
@@ -161,10 +149,10 @@ const runOf = ({ date, commit, loadBefore }: Surroundings): string =>
 const titleOf = (result: BenchResult | TableResult): string =>
   'name' in result ? TABLES[result.name] : `${TITLES[result.kind]}, RabbitMQ ${result.surroundings.rabbitmq}`;
 
-const paragraphs = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n');
+export const paragraphs = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n');
 
 /** Leaves out the columns and tables that would be empty. */
-function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string {
+export function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string {
   const tables: Pick<TableResult, 'head' | 'rows'>[] = [{ head, rows: [] }];
   for (const row of rows)
     if (row.length === 1) tables.push({ head: head.with(0, String(row[0])), rows: [] });
@@ -180,7 +168,7 @@ function tableOfResult({ head, rows }: Pick<TableResult, 'head' | 'rows'>): stri
 }
 
 /** The main table of a result, followed by its notes, missed goals and failures. */
-function figuresOf(result: BenchResult | TableResult): string {
+export function figuresOf(result: BenchResult | TableResult): string {
   if ('name' in result) return tableOfResult(result);
   const { scenarios, failures } = result;
   const notes = scenarios.flatMap(({ scenario, note }) => (note === undefined ? [] : [`* ${scenario}: ${note}.`]));
@@ -190,7 +178,7 @@ function figuresOf(result: BenchResult | TableResult): string {
   return paragraphs(tableOfScenarios('scenario', COLUMNS, scenarios), remarks.join('\n'));
 }
 
-const captionOf = (result: BenchResult | TableResult): string =>
+export const captionOf = (result: BenchResult | TableResult): string =>
   `**${titleOf(result)}** (${runOf(result.surroundings)})${'name' in result ? `: ${result.of}.` : ''}`;
 
 /** A result with all its details, as a benchmark prints it. */
@@ -202,33 +190,6 @@ export function sectionOf(result: BenchResult | TableResult): string {
     tableOfScenarios('CPU µs per order', cpuColumns(scenarios), scenarios),
     tableOfScenarios('orders/s and consumer memory in each tenth of the run', TENTHS, scenarios),
     figuresOf(result),
-  );
-}
-
-const IN_README = [
-  ROWS['send-in'],
-  ROWS['send-in-latency'],
-  ROWS['send-in-arrays'],
-  ROWS['store-transactional'],
-  ROWS.backlog,
-  ROWS['old-snapshot'],
-  ROWS.send,
-  ROWS.single,
-  ROWS.http,
-  ROWS.store,
-  ROWS['store-many'],
-];
-
-/** The rows of the comparison that the README repeats. */
-function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
-  const peers = results.filter((result) => 'name' in result).find(({ name }) => name === 'peers');
-  if (!peers) throw new RangeError('there is no comparison yet: start one with make bench WHAT=peers');
-  const rows = peers.rows.filter(
-    (row) => row.length === 1 || IN_README.some(({ title }) => String(row[0]).startsWith(title)),
-  );
-  return paragraphs(
-    `Measured on ${peers.surroundings.cores} cores, which also ran the servers:`,
-    tableOfResult({ ...peers, rows }),
   );
 }
 
@@ -268,36 +229,6 @@ export function latestRun(results: readonly (BenchResult | TableResult)[] = read
   if (found === undefined || 'name' in found)
     throw new RangeError('there is no full run yet: start one with make bench');
   return found;
-}
-
-export const withSummary = (readme: string, results = readLatest()): string =>
-  between('figures', readme, [summaryOf(results)]);
-
-const conditionsOf = ({ name, of, surroundings }: TableResult): string[] =>
-  ['peers', 'triggers', 'keeping', 'lookups'].includes(name)
-    ? [`Measured on ${machineOf(surroundings)},\n${of} (${runOf(surroundings)}).`]
-    : [];
-
-/** Updates the tables of docs/performance.md. */
-export const withPerformance = (document: string, results = readLatest()): string =>
-  results
-    .filter((result) => 'name' in result)
-    .filter(({ name }) => IN_PERFORMANCE.includes(name))
-    .reduce((text, result) => between(result.name, text, [tableOfResult(result), ...conditionsOf(result)]), document);
-
-/** Lists all results by machine, without the tables that docs/performance.md shows. */
-export function withResults(document: string, results = readLatest()): string {
-  const entryOf = (result: BenchResult | TableResult) =>
-    'name' in result && IN_PERFORMANCE.includes(result.name)
-      ? `${captionOf(result)} See [Performance](../performance.md).`
-      : paragraphs(captionOf(result), figuresOf(result));
-  const machines = [...new Set(results.map(({ surroundings }) => machineOf(surroundings)))];
-  const parts = machines.flatMap((machine, index) => [
-    `### Setup ${index + 1}`,
-    `Measured on ${machine}.`,
-    ...results.filter(({ surroundings }) => machineOf(surroundings) === machine).map(entryOf),
-  ]);
-  return between('figures', document, parts);
 }
 
 type Bar = [label: string, value: number, unit: string];

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { withPerformance, withResults, withSummary } from './documents.ts';
 import {
   aligned,
   chartOf,
@@ -11,9 +12,6 @@ import {
   sectionOf,
   shortfallsOf,
   type TableResult,
-  withPerformance,
-  withResults,
-  withSummary,
 } from './figures.ts';
 import { cpuBetween, metricValue } from './machine.ts';
 import type { BenchResult, ScenarioResult } from './result.ts';
@@ -56,33 +54,29 @@ describe('the documents', () => {
     expect(read('bench/benchmarks.svg')).toBe(chartOf(latestRun()));
   });
 
-  it('name each machine once, and do not repeat the tables of docs/performance.md', () => {
+  it('name each machine once, and do not repeat the rows of docs/performance.md', () => {
     const feed: TableResult = { ...peers, name: 'feed', rows: [['frames', 1, 2]] };
-    const text = withResults(EMPTY, [peers, run('4.3.6', row('flow')), { ...peers, name: 'growth' }, feed]);
+    const copies = {
+      ...peers,
+      rows: [
+        ['first copy of 200,000 rows, s', 1, 2],
+        ['another row', 3, 4],
+      ],
+    };
+    const text = withResults(EMPTY, [copies, run('4.3.6', row('flow')), feed]);
     expect(text.match(/Measured on/g)).toHaveLength(2);
-    expect(text).toMatch(/other tools[^]*A growing destination[^]*\| frames \|[^]*PostgreSQL 18.0[^]*\| flow \|/);
-    expect(text).not.toContain('BullMQ');
+    expect(text).toMatch(/other tools[^]*\| another row \|[^]*\| frames \|[^]*PostgreSQL 18.0[^]*\| flow \|/);
+    expect(text).not.toContain('first copy');
   });
 
-  it('cannot be updated without a marker for the figures or without a comparison', () => {
+  it('cannot be updated without a marker for the figures, without a comparison, or if that lacks a row', () => {
     expect(() => withResults('# nothing')).toThrow(RangeError);
-    expect(() => withSummary(EMPTY, [run('4.3.6')])).toThrow(RangeError);
+    expect(() => withSummary(EMPTY, [run('4.3.6')])).toThrow('no latest-peers.json');
+    expect(() => withSummary(EMPTY, [peers])).toThrow('has no row');
   });
 
-  it('repeat some rows of the comparison in the README, without empty columns and tables', () => {
-    const rows = [
-      ['backlogs'],
-      ['backlog with three priorities, s', '8', '', ''],
-      ['messages'],
-      ['HTTP, 100 senders, messages/s', '900', '', '**1,000**'],
-      ['copies'],
-      ['first copy, s', '9', '50', ''],
-    ];
-    const text = withSummary(EMPTY, [{ ...peers, head: ['', 'ours', 'Debezium', 'BullMQ'], rows }]);
-    expect(text).toContain(
-      ':\n\n| backlogs | ours |\n| --- | --- |\n| backlog with three priorities, s | 8 |\n\n' +
-        '| messages | ours | BullMQ |\n| --- | --- | --- |\n| HTTP, 100 senders, messages/s | 900 | **1,000** |\n\n<!--',
-    );
+  it('size a database for the times that init writes', () => {
+    expect(readFileSync('cli/init/job.ts', 'utf8')).toMatch(/keep: \{ stored: '30d', .*data: '7d', result: '7d' \}/);
   });
 });
 

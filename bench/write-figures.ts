@@ -1,7 +1,8 @@
 /** `npm run bench-figures`: writes the latest figures to the README and the manual. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { chartOf, latestRun, withPerformance, withResults, withSummary } from './figures.ts';
+import { withPerformance, withResults, withSummary } from './documents.ts';
+import { chartOf, latestRun } from './figures.ts';
 
 const rewrite = (path: string, change: (text: string) => string) => {
   const file = join(import.meta.dirname, '..', path);

@@ -1,4 +1,4 @@
-/** `make bench WHAT=peers`: compares this system with other tools. `plan.ts` has the rows and the options, and docs/performance.md the rules. */
+/** `make bench WHAT=peers`: compares this system with other tools. `plan.ts` has the rows and the options, and bench/README.md the rules. */
 import { join } from 'node:path';
 import { findOnPath } from '../../local/services/process.ts';
 import { reasonOf } from '../../runtime/errors.ts';

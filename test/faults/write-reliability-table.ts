@@ -6,6 +6,6 @@ import { MATRIX } from './matrix.ts';
 import { withClusterMeasurements, withMeasurements } from './reliability-table.ts';
 import { readResults } from './results.ts';
 
-const document = join(import.meta.dirname, '..', '..', 'docs', 'orders', 'benchmarks.md');
+const document = join(import.meta.dirname, '..', '..', 'bench', 'README.md');
 const measured = withMeasurements(readFileSync(document, 'utf8'), readResults(), MATRIX);
 writeFileSync(document, withClusterMeasurements(measured, readClusterMeasurements()));
