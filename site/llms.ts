@@ -12,15 +12,15 @@ export function llmsText(read: (path: string) => string): string {
   const [title, summary = ''] = read('README.md').split('\n\n');
   return [
     `${title}\n\n${summary.replaceAll(/^/gm, '> ')}\n`,
-    ...pages
-      .filter(isGuide)
-      .map(({ path }) =>
-        withoutComments(read(path)).replaceAll(
+    ...pages.filter(isGuide).map(({ path }) =>
+      withoutComments(read(path))
+        .replaceAll(/^!\[.*\n\n/gm, '')
+        .replaceAll(
           /\]\((?!https?:)([^)\s]+)\)/g,
           (_, target: string) =>
             `](${addressOf(target.startsWith('#') ? path + target : posix.join(posix.dirname(path), target))})`,
         ),
-      ),
+    ),
     '# Other pages\n',
     ...pages.filter((page) => !isGuide(page)).map((page) => `- [${page.title}](${addressOf(page.path)})`),
     '',

@@ -22,7 +22,12 @@ export default {
   lang: 'en-US',
   srcDir: '.staged',
   outDir: 'dist',
-  head: [['link', { rel: 'icon', href: 'data:,' }]],
+  head: [
+    ['link', { rel: 'icon', href: 'data:,' }],
+    // Examples have up to 100 columns.
+    ['style', {}, 'html:root { --vp-layout-max-width: 1640px } #app .VPDoc .content-container { max-width: 900px }'],
+  ],
+  vite: { build: { chunkSizeWarningLimit: 2_000 } },
   ignoreDeadLinks: 'localhostLinks',
   markdown: {
     anchor: { slugify: anchorOf },
