@@ -5,7 +5,7 @@ import type { When } from './later.ts';
 export interface FollowUpOptions extends When {
   /**
    * Makes the job run only once. The first job with this kind and key wins, whether a handler, `sendIn` or a publisher without `system`
-   * sends it. The key stays taken until the job is canceled by your application or deleted by retention.
+   * sends it. The key stays taken until the job is canceled, or deleted by retention.
    *
    * @defaultValue Each call adds a job.
    */

@@ -20,9 +20,9 @@ export interface SendInOptions<Key = string> extends When {
    * Makes the job run only once: the first job with this kind and key wins, and later calls return its ID. For an array, pass a function
    * that returns the key of each entry.
    *
-   * The key stays taken after the job has finished, until retention deletes the job. After `cancelIn`, you can use the key again, and the
-   * new job has the same ID. An operator's cancel does not free the key. Handlers, `ingestion.send_job` and publishers without a `system`
-   * share these keys.
+   * The key stays taken after the job has finished, until retention deletes the job. After a cancel, you can use the key again, and the
+   * new job has the same ID. Handlers, `ingestion.send_job` and publishers without a `system` share these keys. For a publisher, an
+   * operator's cancel does not free the key.
    *
    * @defaultValue Each call adds a job.
    */
