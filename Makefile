@@ -62,7 +62,7 @@ format: ## formats every file
 docs: ## generates docs/reference from the code, and builds the manual as a site in site/dist
 	@npm run --silent docs
 
-docs-serve: docs ## also shows the site at http://127.0.0.1:4173
+docs-serve: ## builds the site, and shows it at http://127.0.0.1:4173
 	@npm run --silent docs-serve
 
 BENCHMARKS := scale pages peers ordered intake copy groups triggers jobs sizing retention

@@ -39,6 +39,7 @@ test('on Windows itself, the only output is a sentence that recommends WSL2', ()
 const FOR_DEVELOPERS = [
   'build',
   'check:package',
+  'docs:site',
   'bench-figures',
   'release-dump',
   'env-example',

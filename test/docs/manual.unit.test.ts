@@ -38,18 +38,20 @@ test('the index, which is also the navigation of the site, lists every page once
   expect(['docs/README.md', ...inDocs].toSorted()).toEqual(manual.map(({ path }) => path).toSorted());
 });
 
-describe.each(byPath(written))('%s', (path, page) => {
-  test.runIf(/^docs\/(jobs|rabbitmq|tables)\//.test(path))('begins with code', () => {
-    expect(page.text.split(/^## /m)[0]).toContain('```');
-  });
+const inFolder = (pattern: RegExp) => byPath(written.filter(({ path }) => pattern.test(path)));
 
+test.each(inFolder(/^docs\/(jobs|rabbitmq|tables)\//))('%s begins with code', (_, { text }) => {
+  expect(text.split(/^## /m)[0]).toContain('```');
+});
+
+test.each(inFolder(/^docs\/jobs\//))('%s needs no word of the other guides', (_, page) => {
+  const words = /\b(messages?|broker|publishers?|sources?|balance|tickets?|destination|web process|scheduler)\b/gi;
+  expect(proseOf(page).match(words)).toBeNull();
+});
+
+describe.each(byPath(written))('%s', (path, page) => {
   test('has no JavaScript, which no compiler would check', () => {
     expect(blocksOf(page).filter(({ language, source }) => /^(js|)$/.test(language) && !source)).toEqual([]);
-  });
-
-  test.runIf(path.startsWith('docs/jobs/'))('needs no word of the other guides', () => {
-    const words = /\b(messages?|broker|publishers?|sources?|balance|tickets?|destination|web process|scheduler)\b/gi;
-    expect(proseOf(page).match(words)).toBeNull();
   });
 
   test('does not use the words of the demonstration', () => {
