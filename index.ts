@@ -134,6 +134,9 @@ const NEXT_EXITS =
  * A run includes follow-ups, and starts a schedule once if it has become due. Jobs that are not due yet, that are in a paused lane, or that
  * would wait more than 5 seconds for a rate limit or an unavailable service are left to a later run. Runs may overlap.
  *
+ * A run also applies `keep`. The jobs of a run that was killed become due after `LEASE_TIME`. A dashboard that keeps running reports
+ * `no_consumer` between runs.
+ *
  * A failed job does not make the call reject. It rejects with the code `RUN_FAILED` if the database is unavailable for a minute or when the
  * time is up, if a cleanup keeps failing, or if a kind's table accepts no rows.
  *

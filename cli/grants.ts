@@ -23,6 +23,12 @@ export const grants = new Command('grants')
     'after',
     ['\nPurposes:', ...Object.entries(PURPOSES).map(([name, text]) => `  ${name.padEnd(12)}${text}`)].join('\n'),
   )
+  .addHelpText(
+    'after',
+    `
+A reader can see hidden fields in ingestion.message_bodies and ingestion.kept_data. Revoke these two to show only states and results.
+Run the command again for each reader after a repair has recreated a view.`,
+  )
   .action(async (purpose: Purpose, role: string, { apply, database }: { apply?: boolean; database?: string }) => {
     const { applyRoleGrants, planRoleGrants } = await import('../db/plan-grants.ts');
     const run = apply ? applyRoleGrants : planRoleGrants;

@@ -12,6 +12,12 @@ interface Library {
 export const libraries = new Command('libraries')
   .description('lists the libraries that are bundled into this package, which npm audit cannot see')
   .option('--lockfile', 'prints them as a package-lock.json, for npm audit or another scanner')
+  .addHelpText(
+    'after',
+    `
+To audit them, create a folder with a package.json that contains {}, write the output of --lockfile to package-lock.json there,
+and run npm audit in that folder. Only a new release updates these libraries. Their licenses are in the file LICENSES.txt in dist.`,
+  )
   .action(async ({ lockfile = false }: { lockfile?: boolean }) => {
     const list = JSON.parse(await readFile(join(dirname(ownIndex()), 'libraries.json'), 'utf8')) as Library[];
     if (lockfile) console.log(JSON.stringify(lockfileOf(list), undefined, 2));

@@ -12,7 +12,8 @@ export const migrate = new Command('migrate')
     'after',
     `
 Processes do this themselves when they start, unless MIGRATE is off. Commands and processes that migrate at the same time
-wait for each other. If a migration fails, its changes are undone and the exit code is 1.`,
+wait for each other. If a migration fails, its changes are undone and the exit code is 1.
+Repairing a trigger that keeps the totals counts all jobs again, which blocks writers meanwhile.`,
   )
   .action(async ({ dryRun = false }: { dryRun?: boolean }) => {
     const { env, config } = await openProject();

@@ -14,6 +14,12 @@ export const start = new Command('start')
     'restarts our processes, but not the servers, when the config, its imports or its SQL files change',
   )
   .option('--inspect [port]', 'lets a debugger attach to the consumer on 127.0.0.1, by default on port 9229', readPort)
+  .addHelpText(
+    'after',
+    `
+With --watch, the processes keep running if a changed config cannot be loaded. After a change to packages, .env, ports
+or the number of consumers, run the command again. Both options run without Docker.`,
+  )
   .action(async ({ watch = false, inspect }: { watch?: boolean; inspect?: number | true }) => {
     const { config, env } = await openProject(true);
     const launcher = await import('../local/start.ts');

@@ -12,7 +12,8 @@ export interface DatabaseOptions {
   databaseUrl?: string | undefined;
   /**
    * Returns the password for that database, such as an IAM token, which replaces any password in the URL. It is called for each new
-   * connection, so cache a token that is expensive to get. If it throws, the process logs the error and retries, as in an outage.
+   * connection, so cache a token that is expensive to get. If it throws or takes more than a few seconds, the process logs the error and
+   * retries, as in an outage. The password is only sent to that URL's host, database and user.
    */
   databasePassword?: DatabasePassword | undefined;
 }

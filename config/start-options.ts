@@ -40,7 +40,7 @@ export interface IdleOptions extends ConsumerOptions {
   /**
    * The longest time that the run may take, such as `50s`. No job starts in the last quarter of this time, or in the last `STOP_TIMEOUT` if
    * that is shorter. Jobs that still run at the end are interrupted without using up an attempt, so allow more time than your longest job
-   * needs.
+   * needs. The time starts after the config is loaded. A database that stops responding can delay the end by `STOP_TIMEOUT`.
    * @defaultValue no limit
    */
   maxTime?: string | undefined;

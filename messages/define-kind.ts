@@ -70,7 +70,7 @@ const ENVELOPE = {
  * `y`.
  *
  * Throws a `TypeError` if the name, the schema or the handler is missing. Most other options are checked when a config or a consumer gets
- * the kind.
+ * the kind. A misspelled option is an error in tests, `start` and `doctor`. In production, `status` reports it as a problem.
  *
  * @example
  * ```ts

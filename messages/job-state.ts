@@ -14,7 +14,7 @@ export const JOB_STATES = [
  *
  * - `scheduled`: The job was sent for later, and its first attempt is not due yet.
  * - `waiting`: The job waits for a consumer, for its group or for its next step. Or one of its steps waits for other jobs or sleeps.
- * - `running`: The handler is running, or its result is being committed. This shows within two seconds, so a fast job may skip it.
+ * - `running`: The handler is running, or its result is being committed. This shows within two seconds, so a fast job may skip it. After a crash, it can last for up to 10 seconds.
  * - `retrying`: An attempt has failed, and another one will follow.
  * - `stored`: The job has succeeded.
  * - `dead`: The job has failed for good. It is a dead letter, which an operator can redrive or discard.

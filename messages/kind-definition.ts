@@ -38,8 +38,19 @@ export interface KindDefinition<
    * A name matches at any depth and in any case, also in arrays, headers and the results of steps. `card.number` matches `number` only
    * inside `card`. The values are also masked in titles, errors and the lines of the context's `log`.
    *
+   * In such texts, a value is recognized regardless of case, accents, punctuation or truncation, and under up to five layers of escapes,
+   * including one of Base64 or hexadecimal. In a kept result, values inside other words and numbers below 100 are masked only in the listed
+   * fields. If you add a field, consumers mask the kept results when they start. They find its values under other names only while the
+   * job's data is kept, too.
+   *
+   * Data that is a text, or a body that is not JSON, is masked as a whole. The original payload cannot be downloaded. A search finds a hidden
+   * value only if it is the whole key of a job or a group. A lane shows no keys of groups if one of its kinds hides fields. In an array with
+   * hidden values, an edit can change only one item.
+   *
    * Hiding does not cover other fields that repeat a value, values that your code has changed, or the output of `console` and your own
-   * logger. It also misses follow-ups whose kind does not list the field, and titles and errors from before you added it.
+   * logger. It also misses follow-ups whose kind does not list the field, and titles and errors from before you added it. The copies in
+   * RabbitMQ's `dlq_queue` have the values. If the dashboard's config lacks a kind, its fields are only hidden until a week after the last
+   * process that had the kind has stopped.
    */
   hide?: readonly Hidden[] | readonly string[];
   /**
@@ -52,10 +63,11 @@ export interface KindDefinition<
    *
    * If a number has more digits than JavaScript can hold, such as a 64-bit ID, your functions get a string with the exact digits. If the
    * field allows only a number, the job is invalid. The exception is a fraction below 10^13 with more than six decimal places, which is
-   * rounded.
+   * rounded. A fallback such as `z.number().catch(0)` counts as allowing a string. From a trillion on, PostgreSQL gives an average too few
+   * decimal places to be rounded, so cast it to `float8` or allow a string.
    *
-   * With TypeBox, a `default` has no effect in plain JSON Schema inside `Type.Unsafe`, and a nested schema of another library validates
-   * nothing.
+   * If you already have a TypeScript type and a JSON Schema, use `Type.Unsafe<Invoice>(jsonSchema)`. A `default` has no effect in such a
+   * schema. A schema of another library validates nothing if you nest it in a TypeBox schema.
    */
   data?: Schema;
   /**
@@ -88,8 +100,11 @@ export interface KindDefinition<
    * undefined, the job is invalid. `metadata` is empty unless the job is a webhook or comes from an existing queue.
    *
    * Turns count starts, not time, and all jobs without a group share one turn. Kinds that share a lane also share its groups, and need the
-   * same `ordered` and `onDead`. If you change the function, the first new consumer moves the unfinished jobs to their new groups, which
-   * delays its start.
+   * same `ordered` and `onDead`. A kind without `group` has no order, even in such a lane. The deletion of a source table's row keeps that
+   * row's group, or joins the group `(deleted rows)` if that is unknown.
+   *
+   * If you change the function, the first new consumer moves the unfinished jobs to their new groups, which delays its start. It notices
+   * the change by trying the function on a few hundred waiting jobs, so let the lane drain first if only a few keys change.
    */
   group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /**
@@ -137,11 +152,13 @@ export interface KindDefinition<
    * however many consumers there are. The context has that time as `scheduledAt`.
    *
    * Runs never overlap. If times are missed, because the previous run has not ended or all consumers are down, the latest one runs once.
-   * The schedule continues after a run has died or been canceled. Jobs of the kind that you send yourself can overlap with its runs.
+   * The schedule continues after a run has died or been canceled, and a redriven run waits for the current one. Jobs of the kind that you
+   * send yourself can overlap with its runs.
    *
    * A new or changed schedule applies from the moment when its first consumer starts, but a time that the old one has already missed still
    * runs. During a deploy, the consumer that started last decides. If all consumers with its schedule stop, the others restore their own
    * within two minutes. A removed schedule stops with the last consumer that has it. A renamed kind keeps its schedule through `aliases`.
+   * If you remove the whole kind and add it again later, the latest missed time runs.
    *
    * It cannot be combined with `group`, `ordered`, `priority`, `debounce` or `unique`. For a job per tenant, send follow-ups of another
    * kind.
@@ -225,7 +242,14 @@ export interface KindDefinition<
    * With this option, a row's current version is processed again if an attempt for an older version may have finished after it. That
    * repeats all steps, `store`, and follow-ups without a key. To make this possible, the destination keeps the current data of each row.
    *
-   * Restart the source when you add the option. Earlier deletions are not reported, and neither is a retired table.
+   * A service can still end up with an older version in these cases, so await every call and pass `signal` to it:
+   *
+   * - It applies a request after the handler has ended, or more than another `HANDLER_TIMEOUT` after the handler's timeout.
+   * - A handler ignores its `signal` and never ends, or its process ends first.
+   * - A handler continues while its consumer is frozen or disconnected for longer than `keep`, or for 30 minutes before the row is erased.
+   *
+   * Restart the source when you add the option. Until then, keys arrive as text unless the kind's JSON Schema asks for numbers or booleans.
+   * Earlier deletions are not reported, and neither is a retired table.
    */
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: JobContext) => unknown;
   /**

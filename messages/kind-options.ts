@@ -26,23 +26,30 @@ export interface PassedOptions {
   lane?: string | LaneOptions;
   /**
    * Runs the jobs of each `group` one at a time, in the order in which they were accepted, even across retries, steps and crashes. Other
-   * groups continue meanwhile. It requires `group`. For one order of all jobs, use `group: () => 'all'`.
+   * groups continue meanwhile. It requires `group`. For one order of all jobs, use `group: () => 'all'`. Each job waits for several
+   * commits, so a single group is slow, and throughput comes from having many groups.
    *
    * Job A is accepted before job B in these cases:
    *
    * - With `sendIn` or SQL, A was sent earlier in the same transaction, or had committed before B was sent. So lock the group's row first.
    * - With a handler's `send`, A was sent earlier in the same attempt, or by an attempt that committed earlier.
-   * - With HTTP or a webhook, A had its response before B was sent.
+   * - With HTTP or a webhook, A had its response before B was sent. Stripe and GitHub do not promise to send in order.
    * - With a publisher, `send` had resolved for A before it was called for B, or A is ahead of B in `sendMany`.
+   * - With another AMQP client, RabbitMQ had confirmed A before B was published, or A is ahead of B in a list.
    * - With `from`, A is ahead of B in the queue.
    *
    * Send all jobs of a group in the same way, because one way can overtake another. A duplicate keeps the position of the first job. A
    * delayed job joins its group behind the jobs that were sent before its time. A handler that ignores its `signal` can overlap with the
-   * next attempt. A job that fails the schema has no group, so it blocks nothing.
+   * next attempt. A job that fails the schema has no group, so it blocks nothing. If it should block its group, keep the schema loose, and
+   * throw an `InvalidMessageError` in the handler.
+   *
+   * With RabbitMQ, a delayed job also waits for earlier jobs that are still in our queues, which can take about 10 seconds after a restart.
+   * It does not wait for sends that are not confirmed yet, or for messages in an existing queue or in the outbox of a stopped source.
    *
    * When you add the option, it covers the jobs that are accepted once all processes have it. When you remove it, the lane stays ordered
-   * until the earlier jobs have finished. To change the `group` function, the lane or the name of an ordered kind, stop all consumers and
-   * dashboards instead of deploying one by one. With RabbitMQ, first stop the senders and let the old lane drain.
+   * until the earlier jobs have finished, so redrive or discard the dead letters that block them. To change the `group` function, the lane
+   * or the name of an ordered kind, stop all consumers and dashboards instead of deploying one by one. With RabbitMQ, first stop the
+   * senders and let the old lane drain.
    *
    * It cannot be combined with `priority`, `debounce`, `unique` or `schedule`, or used for the rows of a source table.
    *
@@ -51,7 +58,8 @@ export interface PassedOptions {
   ordered?: boolean;
   /**
    * What a dead letter does to its ordered group. With `block`, the group waits until you redrive or discard the dead letter, and a
-   * redriven job runs first. With `pass`, the group continues, and a redriven job joins its end. It requires `ordered`.
+   * redriven job runs first. With `pass`, the group continues, and a redriven job joins its end. A job also joins the end if it was
+   * unreadable, or died before its kind had groups. The option requires `ordered`.
    *
    * A change to `block` applies to jobs that die from then on. After a change to `pass`, blocked groups continue about 15 seconds after the
    * last old consumer has stopped.
@@ -76,7 +84,9 @@ export interface PassedOptions {
    * attempt, and `steps` keep the finished work. Move work that blocks the event loop for more than half of `LEASE_TIME` to a worker
    * thread. The job survives an outage of your database for at least that long, or for `OUTAGE_HOLD` if that is shorter.
    *
-   * With RabbitMQ, the jobs of a kind with a timeout wait in PostgreSQL. So do all jobs of its lane if that has a `concurrency`.
+   * With RabbitMQ, the jobs of a kind with a timeout wait in PostgreSQL. So do all jobs of its lane if that has a `concurrency`. They are
+   * not affected by a restart of RabbitMQ or by its `consumer_timeout`. If RabbitMQ delivers a message straight to its handler, a retry
+   * does not wait for a handler that has timed out.
    *
    * @defaultValue The setting `HANDLER_TIMEOUT`, which is 30 seconds.
    */
@@ -100,7 +110,8 @@ export interface PassedOptions {
    *
    * If the row is incomplete or the database rejects it, the job becomes a dead letter at once, so that its side effects are not repeated.
    * Only a row that violates a foreign key is retried. If the table, a column or a permission is missing, the kind's jobs wait without
-   * using attempts, and run again within about 30 seconds of the fix.
+   * using attempts, and run again within about 30 seconds of the fix. A database that is not in UTF-8 rejects a row with characters that it
+   * lacks.
    */
   table?: string;
   /** Set this if `table` has no column `message_id`. */
@@ -269,7 +280,8 @@ export interface KeepOptions {
    * cannot be longer than `stored`. A kind with `store` and no handler has its data as its result.
    *
    * The result is kept as JSON of up to 256 KiB, with the fields in `hide` masked. If that is impossible, the job still succeeds, and its
-   * `resultNotKept` says why.
+   * `resultNotKept` says why. A result is `unwritable` if it has a cycle, more than 100 levels, a getter that throws, a value that JSON
+   * lacks, a NUL, half of a surrogate pair, or a character that the encoding of your database lacks.
    *
    * @defaultValue `false`, so the result is not kept.
    */

@@ -132,12 +132,17 @@ export interface Copying {
   hasAllColumns: boolean;
   /**
    * Creates the table in the destination, and adapts it to the migrations of the source.
+   *
+   * A column becomes `text` if the destination lacks its extension or has another type with the same name, or if its type is the row type of
+   * a table or a user-defined multirange. A new column publishes all rows again, unless it starts with nulls, the copy never had a column
+   * with its name, and there is no `map`.
    * @defaultValue `false`
    */
   create: boolean;
   /**
    * Which attempts are recorded. `failures` records only failed attempts and the attempt after each, which saves work. The others are then
-   * missing from Kafka and the exchange `attempts`, but still count in totals and metrics.
+   * missing from Kafka and the exchange `attempts`, but still count in totals and metrics. The dashboard lists only a few of them, while
+   * logs, traces and listeners get them all.
    * @defaultValue `'all'`
    */
   record: 'all' | 'failures';
@@ -149,6 +154,8 @@ export interface Copying {
   /**
    * An SQL condition, such as `not is_test`, that selects the rows to publish. A row that does not match is published as a deletion, so its
    * key still reaches RabbitMQ. The condition must depend only on the row: no subqueries, no clock and no volatile functions.
+   *
+   * Write column names without their table. A result of null counts as false. Your own functions must be `immutable`.
    */
   where?: string | undefined;
   /** Transforms a row before it leaves the source. Must be deterministic and must not change the key. */
@@ -200,6 +207,9 @@ export const sinkNameOf = (kind: AnyKind): SinkName =>
  *
  * A request that repeats an `Idempotency-Key` and its body within `IDEMPOTENCY_KEY_TTL` (24 hours) adds no job. With another body, it gets
  * 409. Without a key, the same body adds no job within `REPEATED_BODY_TTL` (5 minutes), unless the kind has `ordered`, `debounce` or `unique`.
+ *
+ * The OpenAPI document at `/docs` shows schemas from TypeBox, Zod 4.2 or newer, ArkType, and Valibot with `toStandardJsonSchema`. Other
+ * schemas appear as objects with any fields.
  *
  * With `webhook`, the route follows the rules of that option instead.
  */

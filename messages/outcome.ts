@@ -46,7 +46,8 @@ export interface Hiding<Name extends string> {
 
 /**
  * The type of a kind's kept result, as in `ResultOfKind<typeof report>`. The result has passed through JSON, so a `Date` is a string. If
- * the kind has `hide`, the type includes `'[hidden]'` wherever a value may be masked.
+ * the kind has `hide`, the type includes `'[hidden]'` wherever a value may be masked. With `steps`, it is the union of their results,
+ * because TypeScript does not know which step is last.
  */
 export type ResultOfKind<Of> = MaskedFor<Of, JsonOfKind<Of>>;
 

@@ -96,6 +96,9 @@ export const MAX_AWAITED = 10_000;
  * and key before it is sent. A job that ended before the wait counts, too, unless retention has deleted it. Canceling the waiting job
  * leaves the awaited ones alone.
  *
+ * The next step is due within a second after the last awaited job has ended. A child with a `key` may already exist, and may have several
+ * parents. Omit the key if a parent that is sent again needs new children.
+ *
  * A waiting job still holds its ordered group, its debounce key and the next run of its schedule. It becomes a dead letter if it waits for
  * itself, for a kind that is not in the config, or for a job that is held behind it. So give the children of an ordered job another lane or
  * group.

@@ -51,7 +51,9 @@ export interface TestOptions {
   prepare?: (system: Pick<TestSystem, 'query' | 'env'>) => unknown;
   /**
    * What handlers get as `context.services`: test doubles, or a function that starts the real services on this system's `env`, after
-   * `prepare`. It is required if the config has `services`, which a test system never calls.
+   * `prepare`. It is required if the config has `services`, which a test system never calls. The function can set your application's
+   * variables from `env`, and then start it, for example with NestJS's `Test.createTestingModule`. A pool that a file creates on import
+   * keeps its usual address.
    */
   services?:
     | TestServices
@@ -173,10 +175,10 @@ const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|
  * await system.stop();
  * ```
  */
-export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
-  checkArguments('startForTest', { config: [given, CONFIG], options: [options, OPTIONS] });
-  refuseMistakes(given.warnings);
-  if (given.services && !options.services)
+export async function startForTest(config: Config, options: TestOptions = {}): Promise<TestSystem> {
+  checkArguments('startForTest', { config: [config, CONFIG], options: [options, OPTIONS] });
+  refuseMistakes(config.warnings);
+  if (config.services && !options.services)
     throw new TypeError(
       "startForTest: options.services is missing. The config's services would connect to your real servers, so pass test doubles, or a function ({ env, onStop }) => services that uses the addresses in env",
     );
@@ -187,8 +189,8 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     import('./private-servers.ts'),
     import('../db/destination/messages/follow-ups.ts'),
   ]);
-  const isolated = isolate(adaptConfig(given), options);
-  const servers = await startPrivateServers(hasBroker(given.kinds));
+  const isolated = isolate(adaptConfig(config), options);
+  const servers = await startPrivateServers(hasBroker(config.kinds));
   // No logging is needed, because `stop` rejects with the first error.
   const closers = createClosers(pino({ level: 'silent' }));
   closers.push('servers', servers.stop);
@@ -217,7 +219,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     await options.prepare?.({ query, env });
     const adapted = new Map<AnyKind, AnyKind>();
     for (const kind of isolated.kinds.values()) adapted.set(kind, await forPrivateBroker(kind, env.RABBITMQ_URL));
-    const config = { ...isolated, kinds: mapKinds(isolated.kinds, (kind) => adapted.get(kind) ?? kind), notify: [] };
+    const tested = { ...isolated, kinds: mapKinds(isolated.kinds, (kind) => adapted.get(kind) ?? kind), notify: [] };
 
     const { logger, timeout = 60_000 } = options;
     const own = Object.entries(options.settings ?? {}).filter(([name]) => !namesOf(name).some((one) => one in env));
@@ -227,17 +229,17 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       signal: deadlineSignal(timeout),
       ...(logger && { logger }),
     };
-    const consumer = await startConsumer({ ...config, services: servicesOf(options, env) }, start);
+    const consumer = await startConsumer({ ...tested, services: servicesOf(options, env) }, start);
     closers.push('consumer', () => consumer.stop());
-    const web = options.web ? await startWeb(config, start) : undefined;
+    const web = options.web ? await startWeb(tested, start) : undefined;
     if (web) closers.push('web process', () => web.stop());
-    const publisher = hasBroker(given.kinds) ? createPublisher(env.RABBITMQ_URL, { prefix }) : undefined;
+    const publisher = hasBroker(config.kinds) ? createPublisher(env.RABBITMQ_URL, { prefix }) : undefined;
     if (publisher) closers.push('publisher', () => publisher.close());
     return {
       ...{ env, url: web?.url, intakeUrl: web?.intake?.url, query, stop },
       async send(kind, data, options = {}) {
         checkArguments('system.send', { kind: [kind, KIND_OR_NAME], options: [options, OBJECT] });
-        if (!publisher) return sendToDestination(pool, config.kinds, kind, data, options);
+        if (!publisher) return sendToDestination(pool, tested.kinds, kind, data, options);
         return publisher.send(kind as Parameters<Publisher['send']>[0], data, options);
       },
       async transaction(work) {
@@ -246,13 +248,13 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       },
       async runNow(messageId, options = {}) {
         checkArguments('system.runNow', { messageId: [messageId, MESSAGE_ID], options: [options, WAITING] });
-        return runNow(pool, config.kinds, messageId, options.timeout ?? DEFAULT_TIMEOUT);
+        return runNow(pool, tested.kinds, messageId, options.timeout ?? DEFAULT_TIMEOUT);
       },
       async runSchedule(kind, options = {}) {
         checkArguments('system.runSchedule', { kind: [kind, NAMED], options: [options, RUN] });
         return runSchedule(
           pool,
-          given.kinds,
+          config.kinds,
           typeof kind === 'string' ? kind : kind.name,
           options.scheduledAt ?? new Date(),
         );

@@ -143,6 +143,7 @@ async function consumeUntilStalled(
       const parts = batch.flatMap(partsOf);
       await context.otherKinds.refreshFor(parts);
       const others = parts.flatMap(({ properties }) => context.otherKinds.get(properties.type) ?? []);
+      // A kind stays served for up to a minute after its last consumer stops. Then the lane's other kinds go on, and its messages lose their order.
       if (others.some(({ lane, ordered, isServed }) => lane === context.lane && ordered && isServed)) return;
       await accept(batch);
       subscription.acknowledge(batch);

@@ -4,6 +4,7 @@ import { JOB_STATES } from '../../messages/job-state.ts';
 import { newMessage } from '../../messages/message.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { rowsOf } from '../pool.ts';
+import { JOB_COLUMNS } from './jobs-view.ts';
 import { reportRunning } from './running.ts';
 
 const { pool } = await openEndput();
@@ -110,6 +111,15 @@ test.each(FILTERS)('the count for kinds %j and group %j reads no finished job', 
   expect(withFew).toBeGreaterThan(0);
   // The planner also looks at the ends of an index.
   expect(await entriesRead()).toBeLessThan(withFew + 20);
+});
+
+test('the view has exactly the columns that the reference lists', async () => {
+  const columns = await rowsOf<{ name: string; type: string }>(
+    pool,
+    `select attname::text as name, replace(format_type(atttypid, null), 'timestamp with time zone', 'timestamptz') as type
+       from pg_attribute where attrelid = 'ingestion.jobs'::regclass and attnum > 0 order by attnum`,
+  );
+  expect(columns.map(({ name, type }) => [name, type])).toEqual(Object.entries(JOB_COLUMNS));
 });
 
 test.each(['join', 'left join'])('a %s by ID can use the primary key', async (join) => {

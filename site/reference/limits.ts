@@ -7,6 +7,7 @@ import { LARGEST_CLIENT_FRAME } from '../../apis/web/feed/messages.ts';
 import { MAX_WAITING } from '../../apis/web/notifications/plan.ts';
 import { SOURCE_NAME } from '../../config/define.ts';
 import { BATCHES_AHEAD } from '../../consumer/configuration.ts';
+import { LONGEST_OVERTIME } from '../../consumer/pipeline/deadlines.ts';
 import { USER_NAME } from '../../db/destination/access/users.ts';
 import { LONGEST_ERROR, LONGEST_HISTORY } from '../../db/destination/messages/failures.ts';
 import { PAGE_BYTES } from '../../db/destination/outcomes/read.ts';
@@ -67,6 +68,7 @@ const LIMITS: Record<string, Record<string, string>> = {
     '`RetryLater`': `${days(MAX_TIME_AHEAD)}. A longer delay is shortened.`,
     'Handlers of a lane without `concurrency`': `${BATCHES_AHEAD} times \`BATCH_SIZE\` at once, in each consumer.`,
     '`concurrency` in `total` and `perGroup`': `${number(MAX_SHARED)}.`,
+    "A handler's wait for a connection": `${LONGEST_OVERTIME / parseDuration('1m')} minutes beyond its timeout. It is then interrupted, and its lane is held as for an unavailable service.`,
     '`store`': `${MAX_JOBS} jobs share one transaction.`,
     '`storeMany`': `${number(MAX_BATCH)} jobs in one call.`,
     'A wait or a sleep': `${days(MAX_TIME_AHEAD)}.`,
@@ -95,10 +97,19 @@ const LIMITS: Record<string, Record<string, string>> = {
     'An API token': `${parseDuration(LONGEST_LIFETIME) / parseDuration('1y')} years.`,
     'Notifications that wait for one channel': `${MAX_WAITING}. When the channel recovers, it gets these and then the current problems.`,
     'A frame that a client sends to the live feed': `${size(LARGEST_CLIENT_FRAME)}.`,
+    'Resuming the live feed': 'the last 256 KiB of deltas. A client that has missed more gets a snapshot.',
   },
   'Webhooks and RabbitMQ': {
     'The body of a webhook': `${size(DEFAULT_LIMIT)} by default. \`http.bodyLimit\` can raise that to ${size(body.MAX_PAYLOAD_BYTES)}.`,
     'A message from an existing queue': `${size(body.MAX_PAYLOAD_BYTES)}.`,
+    'Memory for large payloads':
+      'allow each process 1 GiB for payloads of 25 MB, or for rows of 8 MiB. A webhook gets status 503 if it has waited 30 seconds for memory, or if it uploads slowly while others wait.',
+    'Deliveries that wait in a consumer':
+      '32 MiB in memory for each lane, and 512 MiB in temporary files for each process. If the files are full, all lanes on the connection wait.',
+    'An unacknowledged delivery':
+      '20 minutes plus `HANDLER_TIMEOUT` and `OUTAGE_HOLD`. A kind with its own `timeout` holds no delivery while it runs.',
+    'A message in the RabbitMQ of `start`':
+      '1,250,000 bytes. For a larger one, the broker closes the channel of its publisher.',
     'A list of messages in one delivery': `${body.MAX_IN_LIST} messages, with ${size(body.MAX_BODY_BYTES)} in total.`,
     'The header `dead-letter-error`': `${LONGEST_HEADER_TEXT} characters.`,
     'A dry run of `import-queue`': `reads ${number(MAX_READ)} messages.`,

@@ -75,9 +75,9 @@ export function settingsPage(): string {
     'Settings are environment variables, which each process reads and validates when it starts. [settings.env](../settings.env) has the same list as lines that you can copy.',
     block('sh', 'MAX_ATTEMPTS=8 RETRY_DELAYS=1s,10s,2m npx order-ingestion consumer'),
     list([
-      'The commands also read the file `.env`, but the environment takes precedence.',
+      'The commands also read [the file `.env`](#the-env-file), but the environment takes precedence.',
+      'A [duration](#durations-and-rates) needs a unit, as in `250ms`, `10s` or `1h30m`.',
       'The config can change the default of any setting except a secret, as in `settings: { MAX_ATTEMPTS: 8 }`.',
-      'A duration looks like `250ms`, `1.5h`, `6m0s` or `1 hour`. The units are `ms`, `s`, `m`, `h`, `d` (24 hours), `w` and `y` (365.25 days), in lowercase.',
       'Encode the user and the password in a URL with `encodeURIComponent`, so that `p@ss` becomes `p%40ss`.',
     ]),
     '## Most used',
@@ -88,6 +88,10 @@ export function settingsPage(): string {
         .filter(([name]) => !COMMON.some((common) => common === name))
         .flatMap(sectionOf),
     ]),
+    '## Durations and rates',
+    'A duration looks like `250ms`, `1.5h`, `6m0s` or `1 hour`, in settings and in code alike. ' +
+      'The units are `ms`, `s`, `m`, `h`, `d` (24 hours), `w` and `y` (365.25 days), in lowercase. You can also spell them out, or write `sec`, `min` and `hr`.',
+    'A rate is a number per unit, or per duration of up to a year, such as `50/s` or `100/10s`.',
     '## The .env file',
     'Each line is `NAME=value`, optionally after `export`. A `#` begins a comment at the start of a line or after a space. ' +
       'A quoted value may span lines, `\\n` in double quotes is a line break, and `$NAME` is not expanded. ' +

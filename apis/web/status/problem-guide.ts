@@ -25,7 +25,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     fields: [
       '`cause_key`, `reason`',
       '`count`, `new`, `by_kind`, `cause`, `causes`, and an `example` with `message_id`, `kind`, `title` and `error`. ' +
-        '`cause` and `example` are null if no dead letter is left. `causes` is 1, except in the entry that sums up the other causes, whose `cause_key` is null',
+        '`cause` and `example` are null if no dead letter is left. `causes` is always 1',
     ],
   },
   failing: {
@@ -53,7 +53,8 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: JOBS,
     meaning:
       'Work that could run has not moved for 45 seconds. The problem names the lane, kind, queue or operation. ' +
-      'Jobs that wait for their time, their group, a limit or a running handler do not count, but can become `late`.',
+      'Jobs that wait for their time, their group, a limit or a running handler do not count, but can become `late`. ' +
+      "Without RabbitMQ's management API, the check misses `kafka_events`, lanes that no consumer has ever had, and the deliveries of a frozen consumer until RabbitMQ disconnects it.",
     action:
       'Follow the advice in the problem. Usually a consumer hangs and needs a restart, or no running consumer has the kind.',
     fields: ['one of `queue`, `lane`, `kind` and `operation`', '`since`, and the remedy in `detail`'],
@@ -134,7 +135,8 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: PROCESSES,
     meaning:
       'A process has not been ready for about 5 seconds, or for 40 seconds if it is only slow to start. ' +
-      'A consumer also reports an outage of the attempt log this way, and a source that it cannot publish. The report of a killed process expires after 20 seconds.',
+      'A consumer also reports an outage of the attempt log this way, and a source that it cannot publish. The report of a killed process expires after 20 seconds. ' +
+      'A process that reaches neither your database nor RabbitMQ cannot report, and only shows through the work that it leaves undone.',
     action: 'Remove the cause that the problem names. `doctor` checks the settings and the servers.',
     fields: ['`process`', '`since`, and the reason in `detail`'],
   },
@@ -226,7 +228,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
       'The latest [comparison](../tables/verifying.md) found rows that differ, not counting dead letters. The notification ends after a complete comparison.',
     action:
       'Run `verify --repair`, and look for the cause, such as another writer in the destination or a restored backup.',
-    fields: ['`source`, `table`', '`missing`, `different`, `surplus`'],
+    fields: ['`source`, `table`, `kind`', '`missing`, `different`, `surplus`, `count`, `since`'],
   },
   unbalanced: {
     topic: TABLES,

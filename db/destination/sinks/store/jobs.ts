@@ -47,6 +47,8 @@ export const singlesOf = ({ attempts }: Job): Job[] => attempts.map((attempt) =>
 /**
  * Splits a failed job in half. Once a batch has had more timeouts than two bad messages can cause, a part that times out is split into
  * single messages instead. Otherwise, a function that always hangs would cost two timeouts per message.
+ *
+ * In a batch of 256, one bad message costs 16 more calls, a function that always throws costs 510, and one message that hangs costs 9 timeouts.
  */
 export function split(job: Job, hasTimedOut: boolean): Job[] {
   const { attempts, isAlone, search = { timeoutsLeft: 2 * Math.ceil(Math.log2(attempts.length)) } } = job;
