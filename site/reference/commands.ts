@@ -91,7 +91,7 @@ function onCall(): string[] {
       ],
       [
         '2',
-        'The operation is still running or is paused, also after Ctrl-C or `--timeout`. Follow it with `operations show ID --wait`.',
+        'After `--wait` or `operations show`, the operation is still running or is paused. This includes Ctrl-C and `--timeout`. Follow it with `operations show ID --wait`.',
       ],
       [
         '3',

@@ -32,7 +32,8 @@ export function problemsPage(): string {
     'Problems',
     'The dashboard, the command `status` and [notifications](../monitoring.md) report these problems. Each heading is the `code` of a problem in the JSON, and the advice names [commands](commands.md).',
     block('sh', 'npx order-ingestion status --json'),
-    'The verdict is `ok`, or else the worst severity among the problems: `unknown`, `warning` or `problem`. A kind also has the problems of its lane and its tables.',
+    'In `GET /v0/overview`, the verdict is `ok`, or else the worst severity among the problems: `unknown`, `warning` or `problem`. ' +
+      'In the overall verdict of `status`, the last two are both `wrong`. A kind also has the problems of its lane and its tables.',
     ...topics.flatMap((topic) => [
       `## ${topic}`,
       ...guides.filter(([, guide]) => guide.topic === topic).flatMap(sectionOf),
@@ -40,11 +41,11 @@ export function problemsPage(): string {
     '## Notes',
     'A note changes neither the verdict nor the exit code, and is not notified.',
     '### old_snapshot',
-    'A transaction, a prepared transaction or a standby has held back vacuum in your database for 5 minutes, so its tables grow. Every long `pg_dump` causes this note.',
+    'A transaction, a prepared transaction or a standby has held back vacuum in your database for 5 minutes, so its tables grow. Every long `pg_dump` causes this note. Up to five causes are listed, with their users and applications if you are logged in, but never with their queries. If our role lacks `pg_read_all_stats`, the note gives the time at which it first saw the transaction.',
     '**What to do:** Let a backup or a report finish. Otherwise end the transaction, or drop the replication slot of a standby that is gone.',
     '## Fields of notifications',
-    'The channel `webhook` posts problems in `data.troubles`. Each has `type`, `kinds`, `summary`, `url`, `command` and a stable `key`. ' +
-      'It has some further fields always, and others only while the problem is open:',
+    'The channel `webhook` posts problems in `data.troubles`. Each has `type`, `kinds`, `summary`, `url`, `command` and a stable `key`. `command` is null once the problem is over. ' +
+      'Some further fields are always present, and others only while the problem is open:',
     list(guides.flatMap(fieldsOf)),
   );
 }
