@@ -107,7 +107,10 @@ changing('redrive', 'runs dead letters again, each with a new set of attempts')
       .argParser(readShare),
   )
   .option('--rate <count>', 'redrives at most this many per second', readCount)
-  .option('--again', 'selects the dead letters that were sent back to another program, and sends them once more');
+  .option(
+    '--again',
+    'selects the dead letters that were sent back to another program, and sends them once more. --since and --until then refer to when they were stored',
+  );
 changing(
   'discard',
   'gives up on dead letters, so that they no longer count as a problem. The command restore undoes this',

@@ -23,6 +23,7 @@ export const erase = asksWeb(
   .addHelpText(
     'after',
     '\nWaiting jobs and dead letters become discarded for good, except for changes of source rows. The command can be repeated.\n' +
+      'With --group, it scans all jobs. A search that takes more than a minute fails, and erases nothing.\n' +
       'Exit code: 0 if everything was erased, 1 if no such job exists, 2 if the erasure is not complete\n' +
       '(the output says why), 3 if the request failed.',
   )

@@ -28,6 +28,7 @@ export const importQueue = new Command('import-queue')
     'after',
     `
 A message leaves the queue only after it is stored in the destination, so the command can be interrupted and repeated.
+If the command is killed, up to 400 messages without a key can appear twice.
 The exit code is 0 when it is done, 1 after an error, and ${EXIT_INTERRUPTED} if it was interrupted.`,
   )
   .action(async (queue: string, { urlVariable, dryRun, ...flags }: Flags) => {

@@ -39,6 +39,20 @@ changing('cancel', 'cancels an operation. The dead letters that it has not reach
 export const audit = withLimit(
   asksWeb(new Command('audit').description('lists the audit log: who did what, newest first')),
 )
+  .addHelpText(
+    'after',
+    `
+Actors:
+  NAME                    a user with a password
+  token:NAME              an API token
+  sso:NAME                a user of single sign-on
+  host:NAME               a user of the application that mounts the dashboard
+  host:link               anyone with the login link of a dashboard without a config
+  system:NAME             an application that has canceled a job or run it now
+  command line (ACCOUNT)  a command such as token, and the account that ran it
+  desk-user (ACCOUNT)     the command desk-user, and the account that ran it
+Rejected requests are summed up in at most 41 entries per minute and web process. Its log has all of them.`,
+  )
   .addHelpText('after', EXIT_CODES)
   .action((options: ListOptions) =>
     inTerminal(options, async (terminal) => (await load()).listAudit(terminal, options)),

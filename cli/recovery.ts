@@ -12,7 +12,9 @@ recovery
   .description('lets a restored or moved database use the broker of the database that it replaces')
   .addHelpText(
     'after',
-    '\nStop the consumers first. Never run this on a staging copy with the RABBITMQ_URL of production.',
+    '\nStop the consumers first. Never run this on a staging copy with the RABBITMQ_URL of production.\n' +
+      'To undo it, run it with the previous database. A new, empty database does not need it once the previous consumers have stopped.\n' +
+      'After a restore, consumers may warn about tickets for unknown messages, which is harmless.',
   )
   .action(async () => {
     const { pair } = await import('../db/destination/recovery/pairing.ts');

@@ -17,6 +17,7 @@ export const republish = new Command('republish')
   .addHelpText(
     'after',
     '\nThe request is stored in the source database, and stays in effect if you stop waiting.\n' +
+      'New changes keep flowing while a whole table is published, but wait behind the keys of a range.\n' +
       'Exit code: 0 on success, 1 if the request failed or --wait finds dead letters, 2 if the rows stop making progress.',
   )
   .action(async (table: string, options: Omit<RepublishOptions, 'table'>) => {

@@ -35,6 +35,6 @@ token
 
 token
   .command('revoke')
-  .description('makes a token invalid in all processes')
+  .description('makes a token invalid in all processes before it returns, and frees its name')
   .argument('<name>', 'the name of the token')
   .action(async (name: string) => (await load()).printRevocation(await findDestination(), name));

@@ -18,6 +18,9 @@ export const verify = new Command('verify')
   .addHelpText(
     'after',
     '\nThe application can go on writing. Rows whose change is in flight are left out.\n' +
+      'The command needs the config, RABBITMQ_URL and DESTINATION_DATABASE_URL. It reads a source database directly if the config has\n' +
+      'its URL, and otherwise through SOURCE_API_URLS. It stops waiting for rows in flight if their lane makes no progress for 20 seconds.\n' +
+      'If two copies share a table, it does not report rows that neither of them has published.\n' +
       'Exit code: 0 if the tables are equal, 1 if they differ, 2 if a table could not be compared.',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode && EXIT_UNKNOWN))

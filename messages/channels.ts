@@ -10,7 +10,7 @@ import { checkArguments, hasMethods, OBJECT, rule, STRING } from '../runtime/arg
 export interface ChannelOptions {
   /**
    * The shortest time between two notifications about the same cause, from `10s` to `24h`. Choose a short time for a channel that pages
-   * people.
+   * people. A time below 40 seconds also shortens the wait before the first notification.
    * @defaultValue `'15m'`
    */
   every?: string;
@@ -36,7 +36,17 @@ export interface WebhookChannelOptions extends ChannelOptions {
   secret: string | undefined | readonly (string | undefined)[];
 }
 
-/** A notification channel, created by `slack` or `webhook`. */
+/**
+ * A notification channel, created by `slack` or `webhook`. Its URL and its secret are never logged or stored. To run without a channel on your
+ * own machine, write `notify: process.env.SLACK_URL ? [slack(process.env.SLACK_URL)] : []`.
+ *
+ * A channel gets its notifications in order, at most one per second, and they survive a crash. A failed post is repeated after 2 to 60
+ * seconds, or after the time in `Retry-After`. So is a post without a response within 15 seconds, which Slack may then show twice. After the
+ * eighth response with status 400, 413 or 422, the notification is dropped.
+ *
+ * While your database is down or read-only, each web process reports that itself, and nothing else. A process that restarts meanwhile may not
+ * report the end. Notifications never contain the data of a job, but a `webhook` gets up to 500 characters of a title or an error unchanged.
+ */
 export interface Channel {
   readonly type: 'slack' | 'webhook';
   readonly options: ChannelOptions;

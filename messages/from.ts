@@ -30,12 +30,23 @@ export interface QueueDelivery {
  * your database, so a crash loses nothing, but can repeat a message that has no key.
  *
  * For an ordered or debounced kind, one consumer reads the queue at a time, and only while no other program consumes it. Another consumer
- * takes over within 10 seconds after RabbitMQ notices the loss of the first.
+ * takes over within 10 seconds after RabbitMQ notices the loss of the first. At a stop or a pause, the reader returns up to 400 deliveries,
+ * and each return counts toward the delivery limit of a quorum queue. Give the messages keys, or those that a crash repeats run again
+ * behind later ones.
+ *
+ * A backlog stays in RabbitMQ, apart from a few thousand messages. The backlog of an ordered kind moves to your database, unless its lane is
+ * paused. A consumer with the setting `LANES` reads only the queues of those lanes.
+ *
+ * A message counts as a CloudEvent if it has the header `specversion` with the prefix `cloudEvents:`, `cloudEvents_`, `ce-` or `ce_`, or the
+ * content type `application/cloudevents+json`. Without `decode`, so does a body with `specversion`, `id`, `source` and `type`.
  */
 export type From<Data = unknown> = FromOptions<Data> &
   (
     | {
-        /** An existing classic or quorum queue, which is never declared or changed. Streams are refused. */
+        /**
+         * An existing classic or quorum queue, which is never declared or changed. Streams are refused. The check for streams leaves a
+         * harmless error about `x-stream-offset` in the log of RabbitMQ.
+         */
         queue: string;
         exchange?: never;
         routingKey?: never;
@@ -82,6 +93,9 @@ export interface FromOptions<Data> {
    *
    * Return a string or an integer, or undefined, null or `''` for no key. Anything else makes a dead letter. The function must be
    * synchronous, and `data` has not been validated yet.
+   *
+   * Bytes that are not UTF-8 reach the function escaped, so binary IDs stay distinct. If your `decode` has replaced such bytes in a key, a
+   * duplicate also needs the same body.
    *
    * @defaultValue The `source` and `id` of a CloudEvent, or else the AMQP property `message_id`.
    */

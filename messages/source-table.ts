@@ -16,14 +16,25 @@ export type { AttachedTable };
 
 /**
  * Says what happens to the rows of a source's table. After you change `columns`, `except` or `where`, restart the source, which then publishes
- * all rows again.
+ * all rows again. Stop all processes of the source before you start one with a new config, because two configs would undo each other's changes.
  */
 export interface SourceTable<OfKind extends AnyKind = AnyKind> {
-  /** The kind that processes each row. Use {@link copyOf} to copy the rows, or a kind of your own to run a handler. */
+  /**
+   * The kind that processes each row. Use {@link copyOf} to copy the rows, or a kind of your own to run a handler.
+   *
+   * A newer version of a row replaces a dead letter or an operator's edit, and starts with new attempts. Steps that have run for an earlier
+   * version are not undone, so use steps only for rows that do not change.
+   *
+   * Decimals and large integers reach a handler as strings. A `numeric` column arrives as a number if the schema allows nothing else and the
+   * kind has no `upgrade`. Numbers inside JSON become strings only if JavaScript would round them.
+   *
+   * After a migration, a handler sees the changed columns with the next change of each row. Until then, `verify` reports the row as
+   * different, unless the column is new and null, and a repair runs the handler again. List `columns` to avoid that.
+   */
   kind: OfKind | ((table: string) => OfKind);
   /**
    * What happens to a row in the destination when the source's row is deleted: `keep` leaves it, and `follow` deletes it. The kind's
-   * `onDelete` and `storeDeletion` run in both cases.
+   * `onDelete` and `storeDeletion` run in both cases. After a change to `follow`, `verify --repair` deletes the rows that were kept.
    * @defaultValue `'keep'`, or `'follow'` if the kind has no table and has `onDelete` or `storeDeletion`
    */
   deletes?: 'keep' | 'follow';
@@ -40,6 +51,8 @@ export interface SourceTable<OfKind extends AnyKind = AnyKind> {
   /**
    * An SQL condition, such as `not is_test`, that selects the rows to publish. A row that does not match is published as a deletion, so its
    * key still reaches RabbitMQ. The condition must depend only on the row: no subqueries, no clock and no volatile functions.
+   *
+   * Write column names without their table. A result of null counts as false. Your own functions must be `immutable`.
    */
   where?: string;
 }
@@ -61,13 +74,42 @@ export interface TablePattern {
 export interface Decisions {
   /**
    * With `wait`, a new column or table whose name suggests a secret, such as `privateKey`, is not published until you hide it or add it to
-   * `allow`.
+   * `allow`. With either value, a new column also waits if `except` or `map` hides its name in another table, or if it was renamed or
+   * generated from a waiting secret.
+   *
+   * The other columns continue, and `verify` ignores the waiting column. If that column is part of the key, the whole table waits.
    * @defaultValue `'publish'`
    */
   newSecrets?: 'wait' | 'publish' | undefined;
   /**
    * Columns and tables that may be published although they look like secrets or like hidden data, such as `public.links.shareToken`.
    * `order-ingestion status` quotes the text to add. Allowing a column publishes all rows of its table again.
+   *
+   * `except`, `where`, `map`, `columns` and `[]` hide data by name. So after these migrations, a table stops until you hide or allow the
+   * data, even if the source was not running at the time:
+   *
+   * - A hidden column is renamed, feeds a generated column, or becomes part of the key.
+   * - A column that `where` uses is replaced by another one with the same name.
+   * - A new column beside a hidden one has a name like `password_old`, or has values of a suitable type when the hidden one is dropped.
+   * - A table that hides something is renamed, becomes a partition, or loses a partition. Or a new table has its columns.
+   * - A new column or table contains a hidden value.
+   *
+   * If an entry hides data of a table that the source has never seen, its name may be misspelled. A pattern then publishes no further table
+   * that the entry could have meant.
+   *
+   * Within a table, every published row is checked. A new column must not equal a hidden value of at least 4 characters, or contain one of at
+   * least 8. Between tables, each new column is sampled once: the source looks for its values from up to 200 rows, if they have at least 8
+   * characters, in up to 20,000 rows of each table that withholds data. If that takes over 3 seconds, it searches only 200 rows. It cannot
+   * tell which table had a value first, so an excluded audit log can stop the new tables that it records.
+   *
+   * **These checks have gaps, so hide the target of a migration before you run it.** They miss:
+   *
+   * - values that SQL transforms, or writes into an older column
+   * - values above 10 kB, booleans, enums and timestamps
+   * - between tables, also numbers, values outside the samples or written later, and values that an older, published column has, too
+   * - between tables, also values that the other table no longer has or only omits from `columns`, and tables that the source may not read
+   * - the keys, columns such as `user_id`, single words, dates and UUIDs of rows that `where` or `[]` hides
+   * - the ordinary values of an excluded table without a key
    */
   allow?: readonly string[] | undefined;
 }
@@ -108,6 +150,9 @@ export interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'ma
    * the same columns with the same key. It must be synchronous and deterministic. If it throws, the row becomes a dead letter.
    *
    * The source notices a change by the text of the function. If you only change something that it calls, use {@link republish}.
+   *
+   * To learn which columns the function hides, the source reads its text and calls it with made-up rows, which can miss a column. A dead
+   * letter of this function has neither the row's values nor the text of the error, which could quote a value.
    */
   map?: ((row: TextRow) => Readonly<Record<string, string | number | bigint | boolean | null>>) | undefined;
   /**
@@ -136,6 +181,10 @@ export interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'ma
   lane?: string | LaneOptions;
   /**
    * How often and when a row that fails is tried again.
+   *
+   * A row that waits for a foreign key gets additional attempts while other rows keep arriving. It becomes a dead letter once the copies have
+   * been idle for most of its retry delays, which is 30 seconds by default, or after 100 attempts if the first copy is complete. So a
+   * stopped table can cause dead letters in the tables that refer to it.
    * @defaultValue the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`
    */
   retries?: RetryOptions;
@@ -144,7 +193,11 @@ export interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'ma
    * @defaultValue the config's `keep`
    */
   keep?: AnyKind['keep'];
-  /** Columns that are copied, but are hidden on the dashboard and in the live feed, notifications and logs. */
+  /**
+   * Columns that are copied, but are hidden on the dashboard and in the live feed, notifications and logs. Each name means a whole column,
+   * and a table that lacks the column stops. If you hide a key column, it still appears in the output of `verify`, and in the cursor `next`
+   * of the API's list of unaccounted rows.
+   */
   hide?: readonly string[];
   /** An SQL file that creates the table in the destination, unless the table exists. */
   schema?: URL;

@@ -74,7 +74,8 @@ export interface Publisher {
    *
    * Rejects with an `InvalidMessageError` if the data or the time is invalid, and with a `TransientError` after the timeout. In that case,
    * the message may have been sent, so repeat the call with the same key. For an ordered kind, repeat it before you send the next message.
-   * Calls that you do not await keep their order until one has to be repeated.
+   * Calls that you do not await keep their order until one has to be repeated or waits for a cancel. If you send a key with a time, and
+   * right afterward without one, the second message may arrive first and run at once.
    *
    * If you pass only the name of a kind, the data is not validated, and invalid data becomes a dead letter with another ID. The kind then
    * only counts as ordered once a consumer has started with it. If its lane has another name, the message passes through the lane
@@ -89,15 +90,16 @@ export interface Publisher {
    * Sends messages of one kind, and resolves with their IDs in the same order. Each entry has `data` and the options of `send`.
    *
    * If an entry is invalid, none is sent. The call is not a transaction, so after a `TransientError`, repeat it with the same keys. The
-   * timeout applies to the whole call, so pass a few thousand messages at a time.
+   * timeout applies to the whole call, so pass a few thousand messages at a time. If a policy limits the length of the queue, refused
+   * messages are sent again, which can change their order.
    */
   sendMany<Input = object>(
     kind: Kind<DataMessage<unknown, Input>, unknown> | string,
     messages: readonly ({ data: NoInfer<Input> } & SendOptions)[],
   ): Promise<string[]>;
   /**
-   * Cancels the waiting message that this `system` has sent with the key. It never interrupts a handler, which `cancelIn` can do. The
-   * answer is:
+   * Cancels the waiting message that this `system` has sent with the key. That covers publishers and, for the default system, `sendIn` and
+   * handlers, but not HTTP, webhooks or existing queues. It never interrupts a handler, which `cancelIn` can do. The answer is:
    *
    * - `canceled`: no further attempt will start, and you can use the key again. A repeated call gets the same answer.
    * - `too_late`: the message is running or has finished, so its key stays taken. A retry that waits in RabbitMQ cannot be canceled in its

@@ -246,6 +246,8 @@ async function askForMajority(node: Node): Promise<Answer> {
   } catch (error) {
     // An error reply, such as a 404 before the queue is declared, still shows that the node is responding.
     if (replyCodeOf(error) === undefined) throw error;
+    // A user that may only publish cannot detect an isolated node. Its source leaves the node when the connection closes, or after
+    // `PUBLISH_OUTAGE_LIMIT`.
     if (replyCodeOf(error) === 403) return 'forbidden';
   }
   return 'answered';

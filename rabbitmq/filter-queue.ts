@@ -12,7 +12,7 @@ import {
 import { HEADERS } from './headers.ts';
 import { type Name, realName } from './topology.ts';
 
-/** How many messages we take from the queue at a time. A crash duplicates at most this many. */
+/** How many messages we take from the queue at a time. A crash duplicates at most this many, and can change their order. */
 const BATCH = 200;
 /** Both values are in milliseconds. */
 const CONFIRM_TIMEOUT = 30_000;

@@ -5,7 +5,10 @@ import { type Lanes, PRIMARY_LANE } from '../messages/lanes.ts';
  * arguments are part of the queue name (`wait_10000` holds messages for 10,000 ms), so changing a delay creates a new queue instead of a conflict.
  */
 export interface Topology {
-  /** If true, permission errors are ignored, and the consumers are expected to declare the topology. */
+  /**
+   * If true, permission errors are ignored, and the consumers are expected to declare the topology. So with a user that may only publish, a
+   * consumer has to start first, and the broker logs the refused requests of each connection.
+   */
   isOptional?: boolean;
   exchanges: Exchange[];
   queues: Queue[];

@@ -30,7 +30,8 @@ export interface RepublishOptions {
   to?: Bound;
   /**
    * Also processes unchanged rows: handlers run again, and copies are rewritten. A rerun retries dead letters and replaces the edits of
-   * operators, but skips discarded messages. It deletes nothing, and does not call `onDelete`.
+   * operators, but skips discarded messages. It deletes nothing, and does not call `onDelete`. A pending rerun of a range is dropped
+   * if a migration changes the type of the key, unless it only widens an integer.
    * @defaultValue `false`
    */
   rerun?: boolean;

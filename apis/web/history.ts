@@ -16,7 +16,7 @@ export const Figures = named('Figures', {
   succeeded: Type.Integer({ description: 'Messages that have succeeded.' }),
   failed: Type.Integer({ description: 'Attempts that have failed, including those that count as `dead`.' }),
   dead: Type.Integer({ description: 'Messages that have become dead letters.' }),
-  duration_p50_ms: time('The median time that an attempt has spent in its handler.'),
+  duration_p50_ms: time('The median time that an attempt has spent in its handler, without `store`.'),
   duration_p95_ms: time('The 95th percentile of that time.'),
   wait_p50_ms: time('The median time from when an attempt was due or published until it started.'),
   wait_p95_ms: time('The 95th percentile of that time.'),
@@ -38,7 +38,8 @@ export type History = Static<typeof History>;
 const schema = {
   tags: ['messages'],
   summary: 'Show the throughput, failures, duration and waiting time of a kind over an hour, a day or a week',
-  description: 'The figures are up to 5 seconds old. Times are accurate to 5%.',
+  description:
+    'The figures are up to 5 seconds old. Times are accurate to 5%. A consumer that crashes loses its figures of the last 5 seconds.',
   querystring: strict('HistoryQuery', {
     kind: Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind. Its aliases count too.' }),
     period: Type.Enum(['hour', 'day', 'week'], { default: 'day' }),

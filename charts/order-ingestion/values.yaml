@@ -52,18 +52,22 @@ consumer:
     maxReplicas: 5
     # `queue` scales by the backlog of the busiest lane and requires KEDA. `cpu` uses the autoscaler of Kubernetes. `auto` selects `queue`
     # if KEDA is installed and `cpu` otherwise. `helm template` cannot see this, so select one of them if you use it.
+    # Each `helm upgrade` checks for KEDA again. `cpu` needs the metrics server.
     by: auto
     # For `queue`: waiting deliveries per consumer. A delivery contains up to 50 messages. Each message that is ready to run in the
     # scheduler counts as one delivery.
     queueLength: 100
     # For `queue`: the lanes that count, such as [primary, payments]. An empty list means all. If the consumers only process some lanes
     # (setting LANES), name the same ones.
+    # Without the web process or the trigger `postgresql`, KEDA sees only the lane primary unless you list the others here.
     lanes: []
     cpu: 80 # For `cpu`: average use, in percent of the CPU request.
     # KEDA's triggers. They connect from KEDA's own pod, by default with the consumer's RABBITMQ_URL and DESTINATION_DATABASE_URL. If KEDA
     # cannot use one of these, turn that trigger off or give it its own connection, because a failing trigger can stop all scaling:
     #   urlFromEnv: KEDA_DATABASE_URL          a variable in `env` of the consumer
     #   authenticationRef: { name: database }  your TriggerAuthentication. Without `urlFromEnv`, it must also provide the address
+    # KEDA needs a single RABBITMQ_URL, not a list of nodes. With sslmode=require, it does not verify the server's certificate. To have it
+    # verified, mount your certificate authority in KEDA's operator.
     rabbitmq: { enabled: true }
     postgresql: { enabled: true }
     trigger: {} # More metadata for the RabbitMQ trigger.
@@ -75,6 +79,8 @@ web: {}
 storefront:
   enabled: true
   replicas: 2
+  # Any Ingress controller works, but ingress-nginx no longer gets security fixes. The chart adds this host to ALLOWED_ORIGINS. With a
+  # Gateway or a load balancer, add its host yourself, and find the Service by its label order-ingestion/serves=web.
   ingress:
     host: '' # for example ingestion.example. Without a host, there is no Ingress.
     className: ''
@@ -121,6 +127,7 @@ terminationGracePeriodSeconds: 45
 
 # Volumes by the folder in which all processes see them, as in `volumes` of a pod but without a name. All other folders are read-only.
 # Source APIs keep uploaded files in /tmp until they are imported. Its `sizeLimit` is the default of their setting UPLOAD_SPACE.
+# To trust a private certificate authority, mount its file here, and name that file in NODE_EXTRA_CA_CERTS under `env`.
 mounts:
   /tmp: { emptyDir: { sizeLimit: 1Gi } }
 

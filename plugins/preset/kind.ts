@@ -74,6 +74,17 @@ export const defineKind = ((definition: never) => {
  * Copies the rows of a source table to a table with the same columns in the destination. A row with the same key is replaced. Use the result
  * as the `kind` of a table in the config. Deleted rows stay in the copy unless that table has `deletes: 'follow'`.
  *
+ * Values of every built-in type are copied exactly, whatever the settings of the two databases. A `money` value becomes a dead letter if the
+ * destination's `lc_monetary` has too few decimal places. So does a `regclass`, `regconfig` or `regrole` that names an object which the
+ * destination lacks. Create that object and redrive the row, or make the column `text`.
+ *
+ * A row that is already equal is not written, so it fires no trigger. The destination computes its own generated columns, and identity
+ * columns get the values of the source.
+ *
+ * Foreign keys in the destination may cascade, form cycles or refer to their own table. Nothing cascades into a copy, because the deletion of
+ * a parent waits for the source's changes to its children. If values outside the primary key can move between rows, a foreign key that
+ * refers to them needs `no action`, or the change can become a dead letter.
+ *
  * @example
  * ```ts
  * import { copyOf, defineConfig } from 'order-ingestion';

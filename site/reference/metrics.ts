@@ -64,6 +64,22 @@ const linesOf = (registry: Registry): string[] =>
       return `${code(metric.name)} (${String(metric.type)}${by}): ${prose(metric.help)}`;
     });
 
+const SPANS = [
+  '## Spans',
+  'With [tracing](../alerts.md#tracing), the processes record these spans:',
+  list([
+    '`POST /path`: a request that sends a job. Its header `traceparent` continues your own trace.',
+    "`publish KIND`: a source's delivery, until RabbitMQ has confirmed it. The messages of one delivery share a trace, and `ingestion.run_id` names the run.",
+    '`process KIND`: an attempt, until its outcome is committed. If the attempt does not count, its `error.type` is `unavailable` or `interrupted`.',
+    '`storeMany KIND`: a call of `storeMany`, in a new trace that links to its attempts.',
+  ]),
+  'Every span has `ingestion.kind`. An attempt also has `messaging.message.id`, `ingestion.source`, `ingestion.attempt` (from 1), `ingestion.outcome` and `ingestion.handler_ms`. ' +
+    'Where they apply, it has `ingestion.step`, and the number of redrives in `ingestion.cycle`.',
+  "If the sender has no span and our exporter is used, the ID of the trace is the job's ID without hyphens. The outbox of an attached database does not keep the trace. " +
+    'Retries and redrives are sampled separately.',
+  'If you set `OTEL_EXPORTER_OTLP_ENDPOINT` and also register your own SDK, each exports its own spans. Without an SDK, a consumer in its own process also exports the spans that you start with `@opentelemetry/api`.',
+];
+
 export const metricsPage = (): string =>
   page(
     'the definitions of the metrics in consumer/, apis/, tables/, plugins/ and kafka-relay/',
@@ -73,4 +89,5 @@ export const metricsPage = (): string =>
     `Kinds that are not in the config share the label ${code(UNKNOWN_KIND)}, and the key of a group is never a label, so jobs cannot add series. ` +
       'A process that is not embedded in your application also has the default metrics of Node.js.',
     ...processes().flatMap(([title, introduction, registry]) => [`## ${title}`, introduction, list(linesOf(registry))]),
+    ...SPANS,
   );

@@ -1,4 +1,7 @@
 // SQL for the *change list*, the table where triggers record the keys of changed rows.
+//
+// An indexed timestamp column would miss deletions, and would keep updates from being HOT. Logical decoding costs writers less than triggers,
+// but makes the server keep its log until a source has read it.
 import type pg from 'pg';
 import { rowsOf } from '../../db/pool.ts';
 import type { Attachment } from './attachments.ts';

@@ -24,7 +24,10 @@ interface Claims {
 /** How long a session lasts that could not be stored, in milliseconds. It is short, because a logout cannot end it. */
 const UNSTORED_TTL = 5 * 60_000;
 
-/** Authenticates password logins. The session is looked up in the database on every request, so a logout takes effect immediately in all processes. */
+/**
+ * Authenticates password logins. The session is looked up in the database on every request, so a logout takes effect immediately in all
+ * processes. The exception is a session from `openUnstored`, which has no row: a logout cannot end it, so it can only read and soon expires.
+ */
 export async function createSessions(app: HttpServer, pool: Pool, signingSecret: string) {
   await app.register(jwt, {
     secret: signingSecret,

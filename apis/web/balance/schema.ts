@@ -6,6 +6,10 @@ import { named, NoBroker, nullable, Time } from '../schemas.ts';
 import { ReceivedBalance } from './received.ts';
 import { StoppedTable } from './source-apis.ts';
 
+/**
+ * For each source, and once for each kind of a table:
+ * rows = unpublished + in flight + scheduled + blocked + stored + dead + discarded + filtered + replaced.
+ */
 export const Balance = named('Balance', {
   as_of: Time('When the balance was read'),
   quiet: Type.Boolean({

@@ -25,6 +25,14 @@ const CONCURRENCY = 50;
  * in which it died, at least once. Up to 50 messages are sent at a time, so their order can change, and they cannot be edited. Throws a
  * `TypeError` if an option is invalid.
  *
+ * The title of a dead letter contains its queue, its task or type, and its ID, so you can search for these. Two deliveries are duplicates
+ * only if they have a message ID and the same body, properties and routing keys. Messages that only share an ID, as after a fanout, are
+ * separate dead letters.
+ *
+ * While RabbitMQ is unavailable, a redrive waits without using up attempts. If your routing keys are the names of your queues, the RabbitMQ
+ * user only has to read the dead-letter queue and write to `amq.default`. Otherwise, we declare an exchange such as
+ * `billing.ingestion-redrive.events`, which stays until its queue is deleted.
+ *
  * @example
  * ```ts
  * import { deadLettersOf, defineConfig } from 'order-ingestion';

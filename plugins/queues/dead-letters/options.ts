@@ -23,7 +23,8 @@ export interface DeadLettersOptions {
   source?: string;
   /**
    * The header in which the other program writes its error. Its first line becomes the cause, or its last line for a Python traceback. The
-   * headers of common frameworks are recognized without this option.
+   * headers of common frameworks are recognized without this option, and this header takes precedence over them. For Dramatiq, the cause is
+   * the error of its last retry.
    */
   errorHeader?: string;
   /**
@@ -33,7 +34,8 @@ export interface DeadLettersOptions {
   returnTo?: ReturnTo;
   /**
    * How long a message must survive after a redrive to count as `stored`, up to 49 days. Whether the other program has processed it cannot be
-   * seen, so cover that program's backlog and retries. A later death still makes the message dead again.
+   * seen, so cover that program's backlog and retries. A later death still makes the message dead again. Each step of a canary takes at
+   * least this long.
    * @defaultValue `'10s'`
    */
   watch?: string;
@@ -56,6 +58,9 @@ export interface ImportOptions {
   /**
    * With `dead`, the messages become dead letters, which you can inspect and redrive. With `waiting`, the handler processes them. A kind from
    * `deadLettersOf` only accepts `dead`.
+   *
+   * Duplicates are only counted. With `dead`, a message with a known key but other data becomes a separate dead letter, unless the earlier
+   * data has been deleted.
    */
   as: 'dead' | 'waiting';
   /**
