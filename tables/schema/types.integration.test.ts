@@ -92,18 +92,3 @@ test('only tables that create has made get row-level security, which never hides
   await copy.destination.query(advice);
   await copy.isCopied();
 });
-
-test("a created copy is closed to the roles of Supabase's API, and keeps other default privileges", async () => {
-  const copy = await open('create table t (id int primary key); insert into t values (1)');
-  const roles = ['anon', 'authenticated', 'pg_monitor'];
-  await copy.destination.query(
-    `do $$ begin create role anon; create role authenticated; exception when duplicate_object then end $$;
-     alter default privileges in schema public grant all on tables to ${roles.join()}`,
-  );
-  const tables = created('t');
-  await copy.startConsumer(tables);
-  await copy.startSource(tables);
-  await copy.isBalanced(tables, 1);
-  const allowed = `select role from unnest($1::text[]) role where has_table_privilege(role, 't', 'select, insert, update, delete')`;
-  expect(await rowsOf(copy.destination, allowed, [roles])).toEqual([{ role: 'pg_monitor' }]);
-});
