@@ -78,6 +78,8 @@ export function createMonitor(options: Options, host: Host) {
       warning: 'the search for work that stands still failed and will be repeated',
       async runOnce(stop) {
         failures += 1;
+        // The schema may still be incomplete.
+        if (notReady() !== undefined) return;
         await unlessAborted(lookForWork(options, rabbitmq?.prefix ?? ''), stop);
         failures = 0;
       },
