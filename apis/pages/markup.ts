@@ -165,7 +165,14 @@ const sampleCommand = (command: string) => html`
   </p>
 `;
 
-const OVERVIEW = html`<section id="overview" data-label="overview.title" hidden></section>`;
+export const BLOCK = html`<p class="bone bone-block"></p>`;
+
+const overview = (attribute: string) => html`
+  <section id="overview" data-label="overview.title" ${attribute}>
+    <h2 class="panel-head cluster" data-text="overview.title"></h2>
+    ${BLOCK}
+  </section>
+`;
 
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
   additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts, ...kindTexts });
@@ -198,7 +205,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
         <div id="verdict"><p class="verdict bone"></p></div>
         ${isWide ? '<div class="search" id="find"></div>' : ''}
       </div>
-      ${isWide ? OVERVIEW : ''}
+      ${isWide ? overview('aria-busy="true"') : ''}
 
       <section id="totals" aria-labelledby="totals-title" aria-busy="true">
         <h2 class="unseen" id="totals-title" data-text="totals.title"></h2>
@@ -233,7 +240,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
         </section>
       </div>
 
-      ${isWide ? '' : OVERVIEW}
+      ${isWide ? '' : overview('hidden')}
 
       <section class="surface" id="flow" aria-labelledby="flow-title" aria-busy="${hasDiagram}">
         <div class="panel-head cluster">
@@ -259,7 +266,6 @@ const panel = (id: string, content: string) => html`
     ${content}
   </section>
 `;
-export const BLOCK = html`<p class="bone bone-block"></p>`;
 
 const deskPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]) =>
   pageOf({

@@ -66,8 +66,12 @@ function printDryRun({ print, width }: Terminal, action: Action, answer: Static<
   const { count, kinds, sources, causes, refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };
+  const effect =
+    refused > 0
+      ? 'They are sent back, except those that would stay dead.'
+      : 'They are sent back to the queues in which they died.';
   const effectOf = ({ sends_back: sendsBack }: (typeof kinds)[number]) =>
-    sendsBack && action === 'redrive' ? 'They are sent back to the queues in which they died.' : '';
+    sendsBack && action === 'redrive' ? effect : '';
   print(answer, () => [
     ...section(
       'KINDS',

@@ -88,6 +88,27 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     expect(errors()).toEqual([]);
   });
 
+  test('keeps the first place for the kinds while the script and the overview are loading', async () => {
+    const web = await startWeb();
+    const { page, errors } = await chromium.visit(web.url);
+    await page.locator('.kind-name').first().waitFor();
+    const held: (() => Promise<void>)[] = [];
+    await page.route(/\/(main\.js|v0\/overview)$/, (route) => void held.push(() => route.continue()));
+    const release = () => eventually(() => held.pop()?.() ?? Promise.reject(new Error('no request')));
+    const first = page.locator('main section:visible').first();
+    await page.reload({ waitUntil: 'commit' });
+    await page.locator('#totals').waitFor();
+    expect(await first.innerText()).toMatch(/^Kinds/);
+    await release();
+    await page.locator('#total-stored', { hasText: '3,500' }).waitFor();
+    expect(await first.innerText()).toMatch(/^Kinds/);
+    expect(await first.getAttribute('aria-busy')).toBe('true');
+    await release();
+    await page.locator('#overview[aria-busy=false] .kind-name').first().waitFor();
+    expect(await first.locator('.bone').count()).toBe(0);
+    expect(errors()).toEqual([]);
+  });
+
   test('finds a waiting message, and shows its stack and the attempts that have left the log', async () => {
     const web = await startWeb();
     const found = { kind: 'welcome_mail', source: 'crm', state: 'waiting', matched: 'title', attempt: 1 } as const;

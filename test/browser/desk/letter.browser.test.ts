@@ -39,13 +39,15 @@ describeDesk((desk) => {
     await page.getByRole('button', { name: 'Log out' }).waitFor();
     await page.goto(new URL(`#letter=${ID}`, page.url()).href);
     const refusals = [{ reason: 'queue billing does not exist', count: 1 }];
+    const kinds = [{ kind: 'billing.dlq', count: 1, sends_back: true }];
     const asked: unknown[] = [];
     await page.route('**/dead-letters/redrive', (route) => {
       asked.push(route.request().postDataJSON());
-      return route.fulfill({ json: { count: 1, sources: [], kinds: [], causes: [], refusals } });
+      return route.fulfill({ json: { count: 1, sources: [], kinds, causes: [], refusals } });
     });
     await page.getByRole('dialog').getByRole('button', { name: 'Redrive', exact: true }).click();
     await page.getByText('queue billing does not exist').waitFor();
+    expect(await page.getByText('goes back, unchanged').count()).toBe(0);
     expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true }]);
   });
 

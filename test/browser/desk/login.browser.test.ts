@@ -86,4 +86,25 @@ describeDesk((desk) => {
     await notice.waitFor({ state: 'hidden' });
     expect(errors()).toEqual([]);
   });
+
+  test('stops asking for a login at once, however slow the next responses are', async () => {
+    desk.state.needsLoginToRead = true;
+    const { page, errors } = await desk.visit();
+    for (const part of ['balance', 'groups', 'letters', 'operations'])
+      await page.locator(`#${part}`).getByText('Could not load').waitFor();
+    await page.getByText('Log in to see the dead letters').waitFor();
+    const held: (() => Promise<void>)[] = [];
+    const reads = /\/v0\/(dead-letters|lanes|operations|balance)/;
+    await page.route(reads, (route) => void held.push(() => route.continue()));
+    await page.locator('#who').getByRole('button', { name: 'Log in' }).click();
+    await fillLogin(page, 'vito', 'right');
+    await page.locator('#who').getByText('vito').waitFor();
+    expect(await page.locator('body').innerText()).not.toMatch(/Could not load|Log in to see|No response/);
+    await page.locator('#groups[aria-busy=true]').waitFor();
+    await eventually(async () => {
+      await Promise.all(held.splice(0).map((send) => send()));
+      expect(await rows(page).count()).toBeGreaterThan(0);
+    });
+    expect(errors()).toEqual([]);
+  });
 });

@@ -143,7 +143,7 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
   void list.load();
 }
 
-/** Updates the indicator in the header. @param {'live' | 'waiting'} state @param {string} said */
+/** Updates the indicator in the header. @param {'connecting' | 'live' | 'waiting'} state @param {string} said */
 export function showConnection(state, said) {
   const pill = byId('connection');
   pill.dataset.state = state;

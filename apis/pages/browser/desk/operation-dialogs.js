@@ -60,8 +60,9 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     const sources = counted.sources.map((of) => [foreignText(page.text.source(of.source)), formats.number(of.count)]);
     const causes = counted.causes.map((of) => [foreignText(of.cause), formats.number(of.count)]);
     const kinds = counted.kinds.map((of) => [foreignText(of.kind), formats.number(of.count)]);
+    const refused = (counted.refusals ?? []).reduce((sum, of) => sum + of.count, 0);
     const sentBack =
-      kind === 'redrive' ? counted.kinds.reduce((sum, of) => sum + (of.sends_back ? of.count : 0), 0) : 0;
+      kind === 'redrive' ? counted.kinds.reduce((sum, of) => sum + (of.sends_back ? of.count : 0), 0) - refused : 0;
     const refusals = (counted.refusals ?? []).map((of) => [foreignText(of.reason), formats.number(of.count)]);
     const number = text('letters.title');
     return html`

@@ -46,6 +46,13 @@ export function startQueue(page, onAnswer) {
     },
   });
 
+  // The next response may take a while, and what went wrong before the login no longer applies.
+  session.onChange((how) => {
+    if (how !== 'in' || !isAway) return;
+    notices.hide('away');
+    showConnection('connecting', text('connection.connecting'));
+  });
+
   const showAudit = onDemand(page, async () => (await import('./audit.js')).showAudit);
   const start = () => page.startOperation('/v0/dead-letters/rebuild');
   const rebuild = () => void page.attempt('rebuild', start, (why) => text('command-failed', { why }));

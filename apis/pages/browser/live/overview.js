@@ -84,7 +84,10 @@ export function startOverview(page) {
       if (status === 401 && session.current()) session.forget();
     },
   });
-  session.onChange(poll.now);
+  session.onChange((how) => {
+    if (how === 'in') needsLogin = false;
+    poll.now();
+  });
   poll.now();
 
   /** @param {Overview} of */
@@ -190,13 +193,20 @@ export function startOverview(page) {
     `;
   }
 
+  /** If the table comes first on the page, it keeps its place while it loads, as in the static markup. */
+  const isFirst = document.body.dataset.layout === 'wide';
+  const placeholder = html`<h2 class="panel-head cluster">${text('overview.title')}</h2>
+    <p class="bone bone-block"></p>`;
+
   page.drawings.add(() => {
     const section = byId('overview');
     const known = overview;
     // The feed triggers many redraws per second, so rerender these parts only after a poll or user input.
     draw(byId('verdict'), guard([known, poll.failure, needsLogin], verdictView));
-    draw(section, known ? guard([known, words, showsAll], () => tableView(known)) : nothing);
-    section.hidden = !known;
+    draw(section, known ? guard([known, words, showsAll], () => tableView(known)) : placeholder);
+    const isAwaited = isFirst && !known && !needsLogin && poll.failure === '';
+    section.hidden = !known && !isAwaited;
+    section.ariaBusy = String(isAwaited);
     section.dataset.stale = String(poll.failure !== '');
   });
   return () => overview?.kinds.map(({ kind }) => kind) ?? [];

@@ -1,4 +1,4 @@
-import { mayPass, whyItFailed } from './request.js';
+import { mayPass, needsLogin, whyItFailed } from './request.js';
 
 /** @import { Page } from './page.js' */
 /** Parameters for one page of a list. @typedef {{ after: string | undefined, limit: string }} Asked */
@@ -18,6 +18,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
   let asking = new AbortController();
   /** Whether the last failure is retryable. */
   let mayBeAnswered = false;
+  let lackedLogin = false;
   const list = {
     /** @type {Item[]} */
     items: [],
@@ -33,7 +34,10 @@ export function createList(page, keyOf, read, failed = 'failed') {
       asking.abort();
       asking = new AbortController();
       const { signal } = asking;
-      list.isBusy ||= isOther || after !== null;
+      list.isBusy ||= isOther || after !== null || lackedLogin;
+      // The user may have logged in since.
+      if (lackedLogin) list.failure = '';
+      lackedLogin = false;
       const limit = after === null && !isOther ? Math.min(MAX, Math.max(PAGE, list.items.length)) : PAGE;
       try {
         const answer = await read({ after: after ?? undefined, limit: String(limit) }, signal);
@@ -47,6 +51,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
       } catch (error) {
         if (signal.aborted) return;
         mayBeAnswered = mayPass(error);
+        lackedLogin = needsLogin(error);
         if (isOther) [list.items, list.next] = [[], null];
         list.failure = page.text.text(failed, { why: whyItFailed(error, page.text) });
       }

@@ -15,6 +15,7 @@ export function createPoll(page, { read, every, onAnswer, onFailure }) {
   let failures = 0;
   let asking = new AbortController();
   let isOn = false;
+  let lackedLogin = false;
 
   /** @param {number} pause */
   function askIn(pause) {
@@ -31,13 +32,15 @@ export function createPoll(page, { read, every, onAnswer, onFailure }) {
       const answer = await read(AbortSignal.any([signal, AbortSignal.timeout(30_000)]));
       if (signal.aborted) return;
       failures = 0;
+      lackedLogin = false;
       onAnswer(answer);
       Object.assign(poll, { answeredAt: new Date().toISOString(), failure: '' });
       askIn(every());
     } catch (error) {
       if (signal.aborted) return;
       const status = error instanceof RequestFailed ? error.status : undefined;
-      if (status !== 401) askIn(Math.max(every(), reconnectDelay(failures, Math.random())));
+      lackedLogin = status === 401;
+      if (!lackedLogin) askIn(Math.max(every(), reconnectDelay(failures, Math.random())));
       failures += 1;
       poll.failure = whyItFailed(error, page.text);
       onFailure?.(status);
@@ -52,8 +55,9 @@ export function createPoll(page, { read, every, onAnswer, onFailure }) {
     answeredAt: '',
     /** Why the last request failed, as shown to the user; empty if it succeeded. */
     failure: '',
-    /** Polls immediately and keeps polling. */
+    /** Polls immediately and keeps polling. Forgets a 401, because the user may have logged in since. */
     now: () => {
+      if (lackedLogin) poll.failure = '';
       isOn = true;
       void run();
     },
