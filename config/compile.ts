@@ -8,6 +8,7 @@ import { CodedError } from '../runtime/errors.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 import { compileModules } from './modules.ts';
 import { OWN_COPY, ownIndex } from './own-copy.ts';
+import { installCommand } from './package-manager.ts';
 import { tsconfigOf } from './toolchain.ts';
 
 /** Whether Node runs TypeScript natively (22.18 and later). */
@@ -75,7 +76,7 @@ function folderOf(file: string): string {
 /** Loads the compiler, which is an optional dependency. Rejects with a `CodedError` if it is missing. */
 export const requireCompiler = (purpose: string) =>
   import('esbuild').catch((cause: unknown) => {
-    const what = `Node ${process.versions.node} cannot run ${purpose} without a compiler: run npm install esbuild`;
+    const what = `Node ${process.versions.node} cannot run ${purpose} without a compiler: run ${installCommand(ROOT, 'esbuild')}`;
     throw new CodedError('ESBUILD_MISSING', what, { cause });
   });
 

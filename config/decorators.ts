@@ -4,6 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, relative } from 'node:path';
 import type TypeScript from 'typescript';
 import { ROOT } from '../runtime/data-folder.ts';
+import { installCommand } from './package-manager.ts';
 import { tsconfigOf } from './toolchain.ts';
 
 /** Compiles files that `entry` imports. Adds to `inputs` the other files on which the results depend. */
@@ -38,7 +39,7 @@ export function createDecoratorCompiler(entry: string, esbuild: { transform: typ
 }
 
 const refusalOf = (path: string): string =>
-  `${relative(ROOT, path)} needs emitDecoratorMetadata, which only TypeScript 5 or 6 can compile for us. Run npm install --save-prod typescript@6, because production needs it too, or call startConsumer in the compiled application`;
+  `${relative(ROOT, path)} needs emitDecoratorMetadata, which only TypeScript 5 or 6 can compile for us. Run ${installCommand(ROOT, '--save-prod typescript@6')}, because production needs it too, or call startConsumer in the compiled application`;
 
 function findTypeScript(from: string, inputs: Set<string>): typeof TypeScript | undefined {
   const require = createRequire(from);

@@ -2,9 +2,11 @@ import { randomUUID } from 'node:crypto';
 import module from 'node:module';
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { ROOT } from '../runtime/data-folder.ts';
 import { CodedError, reasonOf } from '../runtime/errors.ts';
 import { compile, compileAnywhere, RUNS_TYPESCRIPT } from './compile.ts';
 import { OWN_IMPORT, ownEntry } from './own-copy.ts';
+import { installCommand } from './package-manager.ts';
 import { importAsProject, tryLinking } from './project-loader.ts';
 import { buildOf, needsCommonJs } from './toolchain.ts';
 
@@ -43,7 +45,7 @@ export async function importFile(file: string): Promise<unknown> {
     // If the static imports have linked, run the file natively anyway. What Node cannot load may be optional or type-only.
     if (failure === undefined) return import(url);
     if (!(error instanceof CodedError)) throw error;
-    const advice = 'If it uses enums, paths from tsconfig.json or imports without .ts, run npm install esbuild';
+    const advice = `If it uses enums, paths from tsconfig.json or imports without .ts, run ${installCommand(ROOT, 'esbuild')}`;
     throw new CodedError(error.code, `${reasonOf(failure)}\n${advice}`, { cause: failure });
   }
   await loader.finishLinking();

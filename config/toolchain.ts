@@ -62,13 +62,39 @@ export function rootDirOf(folder: string): string | undefined {
   return inside && !inside.startsWith('..') ? inside : undefined;
 }
 
-const CONFIG_NAMES = ['ts', 'mts', 'js', 'mjs', 'cjs'].map((extension) => `ingestion.config.${extension}`);
+/** Returns the `outDir` of the project's own tsconfig.json. One in a folder above may build another project. */
+function outDirOf(folder: string): string | undefined {
+  const path = join(folder, 'tsconfig.json');
+  if (!existsSync(path)) return undefined;
+  // `tsconfigOf` omits the option if a deployment lacks the package that the file extends.
+  const [, written] = /^[^/\n]*"outDir"\s*:\s*"([^"]+)"/m.exec(readFileSync(path, 'utf8')) ?? [];
+  const outDir = tsconfigOf(folder)?.config.compilerOptions?.outDir ?? written;
+  return outDir && relative(folder, resolve(folder, outDir));
+}
 
-/** The possible paths of the config file, relative to the project and in order of precedence. */
+/** The folders that may hold the config, relative to the project and in order of precedence. */
+export function configPlaces(folder: string): Record<'source' | 'compiled', string[]> {
+  const outputs = [outDirOf(folder) ?? [], 'dist', 'build'].flat();
+  return {
+    source: [...new Set(['.', 'src', rootDirOf(folder) ?? '.'])],
+    compiled: [...new Set(outputs.flatMap((output) => [join(output), join(output, 'src')]))],
+  };
+}
+
+const JAVASCRIPT = ['js', 'mjs', 'cjs'];
+
+const pathsIn = (places: string[], extensions: string[]): string[] =>
+  places.flatMap((place) => extensions.map((extension) => join(place, `ingestion.config.${extension}`)));
+
+/** The possible paths of the config that the user writes, relative to the project and in order of precedence. */
 export const configPaths = (folder: string): string[] =>
-  [...new Set(['.', 'src', rootDirOf(folder) ?? '.'])].flatMap((place) =>
-    CONFIG_NAMES.map((name) => join(place, name)),
-  );
+  pathsIn(configPlaces(folder).source, ['ts', 'mts', ...JAVASCRIPT]);
 
-export const findConfig = (folder: string): string | undefined =>
+/** Ignores the output of a build, which may be left over from a deleted config. */
+export const findSourceConfig = (folder: string): string | undefined =>
   configPaths(folder).find((path) => existsSync(join(folder, path)));
+
+/** Returns the config to load. A compiled one is the last resort, for deployments without sources. */
+export const findConfig = (folder: string): string | undefined =>
+  findSourceConfig(folder) ??
+  pathsIn(configPlaces(folder).compiled, JAVASCRIPT).find((path) => existsSync(join(folder, path)));

@@ -6,6 +6,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { recordingLogger } from '../test/harness/recording-logger.ts';
 import { runSteps, type Store } from './migrate.ts';
 import { findOwnSteps } from './own-schema.ts';
 
@@ -39,7 +40,7 @@ async function createStore(released: string[] = []) {
   return {
     add,
     query,
-    migrate: () => runSteps(url, store, { logger }),
+    migrate: (options = {}) => runSteps(url, store, { logger, ...options }),
     indexes: () => query(`select indisvalid as valid from pg_index where indrelid = 'own.items'::regclass`),
     untilSessions: (condition: string, count = 1) =>
       eventually(async () => expect(await query(`select from ${sessions} and ${condition}`)).toHaveLength(count)),
@@ -152,4 +153,17 @@ test('a build that cannot be repeated, or that shares its file, is refused with 
     await add('2_index', sql);
     await expect(migrate()).rejects.toThrow('its only statement is "create index concurrently if not exists');
   }
+});
+
+test('a new schema takes one line in the log, even across an index build, and an upgrade a line for each migration', async () => {
+  const { add, migrate } = await createStore();
+  const recording = recordingLogger();
+  const logged = () => recording.lines.splice(0).map(({ msg }) => msg);
+  await Promise.all([add('2_index', INDEX), add('3_more', 'select')]);
+  const steps = await migrate({ logger: recording.logger });
+  expect(steps).toEqual(['schema own', 'migration 1_items', 'migration 2_index', 'migration 3_more']);
+  expect(logged()).toEqual(['creating the tables in schema own']);
+  await Promise.all([add('4_more', 'select'), add('5_more', 'select')]);
+  await migrate({ logger: recording.logger });
+  expect(logged()).toEqual(['migration 4_more', 'migration 5_more']);
 });

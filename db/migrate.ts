@@ -36,6 +36,8 @@ export interface Step {
   isConcurrent?: boolean;
   /** Set if the step is due because our objects were changed by hand. Says what is wrong and what to do. */
   damage?: string;
+  /** Set if the step is one of those that fill an empty schema. They share a line in the log. */
+  newSchema?: string;
 }
 
 /** A database's pending migration steps, in order. Each inner list runs in one transaction, unless it is split around a concurrent index build. */
@@ -53,7 +55,7 @@ export const namesOf = (steps: Steps): string[] => steps.flat().map(({ name }) =
 
 interface MigrationOptions {
   logger: Logger;
-  /** Called before each step. The default logs the step's name. */
+  /** Called before each step. The default logs the step's name, or one line for all steps of a new schema. */
   onStep?: (name: string) => void;
   /** If false (`MIGRATE=off`), pending steps are not run, and `runSteps` rejects with a `CodedError` that lists them. */
   migrates?: boolean;
@@ -73,14 +75,16 @@ const MIGRATE_IS_OFF =
 export const runSteps = (
   url: string,
   { findSteps, schemaFile }: Store,
-  { logger, onStep = (name) => logger.info(name), migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
+  { logger, onStep, migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
 ): Promise<string[]> =>
   withMigrationClient(url, { logger, timeout, share }, async (client) => {
     const done: Step[] = [];
+    const steps = await findSteps(client);
+    const announce = onStep ?? stepLogger(logger, steps);
     async function migrate(duringBuild: DuringBuild): Promise<void> {
       for (const together of (await findSteps(client)).flatMap(splitAtConcurrent)) {
         const isConcurrent = together.some((step) => step.isConcurrent);
-        const run = () => runAsOne(client, together, onStep);
+        const run = () => runAsOne(client, together, announce);
         // A step may rewrite a large table, so it has no timeout.
         socketOf(client).setTimeout(0);
         await (isConcurrent ? duringBuild(run) : run()).finally(() => socketOf(client).setTimeout(timeout));
@@ -89,7 +93,6 @@ export const runSteps = (
         if (isConcurrent) return migrate(duringBuild);
       }
     }
-    const steps = await findSteps(client);
     if (steps.length > 0) {
       if (!migrates) throw new CodedError('MIGRATIONS_PENDING', MIGRATE_IS_OFF + namesOf(steps).join(', '));
       // The second connection is outside the budget, because two migrations of one process would wait for each other's.
@@ -98,6 +101,18 @@ export const runSteps = (
     await requireColumns(client, schemaFile);
     return namesOf([done]);
   });
+
+/** Needs the steps that were pending at the start, because a schema no longer looks new after its first commit. */
+function stepLogger(logger: Logger, steps: Steps): (name: string) => void {
+  const newSchemas = new Map(steps.flat().map(({ name, newSchema }) => [name, newSchema]));
+  let announced: string | undefined;
+  return (name) => {
+    const schema = newSchemas.get(name);
+    if (schema === undefined) logger.info(name);
+    else if (schema !== announced) logger.info(`creating the tables in schema ${schema}`);
+    announced = schema;
+  };
+}
 
 /** Splits `steps` so that each concurrent step gets its own list. */
 function splitAtConcurrent(steps: readonly Step[]): Steps {

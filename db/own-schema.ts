@@ -80,8 +80,9 @@ export async function findOwnSteps(client: pg.Client, own: OwnTables): Promise<S
       grant: `create schema ${schema} authorization ${user}`,
     });
   }
-  const [first, ...others] = steps;
-  if (!first || schema !== 'ingestion') return steps;
+  const all = done.size === 0 ? steps.map((step) => ({ ...step, newSchema: schema })) : steps;
+  const [first, ...others] = all;
+  if (!first || schema !== 'ingestion') return all;
   return [{ ...first, run: () => client.query(KEEP_PUBLIC_FIRST).then(first.run) }, ...others];
 }
 

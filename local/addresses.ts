@@ -9,9 +9,10 @@ import { USER } from './service.ts';
 /** Returns a row for each address: title, URL and note. */
 export function addressesOf(running: readonly Running[], password: string, desk: string): string[][] {
   return running.flatMap(({ service, url, copy = 1, isOwn }) => {
-    const { title, path = '', note = '', asksForLogin, settings = [], links = [] } = service;
+    const { path = '', note = '', noteIfOwn, asksForLogin, settings = [], links = [] } = service;
+    const title = service.shownAs ?? service.title;
     // The URL of a user-provided server may contain a password, so redact it.
-    if (isOwn) return [[title, withoutPassword(url), `your ${settings[0] ?? ''}`]];
+    if (isOwn) return [[title, withoutPassword(url), noteIfOwn ?? `your ${settings[0] ?? ''}`]];
     const login = asksForLogin ? `user ${USER}, password ${password}` : note;
     const address = [numbered(title, copy), url + path, login];
     if (copy > 1) return [address];

@@ -132,6 +132,15 @@ test('a project without sources has no source databases, no Redis and no shop, a
   expect(nextStep(BY_MAKE, demonstration, running)).toContain('make sample');
 });
 
+test('without a broker, the table names the dashboard and your database, and the process is still web', () => {
+  const project = { ...defineConfig({ kinds: [reading], broker: false }), logsInDestination: true };
+  const { running, processes } = layOut(project, PLACE, { DESTINATION_DATABASE_URL: 'postgres://db.test/app' });
+  const table = addressesOf(running, 'pass', '');
+  expect(table[0]).toEqual(['dashboard', 'http://127.0.0.1:12', 'your jobs; Swagger UI at /docs']);
+  expect(table.at(-1)).toEqual(['PostgreSQL', 'postgres://db.test/app', 'your database']);
+  expect(processes[0]?.name).toBe('web');
+});
+
 test('a project keeps the names under which its data are stored', () => {
   const project = defineConfig({ kinds: [reading] });
   const released = { destination: 'endput', database: 'db_postgres_endput' };

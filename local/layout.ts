@@ -92,17 +92,24 @@ const apiOf = (system: string, port: number, more: Pick<Service, 'note' | 'links
 export function servicesOf(project: Project, hasMongod = true) {
   const { names = chooseNames(project), logsInDestination } = project;
   const parts = launcherPartsOf(project);
+  const pluginNote = parts.find(({ note }) => note)?.note;
+  // The summary uses the words of the guide for jobs, unless a plugin brings its own.
+  const isForJobs = !hasBroker(project.kinds) && pluginNote === undefined;
   const web = service(names.web, 'WEB_PORT', `${names.web}:8000`, ours, {
-    note: parts.find(({ note }) => note)?.note ?? 'live messages; Swagger UI at /docs',
+    note: pluginNote ?? 'live messages; Swagger UI at /docs',
+    ...(isForJobs && { shownAs: 'dashboard', note: 'your jobs; Swagger UI at /docs' }),
     links: parts.flatMap(({ links = [] }) => links),
   });
   const intake = pluginsOf(project.kinds).some(({ servesRoutes }) => servesRoutes)
     ? [service('webhooks', 'INTAKE_PORT', `${names.web}:${INTAKE_IN_DOCKER}`, ours, { note: 'serves nothing else' })]
     : [];
-  const destination = databaseOf(names.destination, names.database, 'DESTINATION_PORT', [
-    'DESTINATION_DATABASE_URL',
-    ...(logsInDestination ? ['ATTEMPT_LOG_URL'] : []),
-  ]);
+  const destination = {
+    ...databaseOf(names.destination, names.database, 'DESTINATION_PORT', [
+      'DESTINATION_DATABASE_URL',
+      ...(logsInDestination ? ['ATTEMPT_LOG_URL'] : []),
+    ]),
+    ...(isForJobs && { shownAs: 'PostgreSQL', noteIfOwn: 'your database' }),
+  };
 
   const sources = Object.entries(project.sources);
   const ofPlugin = parts.find((part) => part.sources)?.sources;

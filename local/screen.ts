@@ -1,7 +1,8 @@
 import { appendFileSync, existsSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters, styleText } from 'node:util';
-import { dataFolder } from '../runtime/data-folder.ts';
+import { installCommand } from '../config/package-manager.ts';
+import { dataFolder, ROOT } from '../runtime/data-folder.ts';
 import { canPrettify, createPrettifier } from '../runtime/logger.ts';
 import { createProgress } from '../runtime/progress.ts';
 import { commandLine } from './command-line.ts';
@@ -46,7 +47,8 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
   output.on('error', onGone);
   const progress = createProgress(output);
   const { say } = progress;
-  if (isPretty && !canPrettify()) say('The logs are JSON. To format them, run npm install --save-dev pino-pretty');
+  if (isPretty && !canPrettify())
+    say(`The logs are JSON. To format them, run ${installCommand(ROOT, '--save-dev pino-pretty')}`);
 
   const showLog = ({ text, isRoutine }: { text: string; isRoutine: boolean }) => {
     if (!isRoutine || !hidesRoutine) say(text);

@@ -33,6 +33,10 @@ export type Link = readonly [title: string, path: string, note: string];
 /** Anything that the launcher runs on a port: a server such as RabbitMQ, or one of our Node processes. */
 export interface Service {
   title: string;
+  /** Replaces the title in the table of addresses. */
+  shownAs?: string;
+  /** What that table says about a user-provided server, instead of naming its setting. */
+  noteIfOwn?: string;
   /** The name of the port setting, which doubles as the service's ID. */
   variable: string;
   /** The service and its port in the Compose file, such as `rabbitmq:5672`, or empty if the port is not published. */

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { forgetCompiled, listImports } from '../config/compile.ts';
 import type { Config } from '../config/define.ts';
-import { configPaths } from '../config/toolchain.ts';
+import { configPaths, findConfig } from '../config/toolchain.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { ROOT } from '../runtime/data-folder.ts';
 import { reasonOf } from '../runtime/errors.ts';
@@ -84,8 +84,10 @@ interface Watch {
 /** Watches the config, the programs, their local imports and the kinds' SQL files. Resolves when `stop` is aborted. */
 export async function watchProject(config: Config, { env, say, stop, onChange }: Watch): Promise<void> {
   let description = descriptionOf(config);
-  const findSources = () =>
-    listImports([...configPaths(ROOT), ...Object.values(description.programs).map(({ main }) => main)]);
+  const findSources = () => {
+    const configs = new Set([configPaths(ROOT), findConfig(ROOT) ?? []].flat());
+    return listImports([...configs, ...Object.values(description.programs).map(({ main }) => main)]);
+  };
   let sources = await findSources();
   const readStamps = () => stampsOf([...sources.files, ...description.sql]);
   const pause = () => sleep(INTERVAL, true, { signal: stop }).catch(() => false);

@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
-import { findConfig, isModule } from '../../config/toolchain.ts';
+import { findSourceConfig, isModule } from '../../config/toolchain.ts';
 import { chooseNames, INTAKE_IN_DOCKER, type Project, servicesOf } from '../../local/layout.ts';
 import type { Database } from '../../local/service.ts';
 import { serversPassword } from '../../local/settings.ts';
@@ -208,7 +208,7 @@ After you add a source or the broker to the config, rename docker-compose.yml to
 /** Writes the project's Docker files to `folder`, without overwriting existing files. Resolves with the message to print. */
 export async function initDocker(folder: string, project: Project): Promise<string> {
   // Scan the kinds too, because they also read environment variables, such as webhook secrets.
-  const config = findConfig(folder) ?? 'ingestion.config.ts';
+  const config = findSourceConfig(folder) ?? 'ingestion.config.ts';
   const base = dirname(config);
   const inKinds = await readdir(join(folder, base, 'kinds'), { recursive: true }).catch(() => []);
   const code = [

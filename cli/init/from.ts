@@ -1,7 +1,7 @@
 // `init --from` inspects a database, prints a plan, attaches the tables, and generates a project that copies them.
 import { createInterface } from 'node:readline/promises';
 import type pg from 'pg';
-import { findConfig } from '../../config/toolchain.ts';
+import { findSourceConfig } from '../../config/toolchain.ts';
 import { SOURCE_NAME } from '../../config/define.ts';
 import { lacksAccess, planAttach, planHandover } from '../../tables/capture/attach.ts';
 import { type ListedTable, listTables } from '../../tables/capture/listing.ts';
@@ -57,7 +57,7 @@ Start the copy:
 
 /** Resolves with true if the project was created. The config is written last, so the command is safe to rerun after any failure. */
 export async function initFrom(folder: string, options: FromOptions): Promise<boolean> {
-  const existing = findConfig(folder);
+  const existing = findSourceConfig(folder);
   if (existing !== undefined && !options.dryRun)
     throw new ConfigurationError(
       `${existing} exists, and init does not replace it. Use another folder, or add the database yourself: --dry-run shows the lines for ` +

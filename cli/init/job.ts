@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { RUNS_TYPESCRIPT } from '../../config/compile.ts';
+import { installCommand, packageManagerOf } from '../../config/package-manager.ts';
 import { isModule } from '../../config/toolchain.ts';
 import { findPostgres } from '../../local/services/postgres.ts';
 import { reasonOf } from '../../runtime/errors.ts';
@@ -52,19 +53,18 @@ export async function planJob(folder: string, { pathOf, translate }: Layout, env
   const isBun = process.versions.bun !== undefined;
   const isTypeScript = sender.endsWith('ts');
   const needsCompiler = isTypeScript && !isBun && !(RUNS_TYPESCRIPT && /\.m?ts'/.test(translate(config)));
-  const needsTsx = needsCompiler || (isTypeScript && (!isModule(file) || library.name === 'Prisma'));
+  const needsTsx = needsCompiler || (isTypeScript && !isBun && (!isModule(file) || library.name === 'Prisma'));
   const missing = [
     ...(library.name === 'pg' && !resolves('pg', file) ? ['pg', ...(isTypeScript ? ['@types/pg'] : [])] : []),
     ...(needsCompiler && !resolves('esbuild', import.meta.url) ? ['esbuild'] : []),
+    ...(needsTsx && !resolves('tsx', file) ? ['tsx'] : []),
   ];
   const envFile = !database ? '.local/running.env' : database.place === 'the environment' ? undefined : '.env';
   const send = [isBun ? 'bun' : needsTsx ? 'npx tsx' : 'node', ...(envFile ? [`--env-file=${envFile}`] : []), sender];
 
   const next = [
     typeof found === 'string' ? await withoutDatabase(found) : aboutDatabase(found),
-    ...(missing.length > 0
-      ? [`Add what the example needs, with npm or your own package manager:\n\n  npm install ${missing.join(' ')}`]
-      : []),
+    ...(missing.length > 0 ? [aboutPackages(folder, missing)] : []),
     `Start a consumer and the dashboard:\n\n  ${isBun ? 'bunx --bun' : 'npx'} order-ingestion start`,
     `Then send a job with ${library.name} from another terminal:\n\n  ${send.join(' ')}`,
   ];
@@ -73,6 +73,15 @@ export async function planJob(folder: string, { pathOf, translate }: Layout, env
     config,
     next: `\n${next.join('\n\n')}\n`,
   };
+}
+
+function aboutPackages(folder: string, missing: string[]): string {
+  const text = `Add what the example needs:\n\n  ${installCommand(folder, missing.join(' '))}`;
+  // tsx depends on esbuild.
+  const addsEsbuild = missing.includes('esbuild') || missing.includes('tsx');
+  return addsEsbuild && packageManagerOf(folder) === 'pnpm'
+    ? `${text}\n\nesbuild works without its install script. If pnpm reports ERR_PNPM_IGNORED_BUILDS, set allowBuilds: { esbuild: false } in pnpm-workspace.yaml.`
+    : text;
 }
 
 function aboutDatabase({ variable, url, place }: FoundDatabase): string {

@@ -95,6 +95,14 @@ test('a project that has a config keeps it', async () => {
   expect(Object.keys(await contents())).toEqual(['.gitignore', 'ingestion.config.mjs']);
 });
 
+test('a compiled config is neither taken for the config of the project nor changed', async () => {
+  await mkdir(join(folder, 'dist'));
+  const files = { 'tsconfig.json': '{}', 'dist/ingestion.config.js': 'built' };
+  await write(files);
+  expect(await initProject(folder, { env: { DATABASE_URL: URL } })).toContain('created ingestion.config.ts');
+  expect(await contents()).toMatchObject(files);
+});
+
 test('an unreadable package.json is an error, and nothing is written', async () => {
   await write({ 'package.json': '{ "name": ' });
   await expect(initProject(folder)).rejects.toThrow('package.json is not valid JSON');
@@ -118,6 +126,16 @@ test('an application gets a job on its own database, in its own dialect, and no 
   expect(said).toContain('postgres://ana:***@db.test:5432/app (DATABASE_URL in .env)');
   expect(said).toMatch(/npx order-ingestion start[^]+ node --env-file=.env send-welcome.js\n/);
   expect(JSON.stringify([said, { ...files, '.env': '' }])).not.toContain('hunter2');
+});
+
+test.each([
+  ['package-lock.json', 'npm install'],
+  ['pnpm-lock.yaml', 'pnpm add'],
+])('beside %s, the packages to add with %s include the tsx that init suggests', async (lockfile, command) => {
+  await write({ 'tsconfig.json': '{}', [lockfile]: '' });
+  const said = await initProject(folder, { env: { DATABASE_URL: URL } });
+  expect(said).toMatch(new RegExp(` ${command} pg @types/pg tsx\n[^]+ npx tsx send-welcome.ts`));
+  expect(said.includes('allowBuilds')).toBe(command === 'pnpm add');
 });
 
 test.each<[Record<string, string>, NodeJS.ProcessEnv, string]>([

@@ -8,18 +8,15 @@ import { CodedError, isError, reasonOf } from '../../runtime/errors.ts';
 import { compile } from '../../config/compile.ts';
 import type { Config, ConfigDefinition } from '../../config/define.ts';
 import { importFile } from '../../config/import-file.ts';
-import { findConfig } from '../../config/toolchain.ts';
+import { installCommand } from '../../config/package-manager.ts';
+import { configPlaces, findConfig } from '../../config/toolchain.ts';
 
-/** Loads `ingestion.config.ts` from the project folder. Throws a `ConfigurationError` if the file is missing or invalid. */
+/** Loads `ingestion.config.ts` from the project folder, or else its compiled form. Throws a `ConfigurationError` if it is missing or invalid. */
 export async function loadConfig(): Promise<Config> {
   const name = findConfig(ROOT);
-  if (name === undefined)
-    throw new ConfigurationError(
-      `There is no ingestion.config.ts in ${ROOT}. Run this command in the folder of your project, or create the file with\n` +
-        'npx order-ingestion init',
-    );
+  if (name === undefined) throw new ConfigurationError(explainAbsence());
   try {
-    const { default: found } = (await importFile(join(ROOT, name))) as { default?: Config | ConfigDefinition };
+    const found = defaultOf(await importFile(join(ROOT, name))) as Config | ConfigDefinition | undefined;
     if (found === undefined)
       throw new ConfigurationError('it has no default export: use export default defineConfig(...)');
     return await withEditsOfClone(
@@ -34,6 +31,21 @@ export async function loadConfig(): Promise<Config> {
       cause: error,
     });
   }
+}
+
+function explainAbsence(): string {
+  const { source, compiled } = configPlaces(ROOT);
+  return (
+    `There is no ingestion.config.ts in ${ROOT} or in its folder ${source.slice(1).join(' or ')}, ` +
+    `and no compiled ingestion.config.js in ${compiled.join(', ')}.\n` +
+    'Run this command in the folder of your project, or create the file with\nnpx order-ingestion init'
+  );
+}
+
+/** If a module was compiled to CommonJS, Node takes all of `exports` as its default export. */
+function defaultOf(imported: unknown): unknown {
+  const { default: found } = imported as { default?: { __esModule?: boolean; default?: unknown } };
+  return found?.__esModule ? found.default : found;
 }
 
 /** Returns the first stack frame in the user's project. Also matches the location line at the top of a syntax error's stack. */
@@ -61,7 +73,7 @@ const adviseOnPackage = (reason: string): string =>
       // Do not suggest npm install for a path alias, because that could install an unrelated, untrusted package.
       isInProject(name)
         ? `${start}${rest}. This looks like a file of your project. Check that it exists, and that paths in tsconfig.json leads to it. Paths only apply to a config in TypeScript`
-        : `${start}${rest}. Run npm install ${name} if it is a package, or else check paths in tsconfig.json`,
+        : `${start}${rest}. Run ${installCommand(ROOT, name)} if it is a package, or else check paths in tsconfig.json`,
   );
 
 /** Whether an unresolved import looks like a path alias: it is not a valid package name, or it matches a tsconfig `paths` key. */

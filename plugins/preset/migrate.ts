@@ -48,7 +48,7 @@ export const runMigrations = ({ env, kinds, logger, onStep }: MigrateOptions): P
   forEachStore({ env, kinds, logger, onStep, isDryRun: false }, async (url, store) => {
     for (;;) {
       try {
-        return await runSteps(url, store, { logger, ...(onStep && { onStep }) });
+        return await runSteps(url, store, { logger, onStep: onStep ?? ((name) => logger.info(name)) });
       } catch (error) {
         if (!(error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')) throw error;
         logger.warn(`${error.message}: waiting for it`);

@@ -51,6 +51,7 @@ const OTHERS = [
   'RUN_IN_PROGRESS',
   'START_ABORTED',
   'RUN_FAILED',
+  'ERR_PNPM_IGNORED_BUILDS',
 ];
 const isKnown = (name: string) =>
   settings.has(name) ||

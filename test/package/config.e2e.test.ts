@@ -266,6 +266,24 @@ test('mistakes in JavaScript are reported with their line, and a wrong type of m
   expect(await load(commonjs)).toContain('name it ingestion.config.mjs');
 });
 
-test('a folder without a config is told how to create one', async () => {
-  expect(await load({})).toContain('npx order-ingestion init');
+test('a folder without a config is told where we looked, and how to create one', async () => {
+  expect(await load({})).toMatch(/ src, .* dist, dist\/src, build, build\/src\.\n.*\nnpx order-ingestion init/);
+});
+
+test.each([
+  ['module', IN_JAVASCRIPT],
+  [
+    'commonjs',
+    `Object.defineProperty(exports, '__esModule', { value: true });
+    const { defineConfig, order } = require('order-ingestion');
+    exports.default = defineConfig({ kinds: [order] });`,
+  ],
+])("a config that was compiled to type %s is loaded with the project's .env", async (type, config) => {
+  const printed = await load({
+    'package.json': JSON.stringify({ type }),
+    '.env': 'PLACE=project',
+    'dist/.env': 'PLACE=dist',
+    'dist/ingestion.config.js': `console.log(process.env.PLACE);\n${config}`,
+  });
+  expect(printed).toMatch(/^project\nThe consumer's settings/);
 });
