@@ -5,6 +5,7 @@ import { BROKER_PROGRAMS, missingRequirements, planInstallation, thisMachine } f
 import { freePort } from '../local/services/ports.ts';
 import { startPostgres } from '../local/services/postgres.ts';
 import { findRabbitmq, startRabbitmq } from '../local/services/servers.ts';
+import { startWatchdog } from '../local/services/watchdog.ts';
 import { newPassword } from '../local/settings.ts';
 import { withUnpacked } from '../local/unpack.ts';
 import { UserError } from '../local/user-error.ts';
@@ -12,7 +13,7 @@ import { dataFolder } from '../runtime/data-folder.ts';
 
 const DATABASE = 'destination';
 
-/** Starts PostgreSQL, and optionally RabbitMQ, in a temporary folder. Cleans up if startup fails. */
+/** Starts PostgreSQL, and optionally RabbitMQ, in a temporary folder. Cleans up if startup fails, or if this process ends first. */
 export async function startPrivateServers(withBroker: boolean) {
   // For non-root users, the `start` command may have unpacked RabbitMQ into the project's data folder. Reuse only those binaries.
   const env = await withUnpacked(process.env, dataFolder(process.env));
@@ -23,6 +24,7 @@ export async function startPrivateServers(withBroker: boolean) {
 
   const [databasePort, port, managementPort] = await Promise.all([freePort(), freePort(), freePort()]);
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'order-ingestion-test-')));
+  const stopWatchdog = startWatchdog(folder);
   const shared = { password: newPassword(), env };
   const starting = [
     startPostgres({
@@ -46,6 +48,7 @@ export async function startPrivateServers(withBroker: boolean) {
     // Kill RabbitMQ, which would spend seconds saving throwaway data. PostgreSQL needs a clean shutdown to release its shared memory.
     await Promise.all(started.map((server) => (server.name === 'rabbitmq' ? server.kill() : server.stop())));
     await rm(folder, { recursive: true, force: true, maxRetries: 3 });
+    stopWatchdog();
   };
   try {
     const [postgres, rabbitmq] = await Promise.all(starting);

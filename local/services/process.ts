@@ -37,9 +37,19 @@ export class ProcessError extends Error {
   }
 }
 
-/** Callbacks that kill each running child's process group. All are invoked when this process exits. */
-const running = new Set<() => void>();
-process.on('exit', () => running.forEach((end) => end()));
+/** Maps a callback that kills a running child's process group to the ID of that group. All are invoked when this process exits. */
+const running = new Map<() => void, number | undefined>();
+process.on('exit', () => running.forEach((_, end) => end()));
+
+const observers = new Set<() => void>();
+
+/** Reports the process groups of all running children, now and after each change. Returns a function that stops the reports. */
+export function observeGroups(report: (groups: number[]) => void): () => void {
+  const observer = () => report([...running.values()].filter((group) => group !== undefined));
+  observers.add(observer);
+  observer();
+  return () => void observers.delete(observer);
+}
 
 /** Spawns a child in its own process group, so that it does not receive Ctrl-C. When the child exits, the rest of its group is killed. */
 export function startProcess(command: Command) {
@@ -63,7 +73,8 @@ export function startProcess(command: Command) {
     }
   };
   const endGroup = () => signalGroup('SIGKILL');
-  running.add(endGroup);
+  running.set(endGroup, child.pid);
+  for (const observer of observers) observer();
 
   let hasExited = false;
   const exited = new Promise<string>((resolve) => {
@@ -71,6 +82,7 @@ export function startProcess(command: Command) {
       hasExited = true;
       // Kill the rest of the group immediately, before the system can reuse its ID.
       if (running.delete(endGroup)) endGroup();
+      for (const observer of observers) observer();
       // Wait for the remaining output, but only briefly, because a descendant may be holding the pipes open.
       void Promise.race([once(child, 'close'), sleep(300, undefined, { ref: false })])
         .catch(() => undefined)
