@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { copyOf, defineConfig, defineKind } from '../index.ts';
 import { readContent } from '../messages/content.ts';
 import { primaryKindOf } from '../messages/message-kind.ts';
-import { lanesOf } from '../messages/lanes.ts';
+import { comparePrimary, lanesOf } from '../messages/lanes.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { SourceTables } from '../messages/source-table.ts';
 import { learnKind, tablesOf } from '../messages/table-patterns.ts';
@@ -56,6 +56,16 @@ test('a matched table gets the lane and the retries of its pattern, and never be
   expect([...lanes.all.keys()]).toEqual(['primary', 'bulk']);
   learnKind(kinds, { source: 'app', table: 'public.t', kind: 't' });
   expect([lanes.of('t'), policyOf('t').maxAttempts, primaryKindOf(kinds)]).toEqual(['bulk', 9, undefined]);
+});
+
+test('a new first table is reported only if a kind is not a copy, or if the table changes its lane', () => {
+  const copy = { kind: copyOf() };
+  const warningOf = (artist: SourceTables[string]) =>
+    comparePrimary('customer', configOf({ 'public.*': copy, 'public.artist': artist, 'public.customer': copy }).kinds)
+      .warning;
+  expect(warningOf(copy)).toBeUndefined();
+  expect(warningOf({ kind: copyOf({ lane: { concurrency: 2 } }) })).toContain('primary kind');
+  expect(warningOf({ kind: searchIndex })).toContain('primary kind');
 });
 
 test('a row teaches its kind only if it is trusted, and a second table with that kind or copy is refused', () => {

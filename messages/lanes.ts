@@ -172,6 +172,9 @@ export function comparePrimary(before: string | undefined, kinds: Kinds): { name
   const { name = '', primary } = primaryKindOf(kinds) ?? {};
   const previous = kinds.get(before ?? name);
   if (!hasBroker(kinds) || before === undefined || name === '' || primary || previous?.name === name) return { name };
+  // Sources give each row a type, and a named lane does not depend on which kind is first.
+  const candidates = [...kinds.values()].filter(({ standsFor, matched }) => !standsFor && !matched);
+  if (candidates.every((kind) => kind.sink === 'copy' && namedLaneOf(kind) !== undefined)) return { name };
   const change = `kind "${name}" is now the first in the config, so it replaces "${before}" as the primary kind, which handles messages without a type`;
   return previous
     ? {
