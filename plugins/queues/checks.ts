@@ -59,7 +59,7 @@ async function checkQueue(
     if (kind.sendsBack && (await inTime(mayPublish(connection, ''), responseTimeout(PUBLISH_TIMEOUT))) === false)
       missing.push('write exchange amq.default, to send dead letters back');
     if (missing.length > 0) {
-      const advice = `add them with rabbitmqctl set_permissions -p ${target.name || '/'} ${user}`;
+      const advice = `add them to its current patterns, and set all of these with rabbitmqctl set_permissions -p ${target.name || '/'} ${user}`;
       report.problem('permissions', `user ${user} lacks permissions (${missing.join(', ')}): ${advice}`);
       return;
     }
