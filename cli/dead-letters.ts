@@ -43,7 +43,6 @@ const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text))
 
 const selecting = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
-    .optionsGroup('Filters:')
     .option('--kind <name>', 'only this kind, including its aliases', readFilter)
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
@@ -55,8 +54,7 @@ const selecting = (usage: string, description: string): Command =>
       'only jobs that died since then: a duration such as 1h, a day in UTC, or a time such as 2026-01-31T12:00Z',
       readTime,
     )
-    .option('--until <time>', 'only jobs that died before then', readTime)
-    .optionsGroup('Options:');
+    .option('--until <time>', 'only jobs that died before then', readTime);
 
 const reading = (usage: string, description: string): Command =>
   selecting(usage, description).option('--discarded', 'selects discarded jobs instead of dead letters');

@@ -31,19 +31,16 @@ import { token } from './token.ts';
 import { verify } from './verify.ts';
 import { storefront, web } from './web.ts';
 
-const GROUPS = {
-  'On your machine:': [init, start, stop, logs, clean],
-  'Processes:': [consumer, web, source, kafkaRelay],
-  'On call:': [status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
-  'Tables and queues:': [attach, detach, verify, republish, balance, retire, importQueue],
-  'Administration:': [doctor, migrate, grants, notify, deskUser, token, recovery, libraries],
+/** The reference shows these groups. The help keeps their order in one list, which scripts can read. */
+export const GROUPS = {
+  'On your machine': [init, start, stop, logs, clean],
+  Processes: [consumer, web, source, kafkaRelay],
+  'On call': [status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
+  'Tables and queues': [attach, detach, verify, republish, balance, retire, importQueue],
+  Administration: [doctor, migrate, grants, notify, deskUser, token, recovery, libraries],
 };
 
 export const program = new Command('order-ingestion').description(manifest.description).version(manifest.version);
-for (const [heading, commands] of Object.entries(GROUPS)) {
-  program.commandsGroup(heading);
-  for (const command of commands) program.addCommand(command);
-}
-program.helpCommand(true);
-program.addCommand(storefront.helpGroup('Processes:'), { hidden: !isDemonstration() });
+for (const command of Object.values(GROUPS).flat()) program.addCommand(command);
+program.addCommand(storefront, { hidden: !isDemonstration() });
 for (const command of [firstLogin, describeConfig]) program.addCommand(command, { hidden: true });

@@ -1,6 +1,6 @@
 import { type Argument, type Command, Help, type Option } from 'commander';
 import { examplesOf, pathOf } from '../../cli/examples.ts';
-import { program } from '../../cli/program.ts';
+import { GROUPS, program } from '../../cli/program.ts';
 import { EXIT_CODES, URL_OPTION } from '../../cli/web-command.ts';
 import { block, code, list, page, prose, sentence, table } from './text.ts';
 
@@ -14,7 +14,9 @@ const leavesOf = (command: Command): Command[] =>
 /** The commands that run something, without their parents and the hidden ones. */
 export const COMMANDS = leavesOf(program);
 
-const isFilter = (option: Option) => option.helpGroupHeading === 'Filters:';
+const FILTERS = ['--kind', '--cause', '--source', '--reason', '--title', '--search', '--since', '--until'];
+const filtersOf = ({ parent, options }: Command): Option[] =>
+  parent?.name() === 'dead-letters' ? options.filter(({ long = '' }) => FILTERS.includes(long)) : [];
 const isOnCall = (command: Command) =>
   command.options.some(({ description }) => description === URL_OPTION[1]) &&
   command.options.some(({ long }) => long === '--json');
@@ -49,7 +51,7 @@ function notesOf(command: Command): string[] {
 function sectionOf(command: Command): string[] {
   const path = pathOf(command);
   const isShared = (option: Option) =>
-    isFilter(option) || (isOnCall(command) && ['--url', '--json'].includes(option.long ?? ''));
+    filtersOf(command).includes(option) || (isOnCall(command) && ['--url', '--json'].includes(option.long ?? ''));
   const terms = command.registeredArguments.map(termOf);
   return [
     `### ${path}`,
@@ -58,14 +60,16 @@ function sectionOf(command: Command): string[] {
     list([
       ...command.registeredArguments.filter(({ description }) => description).map((one) => described(termOf(one), one)),
       ...command.options.filter((option) => !isShared(option)).map(optionLine),
-      ...(command.options.some(isFilter) ? ['The [filters](#filters-for-dead-letters) select the dead letters.'] : []),
+      ...(filtersOf(command).length > 0 ? ['The [filters](#filters-for-dead-letters) select the dead letters.'] : []),
     ]),
     ...notesOf(command),
   ];
 }
 
 function onCall(): string[] {
-  const options = COMMANDS.find((command) => command.options.some(isFilter))?.options ?? [];
+  const selecting = COMMANDS.find((command) => filtersOf(command).length > 0);
+  if (!selecting) throw new Error('no command has the filters for dead letters');
+  const { options } = selecting;
   return [
     'These commands ask the web process, so they need neither a config nor a database. Unless `start` runs the system, give them the URL of the dashboard and an [API token](../access.md):',
     block(
@@ -100,17 +104,13 @@ function onCall(): string[] {
     ),
     '### Filters for dead letters',
     'A command that changes dead letters needs IDs, `--all`, or at least one of these filters:',
-    list(options.filter(isFilter).map(optionLine)),
+    list(filtersOf(selecting).map(optionLine)),
     'If hundreds of thousands of dead letters match `--title`, then `causes` may time out, and so may a `--cause` that is not a whole `cause_key`.',
   ];
 }
 
 export function commandsPage(): string {
-  const headings = [...new Set(childrenOf(program).map((command) => command.helpGroup()))];
-  const groups = headings.map((heading) => ({
-    title: heading.replace(/:$/, ''),
-    commands: childrenOf(program).filter((command) => command.helpGroup() === heading),
-  }));
+  const groups = Object.entries(GROUPS).map(([title, commands]) => ({ title, commands }));
   const linkTo = (command: Command) =>
     `[${code(command.name())}](#${pathOf(leavesOf(command)[0] ?? command).replace(' ', '-')})`;
   return page(
