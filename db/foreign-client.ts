@@ -28,7 +28,8 @@ type Method = keyof Methods | 'transactionProvider' | 'afterCommit' | 'getTransa
  *   6.
  * - An `EntityManager` of MikroORM joins its transaction or that of its context. Without one, it commits at once, and does not wait for
  *   `flush`.
- * - A finished transaction is refused, and so is a fork outside MikroORM's surrounding `transactional`.
+ * - A client of node-postgres or a query runner of TypeORM commits at once if its transaction has ended. Other finished transactions are
+ *   refused, and so is a fork outside MikroORM's surrounding `transactional`.
  */
 export type SqlClient =
   { [Name in Method]: Record<Name, (...given: never[]) => unknown> }[Method] | { _: { session: object } };

@@ -70,7 +70,8 @@ const ENVELOPE = {
  * `y`.
  *
  * Throws a `TypeError` if the name, the schema or the handler is missing. Most other options are checked when a config or a consumer gets
- * the kind. A misspelled option is an error in tests, `start` and `doctor`. In production, `status` reports it as a problem.
+ * the kind. A misspelled option is an error in tests, `start` and `doctor`. In production, `status` reports it as a problem, but one inside
+ * an option such as `lane` or `retries` is an error there, too.
  *
  * @example
  * ```ts

@@ -159,8 +159,8 @@ recognizeAcrossCopies(RetryLater, 'RetryLater');
  * Throw this from a handler or `store` if a service that all jobs need is down. The attempt does not count, so an outage makes no dead
  * letters.
  *
- * The lane is held, and one job probes the service at intervals that grow from 1 to 30 seconds. Once a probe gets through, the other jobs
- * follow gradually. To hold only one group, pass `{ scope: 'group' }`.
+ * The consumer holds the lane, and one of its jobs probes the service at intervals that grow from 1 to 30 seconds. Once a probe gets
+ * through, the other jobs follow gradually. To hold only one group, pass `{ scope: 'group' }`.
  *
  * @example
  * ```ts

@@ -29,13 +29,14 @@ export interface QueueDelivery {
  * The `from` option of a kind: an existing RabbitMQ `queue`, or an `exchange` with a `routingKey`. A message is acknowledged once it is in
  * your database, so a crash loses nothing, but can repeat a message that has no key.
  *
- * For an ordered or debounced kind, one consumer reads the queue at a time, and only while no other program consumes it. Another consumer
- * takes over within 10 seconds after RabbitMQ notices the loss of the first. At a stop or a pause, the reader returns up to 400 deliveries,
- * and each return counts toward the delivery limit of a quorum queue. Give the messages keys, or those that a crash repeats run again
- * behind later ones.
+ * If the kind has `ordered`, `debounce` or `unique`, one consumer reads the queue at a time, and only while no other program consumes it.
+ * Another consumer takes over within 10 seconds after RabbitMQ notices the loss of the first. At a stop or a pause, the reader returns up
+ * to 400 deliveries, and each return counts toward the delivery limit of a quorum queue. Give the messages keys, or those that a crash
+ * repeats run again behind later ones.
  *
- * A backlog stays in RabbitMQ, apart from a few thousand messages. The backlog of an ordered kind moves to your database, unless its lane is
- * paused. A consumer with the setting `LANES` reads only the queues of those lanes.
+ * A backlog stays in RabbitMQ, apart from a few thousand messages. It moves to your database if the kind's jobs wait there, as with
+ * `group`, `priority`, `debounce`, `unique`, `timeout`, `later` or `lane.total`. Pausing the lane stops that. A consumer with the setting
+ * `LANES` reads only the queues of those lanes.
  *
  * A message counts as a CloudEvent if it has the header `specversion` with the prefix `cloudEvents:`, `cloudEvents_`, `ce-` or `ce_`, or the
  * content type `application/cloudevents+json`. Without `decode`, so does a body with `specversion`, `id`, `source` and `type`.

@@ -88,8 +88,8 @@ export interface KindDefinition<
    * Validates what the schema cannot express. Throw an {@link InvalidMessageError} to refuse the data when a job is sent or edited. The
    * function must be synchronous.
    *
-   * Consumers call it only for jobs from the SQL function `ingestion.send_job`, so data that was accepted is not refused later. If other
-   * programs publish this kind to RabbitMQ, call the function in the handler, too.
+   * Consumers call it only for jobs from the SQL function `ingestion.send_job`. It does not check incoming webhooks, messages of `from`, or
+   * messages that are published to RabbitMQ without the kind's definition. For those, call it in the handler.
    */
   check?: (data: OutputOf<Schema>) => void;
   /**
@@ -99,12 +99,13 @@ export interface KindDefinition<
    * The function must be synchronous and depend only on its arguments. If it throws or returns anything but a {@link GroupKey}, even
    * undefined, the job is invalid. `metadata` is empty unless the job is a webhook or comes from an existing queue.
    *
-   * Turns count starts, not time, and all jobs without a group share one turn. Kinds that share a lane also share its groups, and need the
-   * same `ordered` and `onDead`. A kind without `group` has no order, even in such a lane. The deletion of a source table's row keeps that
-   * row's group, or joins the group `(deleted rows)` if that is unknown.
+   * Turns count starts, not time, and all jobs without a group share one turn. Kinds with `group` that share a lane also share its groups,
+   * and need the same `ordered` and `onDead`. A kind without `group` has no order, even in such a lane. The deletion of a source table's
+   * row keeps that row's group, or joins the group `(deleted rows)` if that is unknown.
    *
    * If you change the function, the first new consumer moves the unfinished jobs to their new groups, which delays its start. It notices
-   * the change by trying the function on a few hundred waiting jobs, so let the lane drain first if only a few keys change.
+   * the change by trying the function on a few hundred waiting jobs, so let the lane drain first if only a few keys change. Jobs that old
+   * processes send after that start keep their old groups.
    */
   group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /**
@@ -143,8 +144,8 @@ export interface KindDefinition<
    * value as the `key` of `sendIn`, which stays taken after the job has ended. A redriven dead letter runs after the job that holds its
    * key.
    *
-   * The function must be synchronous. It runs in the sending process, so it does not cover jobs that a version without `unique` sends. It
-   * cannot be combined with `ordered` or `debounce`.
+   * The function must be synchronous. `sendIn` and `send` call it in the sending process, so it does not cover jobs that they send from a
+   * version without `unique`. It cannot be combined with `ordered` or `debounce`.
    */
   unique?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /**
@@ -179,8 +180,8 @@ export interface KindDefinition<
    * An attempt runs again if its consumer dies, so calls to other services must be idempotent. Pass them the context's `messageId` and
    * `signal`.
    *
-   * The result goes to `store` or `storeMany`, and is kept if `keep.result` is set. With a `table`, it must be a row with all `columns`.
-   * Returning an error instead of throwing it makes the job a dead letter.
+   * The result goes to `store` or `storeMany`, and is kept if `keep.result` is set. With a `table`, it must be a row with exactly the
+   * `columns`. Returning an error instead of throwing it makes the job a dead letter.
    */
   handle?: (
     data: OutputOf<Schema>,
@@ -222,8 +223,8 @@ export interface KindDefinition<
    * roll back a deploy that has added a step. Remove an entry once the earlier jobs have finished.
    *
    * Without an entry, a consumer leaves a job to others if a version with steps that it lacks has worked on the job. A wait that has begun
-   * stays in effect. If no step is left to run, the saved result of the last one is the result of the job. The result of a removed step is
-   * ignored, so keep a step that guards a later one, such as an approval, until its jobs have finished.
+   * stays in effect. If no step is left to run, the saved result of the last one is the result of the job. Jobs no longer run a removed
+   * step, so keep a step that guards a later one, such as an approval, until its jobs have finished.
    */
   formerSteps?: Readonly<Record<string, string | null>>;
   /**

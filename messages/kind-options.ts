@@ -48,8 +48,8 @@ export interface PassedOptions {
    *
    * When you add the option, it covers the jobs that are accepted once all processes have it. When you remove it, the lane stays ordered
    * until the earlier jobs have finished, so redrive or discard the dead letters that block them. To change the `group` function, the lane
-   * or the name of an ordered kind, stop all consumers and dashboards instead of deploying one by one. With RabbitMQ, first stop the
-   * senders and let the old lane drain.
+   * or the name of an ordered kind, stop all old processes instead of deploying one by one. That includes those that call `sendIn`. With
+   * RabbitMQ, first stop the senders and let the old lane drain.
    *
    * It cannot be combined with `priority`, `debounce`, `unique` or `schedule`, or used for the rows of a source table.
    *
@@ -82,7 +82,7 @@ export interface PassedOptions {
    *
    * A long job starts over in another consumer if its own one dies, or stops and cannot finish it within `STOP_TIMEOUT`. That uses no
    * attempt, and `steps` keep the finished work. Move work that blocks the event loop for more than half of `LEASE_TIME` to a worker
-   * thread. The job survives an outage of your database for at least that long, or for `OUTAGE_HOLD` if that is shorter.
+   * thread. The job survives an outage of your database for at least half of `LEASE_TIME`, or for `OUTAGE_HOLD` if that is shorter.
    *
    * With RabbitMQ, the jobs of a kind with a timeout wait in PostgreSQL. So do all jobs of its lane if that has a `concurrency`. They are
    * not affected by a restart of RabbitMQ or by its `consumer_timeout`. If RabbitMQ delivers a message straight to its handler, a retry
@@ -109,9 +109,9 @@ export interface PassedOptions {
    * the `columns`. The table also needs a column `message_id` of type `uuid`, unless you set `hasNoMessageId`.
    *
    * If the row is incomplete or the database rejects it, the job becomes a dead letter at once, so that its side effects are not repeated.
-   * Only a row that violates a foreign key is retried. If the table, a column or a permission is missing, the kind's jobs wait without
-   * using attempts, and run again within about 30 seconds of the fix. A database that is not in UTF-8 rejects a row with characters that it
-   * lacks.
+   * A row that violates a foreign key is retried, and so is the row of a source table that conflicts with another row. If the table, a
+   * column or a permission is missing, the kind's jobs wait without using attempts, and run again within about 30 seconds of the fix. A
+   * database that is not in UTF-8 rejects a row with characters that it lacks.
    */
   table?: string;
   /** Set this if `table` has no column `message_id`. */
@@ -254,7 +254,7 @@ export interface RetryOptions {
 export interface KeepOptions {
   /**
    * How long a job stays after it has succeeded or was replaced. Once it is deleted, its key is free, and a duplicate runs again. So choose
-   * a time that outlasts the repetitions of your senders.
+   * a time that outlasts the repetitions of your senders. The job of a source table's row stays for as long as that row exists.
    *
    * The time must cover `HANDLER_TIMEOUT` plus `OUTAGE_HOLD`, which is 90 seconds by default. For a kind that takes HTTP requests other
    * than webhooks, it must also cover `IDEMPOTENCY_KEY_TTL` and `REPEATED_BODY_TTL`, which is 24 hours by default.

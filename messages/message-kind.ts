@@ -206,7 +206,8 @@ export const sinkNameOf = (kind: AnyKind): SinkName =>
  * delays the job.
  *
  * A request that repeats an `Idempotency-Key` and its body within `IDEMPOTENCY_KEY_TTL` (24 hours) adds no job. With another body, it gets
- * 409. Without a key, the same body adds no job within `REPEATED_BODY_TTL` (5 minutes), unless the kind has `ordered`, `debounce` or `unique`.
+ * 409. Without a key, the same body adds no job within `REPEATED_BODY_TTL` (5 minutes), unless the first job has failed, or the kind has
+ * `ordered`, `debounce` or `unique`.
  *
  * The OpenAPI document at `/docs` shows schemas from TypeBox, Zod 4.2 or newer, ArkType, and Valibot with `toStandardJsonSchema`. Other
  * schemas appear as objects with any fields.

@@ -57,8 +57,9 @@ export interface AttemptContext extends Metadata {
    */
   query: Query;
   /**
-   * Aborts when the attempt times out, when a stopping consumer cannot wait any longer, and when the job is canceled. The handler's result
-   * is then ignored, so pass the signal to every slow call. After a cancel, `signal.reason.code` is `'CANCELED'`.
+   * Aborts when the attempt times out, when a stopping consumer cannot wait any longer, when the consumer loses the job, and when the job
+   * is canceled. The handler's result is then ignored, so pass the signal to every slow call. After a cancel, `signal.reason.code` is
+   * `'CANCELED'`.
    */
   signal: AbortSignal;
   /** Writes to the consumer's log. To rely on it, type the context as {@link HandlerContext}. */

@@ -28,7 +28,10 @@ export interface StoreContext
     > {
   /** The client for your writes, which commit together with the job. */
   client: StoreClient;
-  /** Aborts after `STORE_TIMEOUT`, which is 10 seconds by default, or when the consumer stops. The writes are then rolled back. */
+  /**
+   * Aborts after `STORE_TIMEOUT`, which is 10 seconds by default, or when a stopping consumer cannot wait any longer. The writes are then
+   * rolled back.
+   */
   signal: AbortSignal;
 }
 

@@ -24,8 +24,9 @@ export interface WaitOptions {
   /**
    * How long to wait at most, such as `'3d'`, up to a year. A timeout is not a failure: the next step runs, and the awaited jobs continue.
    *
-   * A job that is in your database by the deadline still counts if consumers are down or busy. The wait then lasts until that job has run,
-   * unless it is scheduled for later, backs off for more than a minute, or is a long job that was already running.
+   * The wait can last longer for a job that you name by its key, if that job is in your database by the deadline and only waits for a
+   * consumer. This does not apply to the waiting job's own follow-ups, or to a job that is scheduled for later, backs off for more than a
+   * minute, or has a `timeout` and was already running.
    */
   timeout: string;
   /**

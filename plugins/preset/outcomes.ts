@@ -202,8 +202,9 @@ export async function countMessages(client: SqlClient, options: CountMessagesOpt
  * locks no job before the commit.
  *
  * If the job is running, its `signal` aborts within about a second. Its result, `store` and follow-ups never commit, but other effects of
- * the handler remain. The job keeps its slot and holds up its group until the handler ends, as after a timeout. A canceled job is not a
- * dead letter, so `storeDead` does not run. The database role needs the grants of a sender.
+ * the handler remain. The signal does not abort if RabbitMQ has delivered the job straight to its handler. The job keeps its slot and holds
+ * up its group until the handler ends, as after a timeout. A canceled job is not a dead letter, so `storeDead` does not run. The database
+ * role needs the grants of a sender.
  *
  * A `store` can pass its `client`, but cannot cancel jobs that succeed or die in the same transaction. Repeat your transaction if its
  * commit fails. That can happen at repeatable read or serializable if the job has changed, or as a deadlock with a job that is just writing
