@@ -208,9 +208,9 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'da
   /** The result of {@link defineConfig}. */
   config: Config;
   /**
-   * Returns the user who has made a request. To refuse the request, return undefined or throw. This function replaces passwords, single
-   * sign-on and `DESK_READING`, and also protects files and metrics. Only API tokens and signed webhooks bypass it. For an open live feed, it
-   * is called again every 30 seconds.
+   * Returns the user who has made a request. To refuse the request, return undefined, or throw an error with the `statusCode` 401 or 403.
+   * This function replaces passwords, single sign-on and `DESK_READING`, and also protects files and metrics. Only API tokens and webhooks
+   * bypass it. For an open live feed, it is called again every 30 seconds.
    *
    * It runs after your application's hooks. To read fields that they have added, declare `request` as a `FastifyRequest`.
    */
@@ -283,7 +283,7 @@ const embed = async <Handle extends object>(service: Service<Handle>, options: S
  * keeps asking for up to 30 seconds. `url` defaults to `INGESTION_URL`, or to the web process on this machine.
  *
  * Resolves with the `text` that the command prints, and its exit `code`: 0 if all rows are accounted for, 1 if not, 2 if messages are still in
- * progress, and 3 if the web process does not respond.
+ * progress, and 3 if it cannot tell, for example because the web process or a source does not respond, or the login is refused.
  *
  * @example
  * ```ts

@@ -94,7 +94,7 @@ export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> extends Data
   notify?: readonly Channel[];
   /**
    * How long finished jobs stay in the database, such as `{ stored: '30d', discarded: '90d' }`. A kind can override this with its own `keep`.
-   * @defaultValue `'forever'`, without data and results
+   * @defaultValue jobs stay forever, but the data and the results of those that have succeeded are not kept
    */
   keep?: ProjectKeepOptions | 'forever';
   /**

@@ -44,7 +44,7 @@ export interface IdleOptions extends ConsumerOptions {
    * @defaultValue no limit
    */
   maxTime?: string | undefined;
-  /** Ends the run early, after the jobs in flight. During the start, it makes the call reject. */
+  /** Ends the run early. Jobs in flight are interrupted if they do not finish in time for `STOP_TIMEOUT`. During the start, the call rejects. */
   signal?: AbortSignal;
 }
 

@@ -9,8 +9,8 @@ import { checkArguments, hasMethods, OBJECT, rule, STRING } from '../runtime/arg
 /** The options of {@link slack}. */
 export interface ChannelOptions {
   /**
-   * The shortest time between two notifications about the same cause, from `10s` to `24h`. Choose a short time for a channel that pages
-   * people. A time below 40 seconds also shortens the wait before the first notification.
+   * The shortest time between two notifications of dead letters with the same cause, from `10s` to `24h`. For other problems, that
+   * time is at most 15 minutes. A time below 40 seconds also shortens the wait before the first notification.
    * @defaultValue `'15m'`
    */
   every?: string;
@@ -45,7 +45,7 @@ export interface WebhookChannelOptions extends ChannelOptions {
  * eighth response with status 400, 413 or 422, the notification is dropped.
  *
  * While your database is down or read-only, each web process reports that itself, and nothing else. A process that restarts meanwhile may not
- * report the end. Notifications never contain the data of a job, but a `webhook` gets up to 500 characters of a title or an error unchanged.
+ * report the end. A notification can contain up to 500 characters each of a job's title and error, which may quote the job's data.
  */
 export interface Channel {
   readonly type: 'slack' | 'webhook';

@@ -13,7 +13,7 @@ export interface Listener {
   ended?: (attempt: Attempt) => unknown;
   /** Called after the outcomes of these attempts are committed. */
   settled?: (attempts: readonly Attempt[]) => unknown;
-  /** Called when a job has become a dead letter. The attempt is also passed to `settled`. */
+  /** Called after `settled` when an attempt has made its job a dead letter. It is not called for imported dead letters, as of `deadLettersOf`. */
   dead?: (attempt: DeadAttempt) => unknown;
 }
 

@@ -148,7 +148,7 @@ export interface Copying {
   record: 'all' | 'failures';
   /**
    * Columns that never leave the source. They cannot be part of the key. If the table lacks one of them, it stops, because the name may be
-   * misspelled. On a pattern, this applies to the tables that have the column.
+   * misspelled. With a pattern, tables without the column are still published, so a misspelled name only causes a warning.
    */
   except?: readonly string[] | undefined;
   /**

@@ -45,7 +45,7 @@ export interface SourceTable<OfKind extends AnyKind = AnyKind> {
   columns?: readonly string[];
   /**
    * Columns that never leave the source. They cannot be part of the key. If the table lacks one of them, it stops, because the name may be
-   * misspelled. On a pattern, this applies to the tables that have the column.
+   * misspelled. With a pattern, tables without the column are still published, so a misspelled name only causes a warning.
    */
   except?: readonly string[];
   /**
@@ -194,9 +194,9 @@ export interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'ma
    */
   keep?: AnyKind['keep'];
   /**
-   * Columns that are copied, but are hidden on the dashboard and in the live feed, notifications and logs. Each name means a whole column,
-   * and a table that lacks the column stops. If you hide a key column, it still appears in the output of `verify`, and in the cursor `next`
-   * of the API's list of unaccounted rows.
+   * Columns that are copied, but are hidden on the dashboard and in the live feed, notifications and logs. Each name means a whole column.
+   * A table that lacks the column stops, unless a pattern has matched it. A hidden key column still appears in the output of `verify`, and
+   * in the cursor `next` of the API's list of unaccounted rows.
    */
   hide?: readonly string[];
   /** An SQL file that creates the table in the destination, unless the table exists. */

@@ -7,7 +7,7 @@ export const launcherSettings = {
   RUN_WITH: Type.Enum(['auto', 'docker', 'local'], {
     default: 'auto',
     description:
-      'How the command start runs everything. docker uses containers, local uses programs installed on this machine, and auto uses docker if an engine with Compose is available and local otherwise.',
+      'How the command start runs everything. docker uses containers, local uses programs installed on this machine, and auto uses docker if the config has the option compose and Docker is available, and local otherwise.',
   }),
   SERVERS_PASSWORD: Type.String({
     default: '',

@@ -161,8 +161,9 @@ const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|
  * or unpacked by an earlier `order-ingestion start`, unless the config has `broker: false`. The start takes several seconds, so share a system
  * among the tests of a file. Do not use fake timers.
  *
- * A test system never uses your servers. It ignores the environment, `.env`, `from.url`, and the config's settings for URLs, ports, lanes,
- * migrations, logging and tracing. Listeners and `around` run, but sources, programs and notifications do not.
+ * A test system ignores the environment, `.env`, `from.url`, and the config's settings for URLs, ports, lanes, migrations, the log level and
+ * tracing. But a pool or a client that your own code creates still connects to its usual server. Listeners and `around` run, but sources,
+ * programs and notifications do not.
  *
  * @example
  * ```ts

@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: RabbitMQ blocks publishers because it is low on memory or disk space.
           description: Sources and consumers are stalled until the alarm clears.
-          action: Free memory or disk space, starting with the largest queues. RabbitMQ notifies only connections that publish, so an idle process does not report the alarm.
+          action: Give RabbitMQ more memory or disk space. Do not purge the queue of a lane, which may hold the only copy of a message. RabbitMQ notifies only connections that publish, so an idle process does not report the alarm.
           runbook: docs/reference/alerts.md, section BrokerAlarm
 
       - alert: Outage
@@ -229,7 +229,7 @@ groups:
         annotations:
           summary: Table {{ $labels.table }} of {{ $labels.system }} differs from the destination.
           description: The latest comparison has found {{ $value | humanize }} rows that are missing, different or surplus.
-          action: Run `order-ingestion verify --repair`, and look for the cause. It may be another writer in the destination, a restored backup, writes that bypass the triggers, or a policy in RabbitMQ. The command `doctor` reports the last two.
+          action: Run `order-ingestion verify` and look for the cause before you add `--repair`, which overwrites the rows in the destination. The cause may be another writer in the destination, a restored backup, writes that bypass the triggers, or a policy in RabbitMQ. The command `doctor` reports the last two.
           runbook: docs/reference/alerts.md, section TablesDiffer
 
       - alert: TableNotVerified
@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: RabbitMQ takes more than 5 s to confirm a page of {{ $labels.system }}.
           description: The 95th percentile is {{ $value | humanizeDuration }}.
-          action: Check the disk, the alarms and the queue lengths of RabbitMQ. A smaller PUBLISH_PAGE_SIZE does not help.
+          action: Check the disk, the alarms and the queue lengths of RabbitMQ.
           runbook: docs/reference/alerts.md, section PublishingSlow
 
       - alert: ApiErrors
@@ -393,7 +393,7 @@ groups:
         annotations:
           summary: Operations on dead letters are stalled.
           description: They had to wait {{ $value | humanize }} times in 5 minutes because RabbitMQ or the database was unavailable.
-          action: Restore the server that the field waits_for of the operation names. The operation then resumes by itself.
+          action: Read the error in the log of the web process, and restore that server. The operation then resumes by itself.
           runbook: docs/reference/alerts.md, section DeskWaiting
 
       - alert: StorefrontClientsDropped
@@ -456,5 +456,5 @@ groups:
         annotations:
           summary: A queue bound to exchange attempts is full or rejects messages.
           description: '{{ $value | humanize }} attempts of the last 15 minutes did not reach it. Jobs and the attempt log are not affected.'
-          action: Restore the program that reads the queue, or delete the queue.
+          action: Restore the program that reads the queue. If nobody needs its messages, delete the queue.
           runbook: docs/reference/alerts.md, section AttemptsMissed

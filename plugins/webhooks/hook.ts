@@ -45,7 +45,7 @@ export interface WebhookRequest {
 /** What a {@link Webhook} function returns for a genuine request. */
 export interface WebhookEvent {
   /**
-   * The sender's ID of the event. Requests with the same key create one job, whatever their bodies.
+   * The sender's ID of the event. Requests with the same key create one job, whatever their bodies, until `keep` deletes that job.
    *
    * @defaultValue Each request creates a job.
    */
@@ -97,7 +97,10 @@ export type Webhook = (request: WebhookRequest) => WebhookEvent | Response | Pro
 /** The {@link Webhook} that a built-in sender returns. It accepts only `POST` requests. You can call it from a function of your own. */
 export interface SenderWebhook {
   (request: WebhookRequest): WebhookEvent;
-  /** The mistakes in its options. They keep the web process from starting. Other processes do not need the secret, and start anyway. */
+  /**
+   * The mistakes in its options, such as a missing secret. They keep only the web process from starting. If a function of your own calls the
+   * sender, the web process starts, and each call throws.
+   */
   readonly faults: readonly string[];
 }
 
