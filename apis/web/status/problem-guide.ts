@@ -187,7 +187,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   broker_blocked: {
     topic: RABBITMQ,
     meaning: 'RabbitMQ has a memory or disk alarm, and blocks publishers.',
-    action: 'Free memory or disk space on its nodes, starting with the largest queues.',
+    action: 'Give RabbitMQ more memory or disk space. Do not purge a queue, which may hold the only copy of a message.',
     fields: ['', 'the reason in `detail`'],
   },
   broker_mismatch: {
