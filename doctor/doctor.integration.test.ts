@@ -100,6 +100,14 @@ test('a port that another program uses is reported with that program', async () 
   expect(messagesOf(ofStart)).toMatch(new RegExp(`port ${port} is in use by .+ set CONSUMER_PORT to another port`));
 });
 
+test('a proxy without its web process is not mistaken for a program that holds the port', async () => {
+  const port = await freePort();
+  const server = createServer((_request, response) => response.writeHead(502).end()).listen(port, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  const found = await complaints({ INGESTION_URL: `http://127.0.0.1:${port}` }, 'web');
+  expect(messagesOf(found)).toContain(`the proxy at http://127.0.0.1:${port} cannot reach it`);
+});
+
 test('web processes need a place for their secrets', async () => {
   const file = join(inject('services').folder, 'a-file');
   await writeFile(file, '');

@@ -39,6 +39,10 @@ export async function checkProcess(report: Report, given: OurProcess): Promise<v
       headers: authorization ? { authorization } : {},
       signal: AbortSignal.timeout(responseTimeout(TIMEOUT)),
     });
+    if ([502, 504].includes(response.status)) {
+      report.warning(name, `the proxy at ${url} cannot reach it: start it, or check the proxy's upstream address`);
+      return;
+    }
     answer = (await response.json().catch(() => undefined)) as typeof answer;
   } catch (error) {
     const target = targetOf({ [setting]: 'set' }, setting, url, 80);

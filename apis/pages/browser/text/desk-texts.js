@@ -170,8 +170,8 @@ export const deskTexts = {
 
   'queue.title': ['Dead-letter queue', 'Fila de mensagens mortas'],
   'queue.lead': [
-    'Other systems can read every dead letter from this queue. Rebuild it to keep only the current dead letters.',
-    'Outros sistemas podem ler todas as mensagens mortas desta fila. Reconstrua a fila para manter só as atuais.',
+    'Other systems can read our own dead letters from this queue. Rebuild it to keep only the current dead letters.',
+    'Outros sistemas podem ler as nossas mensagens mortas nesta fila. Reconstrua a fila para manter só as atuais.',
   ],
   'queue.holds': ['It holds {n} {message|messages}.', 'Ela tem {n} {mensagem|mensagens}.'],
   'queue.copies': [
