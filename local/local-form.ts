@@ -115,7 +115,10 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const { env, settings } = first;
     const project = history.isLeaving ? { ...first.project, kinds: new KindsByName(config.kinds) } : first.project;
     if (history.isLeaving) screen.say('RabbitMQ starts once more, to check that it holds no messages.');
-    if (needsPostgres(project, env, hasMongod)) await findPostgres();
+    if (needsPostgres(project, env, hasMongod))
+      await findPostgres(
+        ', or name your own database in DESTINATION_DATABASE_URL (and ATTEMPT_LOG_URL, if you use RabbitMQ)',
+      );
     const needed = servicesOf(project).shared.map(({ program }) => program);
     if (hasBroker(project.kinds)) needed.push(...BROKER_PROGRAMS);
     const { PATH, LD_LIBRARY_PATH } = await installForProject(needed, folder, env, { say: screen.say, signal: stop });

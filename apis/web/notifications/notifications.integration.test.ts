@@ -209,6 +209,15 @@ test('text from a message cannot mention anyone or become a link in Slack, and i
   expect(textsOf('mrkdwn')).toEqual([expect.stringMatching(/^<https:\/\/ops\.example\.com\/[^<>]+> +`[\w -]+`$/)]);
 });
 
+test("an example's error leaves without the parameters that Drizzle has written into it", async () => {
+  const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
+  const errorWith = (params: string) => `Failed query: select $1, $2\nparams: ${params}\nCaused by: permission denied`;
+  await die(pool, 1, { error: errorWith('Re: Ada,ada@example.com') });
+  await check('webhook');
+  await deliver();
+  expect(requests[0]?.body).toContain(`"error":${JSON.stringify(errorWith('[hidden]'))}`);
+});
+
 test('release 1.3.0 only sees the types that it knows, and all types are delivered in order', async () => {
   const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
   const broker: StoredProblem = { type: 'broker_unavailable', key: 'broker_unavailable', kinds: [] };

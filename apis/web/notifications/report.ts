@@ -1,7 +1,7 @@
 // Renders a notification as text. Message content is kept separate from our own wording, so that chat channels can treat it as untrusted.
 import type { Example } from '../../../db/destination/notifications/problems.ts';
 import { causeUnder } from '../../../messages/cause.ts';
-import { storableError } from '../../../messages/failure.ts';
+import { CAUSED_BY, storableError } from '../../../messages/failure.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { RULES } from '../status/problems.ts';
 import { SUBJECTS } from '../status/rule.ts';
@@ -80,13 +80,20 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
   url: deskUrl === undefined ? null : `${deskUrl}/desk`,
 });
 
+/** Drizzle writes the parameters of a failed query into its error, so the author of a handler cannot keep personal data out of it. */
+const withoutParameters = (error: string): string =>
+  error
+    .split(CAUSED_BY)
+    .map((part) => part.replace(/(?<=\nparams: ).+/s, '[hidden]'))
+    .join(CAUSED_BY);
+
 const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Example) => ({
   cause: causeUnder(causeKey, death),
   example: {
     message_id: messageId,
     kind,
     title: title && shorten(title),
-    error: storableError(death.errorMessage, LONGEST),
+    error: storableError(withoutParameters(death.errorMessage), LONGEST),
   },
 });
 
