@@ -1,7 +1,14 @@
+import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
 import { describeDesk } from './describe-desk.ts';
 import { book, fillLogin, group, loggedIn, logIn, rows } from './parts-of-the-desk.ts';
+
+/** Sets the flags that the server writes into the markup, before the scripts of each later page run. */
+const setFlags = (page: Page, flags: { reading?: string; lacks?: string }) =>
+  page.addInitScript(
+    `document.addEventListener('readystatechange', () => Object.assign(document.body.dataset, ${JSON.stringify(flags)}));`,
+  );
 
 describeDesk((desk) => {
   test('disables actions for viewers and without a login, and says why', async () => {
@@ -85,6 +92,59 @@ describeDesk((desk) => {
     await rows(page).first().waitFor();
     await notice.waitFor({ state: 'hidden' });
     expect(errors()).toEqual([]);
+  });
+
+  /** Follows a link to a message on a private page. The message's dialog loads after the login has opened. */
+  async function followPrivateLink(path: string) {
+    desk.state.needsLoginToRead = true;
+    const { page } = await desk.visit({}, '/icon.svg');
+    await setFlags(page, { reading: 'private' });
+    const login = page.getByRole('dialog', { name: 'Log in' });
+    await page.route('**/message/dialog.js', async (route) => {
+      await login.waitFor();
+      await route.continue();
+    });
+    await page.goto(`${desk.url}${path}#message=${desk.state.letters[0]?.message_id}`);
+    await page.evaluate(`import('./message/dialog.js').then(() => new Promise((resolve) => setTimeout(resolve)))`);
+    expect(await page.evaluate('document.activeElement.name')).toBe('name');
+    return { page, login };
+  }
+
+  test.each(['/', '/kind', '/desk'])('shows a linked message after the login on the private page %s', async (path) => {
+    const { page } = await followPrivateLink(path);
+    await fillLogin(page, 'vito', 'right');
+    await page.locator('#message-dialog .message-title').waitFor();
+    expect(page.url()).toContain('#message=');
+  });
+
+  test('keeps a linked message if the login is closed, and offers the login again', async () => {
+    const { page, login } = await followPrivateLink('/desk');
+    await login.getByRole('button', { name: 'Close' }).click();
+    await page.locator('#message-dialog').getByRole('button', { name: 'Log in' }).click();
+    await fillLogin(page, 'vito', 'right');
+    await page.locator('#message-dialog .message-title').waitFor();
+  });
+
+  test.each(['/kind', '/desk'])('does not report a missing login as no response on %s', async (path) => {
+    const { page } = await desk.visit({}, '/icon.svg');
+    await page.route(/\/v0\/(overview|dead-letters)/, (route) =>
+      route.request().headers()['x-desk-token'] ? route.continue() : route.fulfill({ status: 401, json: {} }),
+    );
+    await page.goto(`${desk.url}${path}`);
+    await page.locator('.notice', { hasText: 'Log in to see' }).waitFor();
+    expect(await page.locator('#connection').isVisible()).toBe(false);
+    await loggedIn(page);
+    await page.locator('#connection[data-state=live]').waitFor();
+  });
+
+  test('shows no dead-letter queue before the login if there is no broker', async () => {
+    desk.state.needsLoginToRead = true;
+    const { page } = await desk.visit();
+    await setFlags(page, { lacks: 'broker' });
+    await page.reload();
+    await page.getByText('Log in to see the dead letters').waitFor();
+    await page.locator('#audit').waitFor();
+    expect(await page.locator('#queue').count()).toBe(0);
   });
 
   test('stops asking for a login at once, however slow the next responses are', async () => {

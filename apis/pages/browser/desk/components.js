@@ -143,9 +143,15 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
   void list.load();
 }
 
+/** Hides the indicator in the header until its next update. A server that asks for a login is neither live nor away. */
+export function hideConnection() {
+  byId('connection').hidden = true;
+}
+
 /** Updates the indicator in the header. @param {'connecting' | 'live' | 'waiting'} state @param {string} said */
 export function showConnection(state, said) {
   const pill = byId('connection');
+  pill.hidden = false;
   pill.dataset.state = state;
   for (const place of pill.getElementsByClassName('connection-text')) place.textContent = said;
 }

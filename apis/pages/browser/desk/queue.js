@@ -1,9 +1,10 @@
 import { html } from 'lit-html';
+import { has } from '../text/project.js';
 import { onDemand } from '../view/dialog.js';
 import { panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { EVERY, operatorButton, showConnection, whyStale } from './components.js';
+import { EVERY, hideConnection, operatorButton, showConnection, whyStale } from './components.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { LetterSummary } from './filter.js' */
@@ -34,12 +35,13 @@ export function startQueue(page, onAnswer) {
     },
     onFailure(status) {
       isAway = true;
-      showConnection('waiting', text('desk.stale'));
       if (status === 401) {
+        hideConnection();
         if (session.current()) session.forget();
         const action = { text: text('login.submit'), run: () => void page.askLogin() };
         notices.show('away', { tone: 'info', text: text('login.to-read'), action });
       } else {
+        showConnection('waiting', text('desk.stale'));
         const action = { text: text('connection.try'), run: poll.now };
         notices.show('away', { tone: 'bad', text: whyStale(page, poll), action });
       }
@@ -85,7 +87,7 @@ export function startQueue(page, onAnswer) {
           ${text('show')}
         </button>
       `;
-      if (summary?.broker === false) return aside('audit', audit);
+      if (!has('broker') || summary?.broker === false) return aside('audit', audit);
       return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
     },
   };

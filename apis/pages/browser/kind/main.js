@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { reloads, withCommands } from '../desk/commands.js';
-import { showConnection, whyStale } from '../desk/components.js';
+import { hideConnection, showConnection, whyStale } from '../desk/components.js';
 import { createFilter } from '../desk/filter.js';
 import { createOperations } from '../desk/operations.js';
 import { kindProblemNote, LOOKS } from '../live/overview-row.js';
@@ -53,11 +53,12 @@ const poll = createPoll(page, {
     showConnection('live', text('connection.live'));
   },
   onFailure(status) {
-    showConnection('waiting', text('desk.stale'));
     if (status !== 401) {
+      showConnection('waiting', text('desk.stale'));
       page.notices.show('away', { tone: 'bad', text: whyStale(page, poll) });
       return;
     }
+    hideConnection();
     overview = undefined;
     page.session.forget();
     const action = { text: text('login.submit'), run: () => void page.askLogin() };

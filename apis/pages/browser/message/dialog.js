@@ -113,6 +113,12 @@ export function createMessageDialog(base) {
       dialog?.close();
       return;
     }
+    // The dialog that opens last is on top, so wait for an open login instead of covering it.
+    const login = document.getElementById('login-dialog');
+    if (login && !dialog) {
+      login.addEventListener('close', followAddress);
+      return;
+    }
     const title = () => text(letterLink.named(location.hash) ? 'message.state.dead' : 'message.title');
     dialog ??= openDialog(page, { id: 'message-dialog', className: 'is-wide', title, view: content, onClose });
     poll.now();

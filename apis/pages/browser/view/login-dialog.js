@@ -42,6 +42,7 @@ export function createLogin(page, session, { why: usually, canSignUp = false }) 
     const title = () => text(isNew ? 'sign-up.submit' : 'login.submit');
     const { form, reset } = openForm(page, {
       title,
+      id: 'login-dialog',
       className: 'is-narrow',
       first: known === '' ? '[name=name]' : '[name=password]',
       cancel: '',
