@@ -1,4 +1,6 @@
 import { Command } from 'commander';
+import type pg from 'pg';
+import type { Step } from '../tables/capture/steps.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { onDatabase } from './connection.ts';
 import { print, warn } from './output.ts';
@@ -11,6 +13,19 @@ interface AttachOptions {
   dryRun?: boolean;
   source?: string;
   allowPublications?: boolean;
+}
+
+/** Runs the steps. A failure does not undo the earlier ones, so this prints which tables were finished before it. */
+async function runSteps(client: pg.ClientBase, steps: readonly Step[], label: string): Promise<void> {
+  const { runPlan } = await import('../tables/capture/steps.ts');
+  const { SHARED } = await import('../tables/capture/attach.ts');
+  for (const [n, step] of steps.entries())
+    await runPlan(client, [step]).catch((error: unknown) => {
+      const finished = new Set(steps.slice(0, n).map(({ subject }) => subject));
+      for (const { subject } of [{ subject: SHARED }, ...steps.slice(n)]) finished.delete(subject);
+      if (finished.size > 0) print(`${label} before the error: ${[...finished].join(', ')}`);
+      throw error;
+    });
 }
 
 export const attach = new Command('attach')
@@ -26,7 +41,7 @@ export const attach = new Command('attach')
   )
   .action(async (url: string, given: string[], options: AttachOptions) => {
     const plans = await import('../tables/capture/attach.ts');
-    const { asScript, runPlan } = await import('../tables/capture/steps.ts');
+    const { asScript } = await import('../tables/capture/steps.ts');
     const warnings = await import('../tables/capture/warnings.ts');
     const { tablesToAttach } = await import('../tables/capture/patterns.ts');
     const { SOURCE_NAME } = await import('../config/define.ts');
@@ -58,7 +73,7 @@ export const attach = new Command('attach')
         print(asScript([...steps, await plans.planGrants(client, tables)]));
       else if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
       else {
-        await runPlan(client, steps);
+        await runSteps(client, steps, 'Attached');
         print(`Attached: ${tables.join(', ') || 'the database'}`);
       }
       warn(await warnings.warnOfSetup(client, tables));
@@ -79,12 +94,12 @@ After the last table, run detach without tables to remove ingestion.send and the
   .action(async (url: string, given: string[], { dryRun = false }: { dryRun?: boolean }) => {
     const { planDetach, warnOfWaitingChanges } = await import('../tables/capture/detach.ts');
     const { tablesToDetach } = await import('../tables/capture/patterns.ts');
-    const { asScript, runPlan } = await import('../tables/capture/steps.ts');
+    const { asScript } = await import('../tables/capture/steps.ts');
     await onDatabase(url, async (client) => {
       const tables = await tablesToDetach(client, given);
       const steps = await planDetach(client, tables);
       warn(await warnOfWaitingChanges(client, tables));
-      if (!dryRun) await runPlan(client, steps);
+      if (!dryRun) await runSteps(client, steps, 'Detached');
       print(dryRun ? asScript(steps) : `Detached: ${tables.join(', ') || 'the database'}`);
     });
   });

@@ -36,6 +36,13 @@ test('two copies into one table are reported once, however they spell its name',
   ]);
 });
 
+test('a column that except names is reported until the suggested statement has dropped it', async () => {
+  const tables = { staff: { kind: copyOf({ except: ['Phone', 'never_copied'] }) } };
+  const warnings = await warningsOf('create table staff (id int primary key, name text, "Phone" text)', tables);
+  expect(warnings).toEqual([expect.stringContaining('table public.staff has column Phone, which except leaves out')]);
+  expect(await warningsOf(warnings.join().replace(/.*run: /, ''), tables)).toEqual([]);
+});
+
 test('a unique constraint is reported if deleted rows are kept', async () => {
   const schema = `create table a (id int primary key, email text, unique (id, email)); create unique index lower_email on a (lower(email));
                   create table b (id int primary key, email text unique)`;

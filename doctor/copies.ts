@@ -1,4 +1,4 @@
-import type pg from 'pg';
+import pg from 'pg';
 import { pino } from 'pino';
 import type { Config } from '../config/define.ts';
 import { describeTables, readForeignKeys, readUniqueIndexes, type Table } from '../tables/copy/catalog.ts';
@@ -28,6 +28,7 @@ export async function checkCopies(report: Report, client: pg.Client, sources: Co
   if (copies.length === 0) return;
   const warnings = [
     ...sharedTables(copies),
+    ...exceptedColumns(copies),
     ...(await keptUniqueValues(client, copies)),
     ...(await referencesToFollowed(client, copies)),
     ...(await overwritingTriggers(client, copies)),
@@ -77,6 +78,19 @@ const sharedTables = (copies: readonly Copy[]): string[] =>
       `${[first, ...others].map(({ origin }) => origin).join(' and ')} are copied to the same table ${tableOf(kind)}, where rows with the ` +
       'same key overwrite and delete each other: unless their keys never overlap, give each copyOf its own "table"'
     );
+  });
+
+const exceptedColumns = (copies: readonly Copy[]): string[] =>
+  copies.flatMap(({ table, kind, origin }) => {
+    const copied = copies.filter((other) => other.table.id === table.id).flatMap(({ columns }) => columns);
+    return table.columns
+      .filter(({ name }) => kind.copying?.except?.includes(name) && !copied.includes(name))
+      .map(
+        ({ name }) =>
+          `table ${tableOf(kind)} has column ${name}, which except leaves out of ${origin}, so any values that were copied earlier ` +
+          `are still readable. Restart the source and the consumers, and once the copy has caught up, run: alter table ${tableOf(kind)} ` +
+          `drop column ${pg.escapeIdentifier(name)}`,
+      );
   });
 
 async function keptUniqueValues(client: pg.Client, copies: readonly Copy[]): Promise<string[]> {

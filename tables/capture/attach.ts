@@ -108,7 +108,7 @@ export async function describeTables(client: pg.ClientBase, names: readonly stri
   return [...tables.values()];
 }
 
-const SHARED = 'schema ingestion';
+export const SHARED = 'schema ingestion';
 
 /** We use a table comment to store a digest of the SQL that was last applied. */
 const digestComment = (what: string, sql: string): string => `${what} (${digestOf(sql)})`;

@@ -53,11 +53,15 @@ async function runStep(client: pg.ClientBase, step: Step): Promise<void> {
 }
 
 function failureOf({ subject }: Step, error: unknown): CodedError {
+  const reason = reasonOf(error);
+  const remedy = reason.includes('must be owner')
+    ? 'Run the command as the role that attached the table'
+    : 'This user needs the permissions SELECT and TRIGGER on each table and partition, and a schema "ingestion" of its own: create schema ' +
+      'ingestion authorization USER';
   const advice = isDatabaseError(error, 'insufficient_privilege')
-    ? '. This user needs the permissions SELECT and TRIGGER on each table and partition, and a schema "ingestion" of its own: create schema ' +
-      'ingestion authorization USER. Or let an administrator run what --dry-run prints'
+    ? `. ${remedy}. Or let an administrator run what --dry-run prints`
     : '';
-  return new CodedError('ATTACH_FAILED', `${subject}: ${reasonOf(error)}${advice}`, { cause: error });
+  return new CodedError('ATTACH_FAILED', `${subject}: ${reason}${advice}`, { cause: error });
 }
 
 /** Dollar-quotes a function body, choosing a tag that does not occur in the body. */

@@ -55,6 +55,10 @@ export function asText(value: unknown): unknown {
 
 const refused = (what: string): Mapped => ({ fault: `was not published, because map ${what}` });
 
+/** If a row was refused because `map` threw, returns that part of the reason, which does not name the row. */
+export const thrownIn = (reason: unknown): string | undefined =>
+  typeof reason === 'string' ? /.* was not published, because (map threw .*)/s.exec(reason)?.[1] : undefined;
+
 /** Returns the error's class name and the file and line of its top stack frame. */
 function describeThrown(error: unknown): string {
   if (!isError(error)) return 'something that is not an Error';

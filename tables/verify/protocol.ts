@@ -44,6 +44,7 @@ const SourceRow = Type.Object({
     description:
       'With `with_earlier`, the digests that this version had before columns were added that are still null.',
   }),
+  map_error: Type.Optional(Type.String({ description: 'What `map` has thrown for this row, and where.' })),
   digest: nullable(Type.String(), 'The digest of its columns.'),
   columns: nullable(
     Type.Array(Type.String()),

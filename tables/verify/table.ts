@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { findKeys, type Key } from '../capture/compare.ts';
 import { readDestinationRows } from './verifications.ts';
 import { pause } from '../../runtime/abort.ts';
+import { CodedError } from '../../runtime/errors.ts';
 import { inParts, inPartsByWeight } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { type Fault, judgeRow } from './judge.ts';
@@ -16,6 +17,7 @@ export interface FaultyRow {
   /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
+  mapError: string | undefined;
   /** This is the source row's `xmin` at the first check, and `version` is the source's latest version at that time. Both reveal later writes. */
   stamp: string | null;
   version: number;
@@ -80,7 +82,14 @@ export async function* confirmSuspects(
         const hasNewerVersion = (theirs.message?.version ?? 0) > first.version;
         if (typeof verdict === 'string') result[verdict] += 1;
         else if (isRewritten || (hasNewerVersion && !verdict.isCertain)) result.in_flight += 1;
-        else faulty.push({ ...first, key: row?.key ?? first.key, messageId: row?.message_id, fault: verdict });
+        else
+          faulty.push({
+            ...first,
+            key: row?.key ?? first.key,
+            messageId: row?.message_id,
+            fault: verdict,
+            mapError: row?.map_error,
+          });
       }
       await onStep();
     }
@@ -105,10 +114,18 @@ export async function* confirmSuspects(
     if (keys.length === 0) await onStep();
     found.push(...(await check(keys.map((key) => ({ key })))));
     if (found.length < CONFIRMED_AT_ONCE) continue;
-    yield await confirm(found);
+    yield requireMapped(await confirm(found));
     found = [];
   }
-  yield await confirm(found);
+  yield requireMapped(await confirm(found));
+}
+
+/** If `map` throws for a row that has not become a dead letter for that reason, we do not know which values its copy should have. */
+function requireMapped(rows: FaultyRow[]): FaultyRow[] {
+  const thrown = rows.find(({ mapError, fault }) => mapError !== undefined && !fault.isDead)?.mapError;
+  if (thrown === undefined) return rows;
+  const remedy = 'Check that verify has the same config and environment variables as the source';
+  throw new CodedError('VERIFY_FAILED', `${thrown}. ${remedy}`);
 }
 
 /** Finds rows whose key changed its spelling (1 to 1.00), where both spellings match the same destination row. These are not extra rows. */

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { runVerify, type VerifyOptions } from '../../apis/verify/command.ts';
 import { runRepublish } from '../../apis/verify/republish.ts';
 import type { Difference } from '../../tables/verify/result.ts';
@@ -128,6 +128,24 @@ describe('attached tables', () => {
       code: 2,
       text: expect.stringContaining('Did you mean public.items?') as string,
     });
+  });
+
+  test('a table is not compared if map throws only in verify, but a dead letter of map is a difference', async () => {
+    vi.stubEnv('BREAK_MAP', 'yes');
+    const { code, text } = await command('verify', 'users').finally(() => vi.unstubAllEnvs());
+    expect(text).toContain('public.users (users): NOT VERIFIED: map threw RangeError at ');
+    expect(code).toBe(2);
+    const recorded = `select result -> 'different' as different from ingestion.verifications where kind = 'users'`;
+    expect(await system.endput(recorded)).toEqual([{ different: 0 }]);
+
+    const setEmail = (email: string) => inSource(`update users set email = '${email}' where (team, login) = (1, 'bo')`);
+    await setEmail('unmappable');
+    await eventually(async () =>
+      expect((await command('verify', 'users')).text).toContain('1 of the differences at the desk as dead letters'),
+    );
+    await setEmail('bo@example.com');
+    await eventually(async () => expect((await command('verify', 'users')).text).toContain('(users): equal (6 rows)'));
+    await untilBalance(true);
   });
 
   test('rows that were changed, deleted or added in the destination are named, unbalance the books, and are repaired', async () => {

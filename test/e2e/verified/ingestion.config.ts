@@ -23,7 +23,10 @@ const search = defineKind({
 const maskedUsers = copyOf({
   except: ['password'],
   where: 'not is_test',
-  map: (row) => ({ ...row, email: `${row.email?.slice(0, 1) ?? ''}***`, salary: '0' }),
+  map: (row) => {
+    if (process.env.BREAK_MAP || row.email === 'unmappable') throw new RangeError('cannot mask');
+    return { ...row, email: `${row.email?.slice(0, 1) ?? ''}***`, salary: '0' };
+  },
 });
 
 /** The project of `verify.e2e.test.ts`. */
