@@ -68,7 +68,7 @@ const SPANS = [
   '## Spans',
   'With [tracing](../alerts.md#tracing), the processes record these spans:',
   list([
-    '`POST /path`: a request that sends a job. Its header `traceparent` continues your own trace.',
+    'The method and route, such as `POST /readings`: a request that sends a job. Its header `traceparent` continues your own trace.',
     "`publish KIND`: a source's delivery, until RabbitMQ has confirmed it. The messages of one delivery share a trace, and `ingestion.run_id` names the run.",
     '`process KIND`: an attempt, until its outcome is committed. If the attempt does not count, its `error.type` is `unavailable` or `interrupted`.',
     '`storeMany KIND`: a call of `storeMany`, in a new trace that links to its attempts.',
