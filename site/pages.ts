@@ -43,3 +43,15 @@ export const anchorOf = (heading: string): string =>
     .toLowerCase()
     .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
     .replaceAll(' ', '-');
+
+/** The headings of a page with their anchors. As on GitHub, a repeated anchor gets a number. */
+export function headingsOf(text: string): [heading: string, anchor: string][] {
+  const seen = new Map<string, number>();
+  const withoutBlocks = text.replaceAll(/^ *```[\s\S]*?^ *```$/gm, '');
+  return [...withoutBlocks.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => {
+    const anchor = anchorOf(heading);
+    const earlier = seen.get(anchor) ?? 0;
+    seen.set(anchor, earlier + 1);
+    return [heading, earlier === 0 ? anchor : `${anchor}-${earlier}`];
+  });
+}

@@ -1,12 +1,12 @@
 // Prepares the input of VitePress in site/.staged: the Markdown files that the package ships, their pictures, and llms.txt.
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ROOT } from '../runtime/data-folder.ts';
 import { llmsText, withoutComments } from './llms.ts';
+import { readSource } from './reference/text.ts';
 
 const STAGED = join(ROOT, 'site', '.staged');
 
-const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 const filesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name));
 
@@ -22,8 +22,8 @@ const forSite = (text: string): string =>
 rmSync(STAGED, { recursive: true, force: true });
 const files = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'demo/README.md', 'demo/orders.md'];
 for (const path of [...files, ...filesIn('docs'), ...filesIn('upgrading')]) {
-  if (path.endsWith('.md')) write(path.replace(/README\.md$/, 'index.md'), forSite(read(path)));
+  if (path.endsWith('.md')) write(path.replace(/README\.md$/, 'index.md'), forSite(readSource(path)));
   else if (/\.(png|svg)$/.test(path)) cpSync(join(ROOT, path), join(STAGED, path));
   else if (path.endsWith('.env')) cpSync(join(ROOT, path), join(STAGED, 'public', path));
 }
-write('public/llms.txt', llmsText(read));
+write('public/llms.txt', llmsText());

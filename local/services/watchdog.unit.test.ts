@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
+import { eventually } from '../../test/harness/eventually.ts';
 import { findProcess } from './process.ts';
 
 /** Starts a server that ignores SIGINT, and prints the PID of that server's child. */
@@ -27,6 +28,6 @@ test('servers and their folder do not outlive a parent whose process group is ki
   expect(await findProcess(Number(pid))).toBeDefined();
 
   process.kill(-Number(parent.pid), 'SIGKILL');
-  await expect.poll(() => findProcess(Number(pid)), { timeout: 120_000 }).toBeUndefined();
-  await expect.poll(() => existsSync(folder), { timeout: 120_000 }).toBe(false);
+  await eventually(async () => expect(await findProcess(Number(pid))).toBeUndefined());
+  await eventually(() => expect(existsSync(folder)).toBe(false));
 });

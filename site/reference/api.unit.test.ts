@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import * as client from '../../client.ts';
 import * as main from '../../index.ts';
@@ -6,8 +5,8 @@ import * as webhooks from '../../plugins/webhooks/index.ts';
 import * as testing from '../../testing/index.ts';
 import { PAGES } from './api-layout.ts';
 import { apiPages } from './api.ts';
+import { readSource } from './text.ts';
 
-const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const pages = await apiPages();
 const everything = Object.values(pages).join('\n');
 
@@ -17,13 +16,13 @@ const sections = new Map(
 );
 
 test.each(Object.keys(pages))('%s is up to date', (path) => {
-  expect(read(path), `${path} is stale. Run make docs`).toBe(pages[path]);
+  expect(readSource(path), `${path} is stale. Run make docs`).toBe(pages[path]);
 });
 
 test.each(PAGES)('every name that $entryPoint exports is in the reference', ({ entryPoint }) => {
   const lists = [entryPoint, 'plugins/preset/inferred/kinds.ts', 'plugins/preset/inferred/configs.ts'].flatMap(
     (file) =>
-      read(file).match(/^export (type )?\{[^}]*\}|^export (async )?(function|const|type|interface) \w+/gm) ?? [],
+      readSource(file).match(/^export (type )?\{[^}]*\}|^export (async )?(function|const|type|interface) \w+/gm) ?? [],
   );
   const names = lists.flatMap((list) => list.match(/\w+(?=\s*([,}]|$))/g) ?? []);
   expect(names.length).toBeGreaterThan(0);

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { anchorOf } from '../../site/pages.ts';
+import { headingsOf } from '../../site/pages.ts';
 
 /** The root folder of the repository. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -107,13 +107,4 @@ export function tableOf(document: Document, ...heading: string[]): string[][] {
 }
 
 /** The anchors that GitHub generates for the headings of a document. */
-export function anchorsOf({ text }: Document): string[] {
-  const withoutBlocks = text.replaceAll(/^ *```[\s\S]*?^ *```$/gm, '');
-  const seen = new Map<string, number>();
-  return [...withoutBlocks.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => {
-    const anchor = anchorOf(heading);
-    const earlier = seen.get(anchor) ?? 0;
-    seen.set(anchor, earlier + 1);
-    return earlier === 0 ? anchor : `${anchor}-${earlier}`;
-  });
-}
+export const anchorsOf = ({ text }: Document): string[] => headingsOf(text).map(([, anchor]) => anchor);
