@@ -193,6 +193,10 @@ describe('docs/troubleshooting.md', () => {
 describe('README.md', () => {
   const readme = documentAt('README.md');
 
+  test('has at most 180 lines', () => {
+    expect(readme.text.split('\n').length).toBeLessThanOrEqual(180);
+  });
+
   test('has the two commands and a whole program in its first 50 lines', () => {
     const top = { ...readme, text: readme.text.split('\n').slice(0, 50).join('\n') };
     expect(top.text).toMatch(/^make start_with_logs .*\nmake test /m);

@@ -40,13 +40,18 @@ test('the index, which is also the navigation of the site, lists every page once
 
 const inFolder = (pattern: RegExp) => byPath(written.filter(({ path }) => pattern.test(path)));
 
-test.each(inFolder(/^docs\/(jobs|rabbitmq|tables)\//))('%s begins with code', (_, { text }) => {
+test.each(inFolder(/^docs\/(?!README|performance)/))('%s begins with code', (_, { text }) => {
   expect(text.split(/^## /m)[0]).toContain('```');
 });
 
 test.each(inFolder(/^docs\/jobs\//))('%s needs no word of the other guides', (_, page) => {
   const words = /\b(messages?|broker|publishers?|sources?|balance|tickets?|destination|web process|scheduler)\b/gi;
   expect(proseOf(page).match(words)).toBeNull();
+});
+
+// These two pages say how to build the package, and how to repeat a measurement.
+test.each(inFolder(/^docs\/(?!install|performance)/))('%s needs no command that only a clone has', (_, page) => {
+  expect(codeOf(page).filter((code) => /^(make|npm run) /m.test(code))).toEqual([]);
 });
 
 describe.each(byPath(written))('%s', (path, page) => {
@@ -56,7 +61,7 @@ describe.each(byPath(written))('%s', (path, page) => {
 
   test('does not use the words of the demonstration', () => {
     const text = proseOf(page).replaceAll('order-ingestion', '');
-    expect(text.match(/\b(orders|products?|shop|storefronts?|endput)\b/gi)).toBeNull();
+    expect(text.match(/\b(orders|an order(?!, once)|products?|shop|storefronts?|endput)\b/gi)).toBeNull();
     // Troubleshooting explains the released names.
     if (path === 'docs/troubleshooting.md') return;
     const renamed = /ENDPUT_DATABASE_URL|STOREFRONT_|\/v0\/orders|order-ingestion storefront/;
