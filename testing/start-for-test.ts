@@ -50,7 +50,7 @@ export interface TestOptions {
   /** Runs on the empty database before the consumer starts. Create your application's tables here. */
   prepare?: (system: Pick<TestSystem, 'query' | 'env'>) => unknown;
   /**
-   * What handlers get as `context.services`: test doubles, or a function that starts the real services on this system's `env`, after
+   * The value of `context.services`: test doubles, or a function that starts the real services on this system's `env`, after
    * `prepare`. It is required if the config has `services`, which a test system never calls. The function can set your application's
    * variables from `env`, and then start it, for example with NestJS's `Test.createTestingModule`. A pool that a file creates on import
    * keeps its usual address.

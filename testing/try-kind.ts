@@ -69,7 +69,7 @@ export interface TryOptions extends Metadata {
    */
   messageId?: string;
   /**
-   * The time for which a schedule has created the job. Pass undefined to try a job that was sent instead.
+   * The scheduled time of a cron job. Pass undefined to try a job that was sent instead.
    * @defaultValue now, if the kind has a `schedule`
    */
   scheduledAt?: Date | undefined;
