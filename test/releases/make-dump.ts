@@ -14,6 +14,7 @@ import { dumpBilling } from './billing.ts';
 import { dumpDatabase } from './databases.ts';
 import { currentDeclarations } from './declarations.ts';
 import { dumpAccounts } from './dump-accounts.ts';
+import { dumpTenants } from './dump-tenants.ts';
 import { dumpUploads } from './dump-uploads.ts';
 import { CUSTOMER, fillStores } from './fill.ts';
 import { dumpCollection, readDefinitions, readRedis, takeMessages } from './other-stores.ts';
@@ -30,6 +31,7 @@ test('makes a dump of what this version stores', async () => {
   // This comes first, so that its leases and holds have expired by `made_at`, and no test has to wait for them.
   const accounts = await dumpAccounts();
   const uploads = await dumpUploads();
+  const tenants = await dumpTenants();
   const broker = installedBroker();
   const [vhost, redis, provider, log, endput, attemptLog, source1, source2] = await Promise.all([
     createVhost(broker),
@@ -78,6 +80,7 @@ test('makes a dump of what this version stores', async () => {
   await write('accounts-destination.sql', accounts.destination);
   await write('accounts-rabbitmq.ndjson', lines(accounts.broker));
   await write('uploads.sql', uploads);
+  await write('tenants.sql', tenants);
 
   // Some of the records in the other store, written by this version too.
   const { logger } = recordingLogger();
@@ -94,6 +97,6 @@ test('makes a dump of what this version stores', async () => {
   await write('about.json', lines([about]));
 });
 
-/** Replaces the path of the checkout in stack traces, and the host name in the names of consumers. */
+/** Replaces the path of the checkout in stack traces, and the host name in the names of processes. */
 const anonymize = (dump: string): string =>
-  dump.replaceAll(`${resolve()}/`, '/app/').replaceAll(`"${hostname()}:`, '"host:');
+  dump.replaceAll(`${resolve()}/`, '/app/').replaceAll(new RegExp(`(?<=["']| on )${hostname()}:`, 'g'), 'host:');
