@@ -79,11 +79,10 @@ const describeReport = (report: ImportReport, { queue, kind, as }: ImportOptions
 ];
 
 function describePreview(preview: ImportPreview, { queue, kind, as }: ImportOptions): (string | false)[] {
-  const { found, read, hasDeliveryLimit, undecodable, causes } = preview;
+  const { found, read, undecodable, causes, hazards = [] } = preview;
   return [
     `Messages that would be moved from ${queue} to kind ${kind} as ${as}: ${found}`,
-    hasDeliveryLimit &&
-      'Their causes were not read: the queue may have a delivery limit, at which it would drop them. --read-quorum reads them all the same.',
+    found > 0 && read === 0 && 'Their causes were not read.',
     read > 0 && (read < found ? `Causes of the first ${read}:` : 'Causes:'),
     ...causes
       .slice(0, MAX_CAUSES)
@@ -92,5 +91,6 @@ function describePreview(preview: ImportPreview, { queue, kind, as }: ImportOpti
       ),
     causes.length > MAX_CAUSES && `         and ${causes.length - MAX_CAUSES} other causes`,
     undecodable > 0 && `Messages that cannot be decoded, and would be kept with their bytes: ${undecodable}`,
+    ...hazards.map((text) => `Note: ${text}.`),
   ];
 }

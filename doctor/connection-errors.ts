@@ -116,6 +116,10 @@ const RULES: Rule[] = [
   ],
 
   // Errors from outdated, overloaded or unreachable servers
+  [
+    /refuses a frameMax/,
+    ({ setting, address }) => `${address} refuses a frameMax below 8192: remove it from ${setting}`,
+  ],
   [/wire version/, ({ address }) => `the MongoDB at ${address} is too old: upgrade it to version 4.4 or later`],
   [
     /too many connections for (role|database)/i,

@@ -38,7 +38,7 @@ async function checkFederation(
   const lanes = bindings.filter(({ exchange }) => exchange === orders).map(({ queue }) => queue);
   const federated = [
     settingsOf('exchange', orders, policies),
-    ...lanes.map((queue) => settingsOf('queue', queue, policies)),
+    ...lanes.map((queue) => settingsOf('quorum', queue, policies)),
   ].flatMap((settings) => settings.get('federation-upstream') ?? settings.get('federation-upstream-set') ?? []);
   const [first] = federated;
   if (first === undefined) return;

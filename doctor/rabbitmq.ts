@@ -12,6 +12,7 @@ import {
 import { ManagementError, readQueue } from '../rabbitmq/management.ts';
 import { findMissingPermissions, mayPublish } from '../rabbitmq/permissions.ts';
 import { createPublisher, PROBE } from '../rabbitmq/publisher.ts';
+import { takeSurvey } from '../rabbitmq/survey.ts';
 import { chooseRetryTransport, RetryTransportUnavailableError } from '../rabbitmq/tickets.ts';
 import {
   consumerTopology,
@@ -255,8 +256,7 @@ async function checkWithManagement(
   settings: Settings,
 ): Promise<void> {
   const { replication } = settings.rabbitmq;
-  const existing = (await replication.management.get(`/queues/${replication.management.vhost}`)) as { name: string }[];
-  const names = new Set(existing.map(({ name }) => name));
+  const { queues: names } = await takeSurvey(replication.management);
   const primary = realName(settings.rabbitmq, PRIMARY_QUEUE);
   // On RabbitMQ 4 and later, the consumer timeout is a queue argument, so there is nothing to check until the queue exists.
   const advice =

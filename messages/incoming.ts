@@ -166,13 +166,14 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
   }
 }
 
-function storableDeath({ reason, error: given, title }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
+function storableDeath({ reason, error: given, title, at }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
   const { kind, payload, metadata } = incoming;
   const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
   const error = kind.hide ? maskFailure(given, maskOfBody(kind.hide, body)) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };
   return {
     reason,
+    at,
     error: {
       kind: error.kind,
       message: storableError(error.message) || 'an error without a message',

@@ -232,7 +232,10 @@ type NextState =
   | { state: 'dead'; reason: DeadLetterReason; error: Failure; title: string | undefined };
 
 /** A dead letter's reason, error and display title. */
-export type Dead = Omit<Extract<NextState, { state: 'dead' }>, 'state'>;
+export type Dead = Omit<Extract<NextState, { state: 'dead' }>, 'state'> & {
+  /** Set if the message died in another program, before we read it. */
+  at?: Date | undefined;
+};
 
 /** A finished attempt, as a listener sees it. */
 export interface Attempt {

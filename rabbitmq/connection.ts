@@ -85,17 +85,24 @@ export async function openConnection(urls: string, options: ConnectionOptions): 
     }
   }
   const reasons = failures.map(
-    (failure, index) => `${withoutPassword(nodes[index] ?? '')}: ${explainRefusal(failure)}`,
+    (failure, index) => `${withoutPassword(nodes[index] ?? '')}: ${explainRefusal(failure, nodes[index] ?? '')}`,
   );
   throw new BrokerUnavailableError(`no connection to ${reasons.join('; ')}`, { cause: failures[0] });
 }
 
+/** RabbitMQ 4.1 and later close the socket if a client asks for frames of less than 8,192 bytes. */
+function hasSmallFrames(url: string): boolean {
+  const size = Number(/[?&]frameMax=(\w+)/.exec(url)?.[1]);
+  return size > 0 && size < 8_192;
+}
+
 /** The driver drops the broker's reason for refusing a virtual host, and a node that is full just closes the socket. */
-function explainRefusal(error: unknown): string {
+function explainRefusal(error: unknown, url: string): string {
   const reason = reasonOf(error);
   if (reason.includes('ConnectionOpenOk'))
     return 'the broker refused the connection. It may have reached a limit on connections, or the virtual host is missing or closed to this user';
   const isDropped = /ECONNRESET|Socket closed abruptly/.test(reason);
+  if (isDropped && hasSmallFrames(url)) return 'the broker refuses a frameMax below 8192. Remove it from the URL';
   return isDropped ? `${reason} (the broker may be restarting, or have reached a limit on connections)` : reason;
 }
 

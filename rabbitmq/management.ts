@@ -27,11 +27,11 @@ export interface Management {
   readonly addresses: readonly string[];
   /** URL-encoded, for use in API paths. */
   readonly vhost: string;
-  /** Fetches a path under `/api`. Resolves with the parsed JSON, or rejects with a `ManagementError`. */
-  readonly get: (path: string) => Promise<unknown>;
+  /** Fetches a path under `/api`. Resolves with the parsed JSON, or rejects with a `ManagementError`. `timeout` is in milliseconds. */
+  readonly get: (path: string, timeout?: number) => Promise<unknown>;
 }
 
-/** The request timeout, in milliseconds. */
+/** The default request timeout, in milliseconds. */
 const TIMEOUT = 5_000;
 /** The offset between RabbitMQ's AMQP and management ports: 5672 and 15672, or 5671 and 15671 with TLS. */
 const PORT_DISTANCE = 10_000;
@@ -52,11 +52,11 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
   return {
     addresses: targets.map(({ base }) => base),
     vhost: path === '' ? '%2F' : encodeURIComponent(decodeURIComponent(path)),
-    async get(path) {
+    async get(path, timeout = TIMEOUT) {
       let failure = new ManagementError('the address of the management API is unknown: set RABBITMQ_MANAGEMENT_URL');
       for (const target of targets) {
         try {
-          return await request(target, path);
+          return await request(target, path, timeout);
         } catch (error) {
           if (!(error instanceof ManagementError)) throw error;
           failure = error;
@@ -79,13 +79,14 @@ function besideBroker(broker: URL): URL[] {
 async function request(
   { base, authorization }: { base: string; authorization: string },
   path: string,
+  timeout: number,
 ): Promise<unknown> {
   let status: number;
   let text: string;
   try {
     const response = await fetch(`${base}/api${path}`, {
       headers: { authorization },
-      signal: AbortSignal.timeout(responseTimeout(TIMEOUT)),
+      signal: AbortSignal.timeout(responseTimeout(timeout)),
     });
     status = response.status;
     text = await response.text();

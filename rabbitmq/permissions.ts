@@ -22,29 +22,50 @@ export async function findMissingPermissions(
   return findRefused(connection, requests);
 }
 
-/** Returns any missing permissions for reading a queue. If `exchange` is given, also checks that the user can declare and bind the queue. */
-export function findMissingToRead(connection: BrokerConnection, queue: string, exchange?: string): Promise<string[]> {
-  if (exchange === undefined) return findRefused(connection, [readQueue(queue)]);
-  return findRefused(connection, [
-    configureQueue(queue),
-    readQueue(queue),
-    [`write queue ${queue} and read exchange ${exchange}`, (channel) => channel.unbindQueue(queue, exchange, NOWHERE)],
+/** Returns any missing permissions for reading a queue. With a `binding`, also checks that the user can declare and bind the queue. */
+export function findMissingToRead(
+  connection: BrokerConnection,
+  queue: string,
+  binding?: { exchange: string; routingKeys: readonly string[] },
+): Promise<string[]> {
+  if (!binding) return findRefused(connection, [readQueue(queue)]);
+  const { exchange, routingKeys } = binding;
+  // Permissions only see names, so unbinding an exchange that has the queue's name tests the real keys without removing their bindings.
+  const binds = routingKeys.map((key): Request => [
+    `write queue ${queue} and read exchange ${exchange}`,
+    (channel) => channel.unbindExchange(queue, exchange, key),
   ]);
+  return findRefused(connection, [configureQueue(queue), readQueue(queue), ...binds]);
 }
 
-/** Returns any missing permissions for declaring an exchange, binding `queue` to it, and writing to the `alternate` exchange. */
-export async function findMissingToRoute(
-  connection: BrokerConnection,
-  exchange: string,
-  queue?: string,
-  alternate?: string,
-): Promise<string[]> {
-  const targets: Request[] = [];
-  if (queue) targets.push([`write queue ${queue}`, (channel) => channel.unbindQueue(queue, exchange, NOWHERE)]);
-  if (alternate)
-    targets.push([`write exchange ${alternate}`, (channel) => channel.unbindExchange(alternate, exchange, NOWHERE)]);
-  return findRefused(connection, [...ownExchange(exchange, 'topic'), ...targets]);
+/** Returns any missing permissions for declaring an exchange, and binding `queue` to it. */
+export function findMissingToRoute(connection: BrokerConnection, exchange: string, queue?: string): Promise<string[]> {
+  const bind: Request[] = queue
+    ? [[`write queue ${queue}`, (channel) => channel.unbindQueue(queue, exchange, NOWHERE)]]
+    : [];
+  return findRefused(connection, [...ownExchange(exchange, 'topic'), ...bind]);
 }
+
+/** Returns any missing permissions for publishing to other programs' exchanges. Only the default exchange gets a message, which it drops. */
+export async function findMissingToWrite(
+  connection: BrokerConnection,
+  exchanges: readonly string[],
+): Promise<string[]> {
+  const missing = exchanges.map(async (name) => {
+    if (name === '') return (await mayPublish(connection, '')) ? [] : ['write exchange amq.default'];
+    // The broker checks the destination first, and its refusal says which of the two it means.
+    const unbinding = onChannel(connection, (channel) => channel.unbindExchange(name, NOWHERE, NOWHERE));
+    const isRefused = await unbinding.then(
+      () => false,
+      (error: unknown) => codeOf(error) === 403 && !String(error).includes(NOWHERE),
+    );
+    return isRefused ? [`write exchange ${name}`] : [];
+  });
+  return (await Promise.all(missing)).flat();
+}
+
+/** Begins the name of a missing topic permission, which `set_permissions` cannot grant. */
+export const TOPIC = 'topic';
 
 type Request = [permission: string, send: (channel: Channel) => Promise<unknown>];
 
@@ -67,11 +88,19 @@ const readQueue = (name: string): Request => [
 ];
 
 async function findRefused(connection: BrokerConnection, requests: readonly Request[]): Promise<string[]> {
-  const missing = requests.map(async ([name, request]) => {
-    const code = await onChannel(connection, request).then(() => undefined, codeOf);
-    return code === 403 ? [name] : [];
-  });
-  return (await Promise.all(missing)).flat();
+  const missing = requests.map(([name, request]) =>
+    onChannel(connection, request).then(
+      () => [],
+      (error: unknown) => {
+        if (codeOf(error) !== 403) return [];
+        const [, key, exchange] = /access to topic '(.*)' in exchange '(.*)' in vhost/s.exec(String(error)) ?? [];
+        if (key === undefined) return [name];
+        // The broker checks topic permissions last, and we never use this key.
+        return key === NOWHERE ? [] : [`${TOPIC} ${key} in exchange ${exchange}`];
+      },
+    ),
+  );
+  return [...new Set((await Promise.all(missing)).flat())];
 }
 
 /** Tests publish permission by sending an unroutable message. The exchange need not exist. Hangs while the broker has an alarm. */

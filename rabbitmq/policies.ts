@@ -25,7 +25,7 @@ interface Conflict {
  * Lists the virtual host's policies, which any management user can do. We avoid the API's per-queue effective policy, because it lags by a
  * few seconds after a queue is declared or a policy is set. Rejects with a `ManagementError`.
  */
-export async function readPolicies({ get, vhost }: Management): Promise<Policy[]> {
+export async function readPolicies({ get, vhost }: Pick<Management, 'get' | 'vhost'>): Promise<Policy[]> {
   const [policies, operator] = await Promise.all([get(`/policies/${vhost}`), get(`/operator-policies/${vhost}`)]);
   if (!Array.isArray(policies) || !Array.isArray(operator)) throw new ManagementError('it does not list policies');
   return [...(policies as Policy[]), ...(operator as Policy[]).map((policy) => ({ ...policy, isOperator: true }))];
@@ -53,7 +53,7 @@ export function createPolicyCheck(management: Management): (topology: Topology, 
 export function findConflicts({ exchanges, queues, bindings }: Topology, policies: readonly Policy[]): Conflict[] {
   const effects = [
     ...queues.flatMap((queue) =>
-      effectsOn(queue, settingsOf('queue', queue.name, policies)).map((effect) => ({ ...effect, name: queue.name })),
+      effectsOn(queue, settingsOf('quorum', queue.name, policies)).map((effect) => ({ ...effect, name: queue.name })),
     ),
     ...exchanges.flatMap(({ name }) => {
       const setting = settingsOf('exchange', name, policies).get('alternate-exchange');
@@ -153,31 +153,43 @@ function effectsOn({ arguments: own, holdsCopies }: Queue, settings: ReadonlyMap
   return effects;
 }
 
-/** A policy with one of these keys does not apply to quorum queues at all. */
-const NOT_FOR_QUORUM_QUEUES =
-  /^(ha-(mode|params|sync-mode|promote-on-.*)|max-priority|queue-mode|queue-master-locator|single-active-consumer|max-age|stream-max-segment-size-bytes|initial-cluster-size)$/;
+const MIRRORING = 'ha-(mode|params|sync-mode|promote-on-.*)|max-priority|queue-mode|queue-master-locator';
+const OF_STREAMS = 'max-age|stream-max-segment-size-bytes|initial-cluster-size';
+const OF_QUORUM_QUEUES = 'delivery-limit|dead-letter-strategy|max-in-memory-.*|target-group-size';
+
+/** A policy with one of these keys does not apply to that type of queue at all. */
+const UNSUPPORTED: Partial<Record<string, RegExp>> = {
+  classic: new RegExp(`^(${OF_STREAMS}|${OF_QUORUM_QUEUES})$`),
+  quorum: new RegExp(`^(${OF_STREAMS}|${MIRRORING}|single-active-consumer)$`),
+  stream: new RegExp(`^(${MIRRORING}|${OF_QUORUM_QUEUES}|expires|message-ttl|dead-letter-.*|max-length|overflow)$`),
+};
 
 /**
  * Merges the highest-priority matching policy with the highest-priority matching operator policy. For numeric settings, the lower value
- * wins. For all other settings, the operator policy wins.
+ * wins. For all other settings, the operator policy wins. `type` is `exchange` or a type of queue. `applied` has the names of the policy
+ * and the operator policy that the broker has reported for it. They lag, so they only decide what the rules leave open.
  */
 export function settingsOf(
-  type: 'queue' | 'exchange',
+  type: string,
   name: string,
   policies: readonly Policy[],
+  applied: readonly unknown[] = [],
 ): ReadonlyMap<string, Setting> {
+  const scopes = ['all', ...(type === 'exchange' ? ['exchanges'] : ['queues', `${type}_queues`, `${type}s`])];
+  const isApplied = (policy: Policy) => applied[policy.isOperator ? 1 : 0] === policy.name;
   const matching = policies.filter(
     (policy) =>
-      ['all', ...(type === 'queue' ? ['queues', 'quorum_queues'] : ['exchanges'])].includes(policy['apply-to']) &&
-      (type === 'exchange' || !Object.keys(policy.definition).some((key) => NOT_FOR_QUORUM_QUEUES.test(key))) &&
-      patternOf(policy)?.test(name),
+      scopes.includes(policy['apply-to']) &&
+      (compiled(policy)?.test(name) ?? isApplied(policy)) &&
+      (isApplied(policy) || !Object.keys(policy.definition).some((key) => UNSUPPORTED[type]?.test(key))),
   );
   const settings = new Map<string, Setting>();
   for (const isOperator of [false, true]) {
     const rivals = matching.filter((policy) => Boolean(policy.isOperator) === isOperator);
     const highest = Math.max(...rivals.map(({ priority }) => priority));
-    // The broker breaks priority ties arbitrarily, so consider all tied policies.
-    for (const policy of rivals.filter(({ priority }) => priority === highest))
+    const tied = rivals.filter(({ priority }) => priority === highest);
+    // The broker breaks priority ties arbitrarily, so consider all tied policies unless it has reported its choice.
+    for (const policy of tied.some(isApplied) ? tied.filter(isApplied) : tied)
       for (const [key, value] of Object.entries(policy.definition)) {
         const setting = { key, value, policy };
         const known = settings.get(key);
@@ -194,6 +206,13 @@ function replaces({ value, policy }: Setting, known: Setting): boolean {
   // An operator policy overrides a regular one. If two policies have equal priority, the broker may pick either. Assume the worst: that the
   // safe value, `reject-publish`, loses.
   return policy.isOperator !== known.policy.isOperator || known.value === 'reject-publish';
+}
+
+const patterns = new WeakMap<Policy, RegExp | undefined>();
+/** A survey tests each policy against thousands of names. */
+function compiled(policy: Policy): RegExp | undefined {
+  if (!patterns.has(policy)) patterns.set(policy, patternOf(policy));
+  return patterns.get(policy);
 }
 
 /** Converts a policy's pattern from Perl syntax. Returns undefined if it uses a feature that JavaScript lacks. */

@@ -49,13 +49,15 @@ export function rawPropertiesOf({ properties }: Pick<Message, 'properties'>): Bu
   return raw;
 }
 
-/** Returns a consumed delivery's raw routing key. Requires `keepRawProperties`. */
+/** Returns a delivery's raw routing key. Requires `keepRawProperties`. */
 export function rawRoutingKeyOf({ fields }: Pick<Message, 'fields'>): Buffer {
   const raw = (fields as { [RAW]?: Buffer })[RAW];
   if (!raw) throw new Error('the connection does not keep the raw fields of its deliveries');
   const afterText = (at: number) => at + 1 + raw.readUInt8(at);
   // The routing key follows the method (4 bytes), the consumer tag, the delivery tag with a flag (9 bytes), and the exchange.
-  return raw.subarray(afterText(afterText(4) + 9) + 1);
+  // The answer to `basic.get` has no consumer tag.
+  const start = afterText((fields.consumerTag === undefined ? 4 : afterText(4)) + 9);
+  return raw.subarray(start + 1, afterText(start));
 }
 
 /** The AMQP properties in wire order. Numbers give the size of fixed-width fields, in bytes. */

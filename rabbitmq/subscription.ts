@@ -8,7 +8,7 @@ import { createParking } from './parking.ts';
 import { type Name, ownName, realName } from './topology.ts';
 
 /** The maximum batch size, in bytes. Only manually published messages come close to this limit. */
-const BATCH_BYTES = 8 * 1024 * 1024;
+export const BATCH_BYTES = 8 * 1024 * 1024;
 /** Further deliveries have to wait while unacknowledged bodies exceed this many bytes. */
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** How long we may pause reading from the broker, in ms. The broker closes a connection if it cannot finish writing a message within 30 s. */
@@ -19,6 +19,8 @@ const MIN_PREFETCH = 3;
 const FAR_TOO_HIGH = 16;
 /** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
+/** The tags of our consumers begin with this, which tells them from those of other programs. */
+export const CONSUMER_TAG = 'order-ingestion.';
 
 interface SubscriptionOptions {
   /** Returns the number of messages in a delivery. */
@@ -28,6 +30,8 @@ interface SubscriptionOptions {
   stop?: AbortSignal;
   /** See `subscribeInOrder`. */
   keepsOrder?: boolean;
+  /** Fetches one delivery at a time, until one arrives that is not a redelivery. */
+  startsNarrow?: boolean;
 }
 
 /**
@@ -39,7 +43,7 @@ export async function createSubscription(
   connection: BrokerConnection,
   name: Name,
   maxInFlight: number,
-  { weigh, isLast, stop, keepsOrder }: SubscriptionOptions = {},
+  { weigh, isLast, stop, keepsOrder, startsNarrow = false }: SubscriptionOptions = {},
 ) {
   const queue = realName(connection, name);
   const channel: Channel = await connection.model.createChannel();
@@ -135,11 +139,14 @@ export async function createSubscription(
   /** A prefetch limit applies only to new consumers, so changing the limit requires replacing the consumer. */
   const consume = async (prefetch: number) => {
     await channel.prefetch(prefetch);
-    return { prefetch, tag: (await channel.consume(queue, take)).consumerTag };
+    const consumerTag = CONSUMER_TAG + randomUUID();
+    return { prefetch, tag: (await channel.consume(queue, take, { consumerTag })).consumerTag };
   };
   // The prefetch limit starts low, because we do not know yet how many messages a delivery holds.
-  let consumer = await consume(weigh ? Math.min(maxInFlight, 10 * MIN_PREFETCH) : maxInFlight);
-  let isChanging = false;
+  let consumer = await consume(startsNarrow ? 1 : weigh ? Math.min(maxInFlight, 10 * MIN_PREFETCH) : maxInFlight);
+  let isNarrow = startsNarrow;
+  let isDraining = false;
+  let changing: Promise<unknown> | undefined;
   /** Moving average of messages per delivery. It keeps the prefetch limit stable when lists and single messages alternate. */
   let average: number | undefined;
   /** Moving average of bytes per delivery. It lowers the limit, so that a backlog of large bodies stays in the broker. */
@@ -171,9 +178,8 @@ export async function createSubscription(
   };
   /** The old consumer's deliveries stay unacknowledged, but do not count toward the new consumer's prefetch limit. */
   const replaceConsumer = (): void => {
-    if (isChanging || isClosed || ended) return;
-    isChanging = true;
-    channel
+    if (changing || isClosed || isDraining || ended) return;
+    changing = channel
       .cancel(consumer.tag)
       .then(async () => {
         consumer = await consume(fittingPrefetch());
@@ -181,7 +187,7 @@ export async function createSubscription(
       })
       // The channel is closing. Its event listeners handle that.
       .catch(() => undefined)
-      .finally(() => (isChanging = false));
+      .finally(() => (changing = undefined));
   };
 
   /** Resolves when `isDone` returns true, after `milliseconds`, or when the subscription closes or fails. */
@@ -228,8 +234,13 @@ export async function createSubscription(
         await until(() => !isEmpty(), unacknowledged.length > 0 ? STALL : undefined);
         if (isEmpty() && hasRoom(inProgress()) && isAtLimit()) replaceConsumer();
       }
+      if (isNarrow && waiting.some(({ fields }) => !fields.redelivered)) {
+        isNarrow = false;
+        replaceConsumer();
+      }
       const isFull = () => {
         const last = waiting.at(-1);
+        if (isNarrow) return true;
         return ready.messages >= limit || ready.bytes > BATCH_BYTES || (last !== undefined && isLast?.(last) === true);
       };
       // If the first delivery took longer than `timeout` to arrive, the next one probably will too, so waiting would only add latency.
@@ -282,10 +293,13 @@ export async function createSubscription(
      * followed by an empty list.
      */
     drain(): void {
-      channel.cancel(consumer.tag).then(() => {
-        isDrained = true;
-        wake?.();
-      }, end);
+      isDraining = true;
+      Promise.resolve(changing)
+        .then(() => channel.cancel(consumer.tag))
+        .then(() => {
+          isDrained = true;
+          wake?.();
+        }, end);
     },
     /** Returns the error that ended the subscription, if any. After such an error, the broker requeues the unacknowledged deliveries. */
     failure: (): Error | undefined => ended,

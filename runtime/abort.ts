@@ -54,26 +54,25 @@ export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | 
 
 /**
  * Wraps an expensive read so that concurrent calls share one run, and caches the result. The `lasts` callback computes the cache TTL from
- * how long the read took. The clock must be monotonic, and all times are in milliseconds. Errors are not cached.
+ * how long the read took. The clock must be monotonic, and all times are in milliseconds. Errors are not cached. A caller that passes
+ * `since` gets a result whose read began at that time or later.
  */
 export function shareReading<T>(
   read: () => Promise<T>,
   lasts: (took: number) => number,
   now: () => number = () => performance.now(),
-): () => Promise<T> {
-  let known: { result: T; until: number } | undefined;
-  let running: Promise<T> | undefined;
-  const readAnew = async () => {
+): (since?: number) => Promise<T> {
+  let latest: { result: Promise<T>; began: number; until: number } | undefined;
+  return (since = -Infinity) => {
     const began = now();
-    const result = await read();
-    const ended = now();
-    known = { result, until: ended + lasts(ended - began) };
-    return result;
-  };
-  return () => {
-    if (known !== undefined && now() < known.until) return Promise.resolve(known.result);
-    running ??= readAnew().finally(() => (running = undefined));
-    return running;
+    if (latest && latest.began >= since && began < latest.until) return latest.result;
+    const mine = { began, until: Infinity, result: (async () => read())() };
+    mine.result.then(
+      () => (mine.until = now() + lasts(now() - began)),
+      () => (mine.until = -Infinity),
+    );
+    latest = mine;
+    return mine.result;
   };
 }
 

@@ -2,6 +2,7 @@ import type { Registry } from 'prom-client';
 import type { Pool } from '../../db/pool.ts';
 import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
+import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { PageAdditions } from '../pages/markup.ts';
@@ -35,11 +36,23 @@ export interface WebPart {
   sourceListing?: SourceListing;
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
-  /**
-   * Creates a checker for one dry run of a redrive, or returns undefined if the plugin has none for this kind. The checker takes a parsed
-   * body and resolves with the reason the message would stay dead, if any. It rejects if a server is unavailable.
-   */
-  checkRedrive?(kind: AnyKind, env: NodeJS.ProcessEnv): ((body: unknown) => Promise<string | undefined>) | undefined;
+  /** Returns undefined if the plugin does not redrive this kind. */
+  redriveChecker?(kind: AnyKind, env: NodeJS.ProcessEnv): RedriveChecker | undefined;
+}
+
+/**
+ * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. A brief check skips the permissions, because
+ * probing them leaves errors in the broker's log. Rejects if a server is unavailable.
+ */
+export type RedriveChecker = (
+  body: unknown,
+  options: { isCanary?: boolean; isBrief?: boolean },
+) => Promise<{ refusal: string } | { queue: string; consumers: number | null; hazards: Hazard[] }>;
+
+export interface QueueReport {
+  state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
+  backlog: number | null;
+  hazards?: Hazard[];
 }
 
 export interface ReceivingSource {
@@ -47,8 +60,8 @@ export interface ReceivingSource {
   by: 'webhook' | 'queue';
   queue?: {
     name: string;
-    /** Counts the ready messages. Rejects if the broker is unavailable or refuses the request. */
-    readBacklog(env: NodeJS.ProcessEnv): Promise<number | 'missing' | 'unsupported'>;
+    /** Rejects if the broker is unavailable. */
+    inspect(env: NodeJS.ProcessEnv): Promise<QueueReport>;
   };
 }
 

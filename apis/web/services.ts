@@ -26,6 +26,8 @@ export interface Monitored {
   alarm?: string | undefined;
   /** Names the processes that lack the broker that the destination uses. */
   disagreement?: string | undefined;
+  /** The policies that let our queues lose messages. Undefined without the management API. */
+  policyLosses?: readonly string[] | undefined;
   configs?: readonly KnownConfig[];
   oldSnapshots?: readonly OldSnapshot[];
   crashes?: readonly Crash[];

@@ -63,28 +63,13 @@ export async function changeLetters(
 }
 
 function printDryRun({ print, width }: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
-  const { count, kinds, sources, causes, refusals = [], unchecked = 0 } = answer;
+  const { count, kinds, sources, causes, targets = [], hazards = [], refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };
-  const effect =
-    refused > 0
-      ? 'They are sent back, except those that would stay dead.'
-      : 'They are sent back to the queues in which they died.';
-  const effectOf = ({ sends_back: sendsBack }: (typeof kinds)[number]) =>
-    sendsBack && action === 'redrive' ? effect : '';
+  const linesOf = (wanted: string) =>
+    hazards.flatMap(({ verdict, text, count }) => (verdict === wanted ? `${counted(count, 'letter')}: ${text}` : []));
   print(answer, () => [
-    ...section(
-      'KINDS',
-      table(
-        [
-          { title: 'kind', of: ({ kind }) => kind },
-          letters,
-          { title: 'note', of: effectOf, isText: true, isOptional: true },
-        ],
-        kinds,
-        width,
-      ),
-    ),
+    ...section('KINDS', table([{ title: 'kind', of: ({ kind }) => kind }, letters], kinds, width)),
     ...section(
       'SOURCES',
       table([{ title: 'source', of: ({ source }) => titleOfSource(source) }, letters], sources, width),
@@ -101,7 +86,21 @@ function printDryRun({ print, width }: Terminal, action: Action, answer: Static<
         width,
       ),
     ),
+    ...section(
+      'SENT TO',
+      table(
+        [
+          { title: 'queue', of: ({ queue }) => queue },
+          letters,
+          { title: 'consumers', of: ({ consumers }) => consumers, isRight: true },
+        ],
+        targets,
+        width,
+      ),
+    ),
     // Use plain lines, because a table would truncate the advice at the end of each reason.
+    ...section('MAY HAVE TO WAIT', linesOf('wait')),
+    ...section('NOTES', linesOf('go on')),
     ...section(
       'CANNOT BE SENT BACK',
       refusals.map(({ reason, count }) => `${counted(count, 'letter')}: ${reason}`),

@@ -105,7 +105,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
         ['cause', cause && shortId(cause)],
         ['error', letter.error_message],
         ['cycle', String(letter.cycle)],
-        ['redrive', letter.sends_back ? 'sends it back to the queue in which it died' : null],
+        ['redrive', letter.sends_back && letter.state === 'dead' ? forecastIn(letter) : null],
       ],
       width,
     ),
@@ -199,4 +199,12 @@ export function jsonIn(bytes: Buffer): string | undefined {
   }
   // Replacing line breaks can't change the data, because valid JSON only has them between tokens.
   return text.replace(/[\n\r]/g, ' ');
+}
+
+function forecastIn({ redrive: { queue, consumers = null, refusal, hazards = [] } = {} }: LetterDetails): string {
+  if (refusal !== undefined) return `would leave it dead: ${refusal}`;
+  if (queue === undefined) return 'sends it back to its program. A dry run names the queue';
+  const served = consumers === null ? '' : `, which has ${counted(consumers, 'consumer')}`;
+  const waits = hazards.flatMap(({ verdict, text }) => (verdict === 'wait' ? `. It may wait: ${text}` : []));
+  return `sends it to ${queue}${served}${waits.join('')}`;
 }

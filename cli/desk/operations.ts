@@ -177,7 +177,8 @@ function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview)
   const delays: [string, string][] = problems
     .filter(({ code }) => code !== 'dead_letters' && code !== 'unbalanced')
     .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
-  if (waitsFor !== null) delays.push(['broker', `The operation waits for the broker: ${waitsFor}`]);
+  if (waitsFor !== null && !problems.some(({ code }) => code === 'redrive_waiting'))
+    delays.push(['broker', `The operation waits: ${waitsFor}`]);
   if (own.some(({ retrying }) => retrying > 0))
     delays.push(['retries', 'Some messages wait for a retry. A redriven message gets all its attempts again.']);
   return delays;

@@ -1,5 +1,6 @@
 // Locks for work that spans several transactions. A lock is a row that expires, so it occupies no connection and works behind a pooler.
 import { randomUUID } from 'node:crypto';
+import type { Query } from '../../messages/steps.ts';
 import { pause } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient } from '../pool.ts';
@@ -30,7 +31,7 @@ const TAKE = `
     returning name
   )
   insert into ingestion.locks select $1, $2, ${EXPIRY} where (select count(*) from expired) >= 0 and ${EXCLUDES_OLDER}
-      on conflict do nothing`;
+      on conflict do nothing returning name`;
 const RENEW = `update ingestion.locks set expires_at = ${EXPIRY} where name = $1 and owner = $2 and ${EXCLUDES_OLDER}`;
 /** This row lock prevents a takeover, but not a renewal. */
 const CHECK = `select from ingestion.locks where name = $1 and owner = $2 and ${EXCLUDES_OLDER} for key share`;
@@ -76,4 +77,11 @@ export async function withLock<T>(pool: Pool, name: string, work: (lock: Lock) =
     // A lock that cannot be released expires.
     await Promise.allSettled([renewing, pool.query(RELEASE, own)]);
   }
+}
+
+/** Like `withLock`, for a handler whose work takes less than `duration` milliseconds. The lock is not renewed. */
+export async function withBriefLock<T>(query: Query, name: string, duration: number, work: () => Promise<T>) {
+  const own = [name, randomUUID()];
+  if ((await query(TAKE, [...own, duration])).length === 0) return undefined;
+  return work().finally(() => query(RELEASE, own).catch(() => undefined));
 }

@@ -12,32 +12,38 @@ import {
   replyCodeOf,
 } from '../../rabbitmq/connection.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
+import { describeHazard, type Hazard } from '../../rabbitmq/hazards/hazard.ts';
+import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
-import { findMissingToRead, findMissingToRoute, mayPublish } from '../../rabbitmq/permissions.ts';
+import { findMissingToRead, findMissingToRoute, mayPublish, TOPIC } from '../../rabbitmq/permissions.ts';
 import { laneQueue, realName } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
+import { createSurveyors, inspectQueue, NO_COUNTS, unlessRefused, useBy } from './inspect.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
-import { connectTo, NO_COUNTS, refuseStream, StreamError, unlessRefused } from './reader.ts';
+import { connectTo } from './reader.ts';
 
 /** The test publish timeout, in milliseconds. During a resource alarm, the broker stops responding to connections that publish. */
 const PUBLISH_TIMEOUT = 3_000;
 
-export const checksOfQueues: PluginChecks = (env, kinds) =>
-  queuesOf(kinds).map((one) => ({
+export const checksOfQueues: PluginChecks = (env, kinds) => {
+  const surveyors = createSurveyors();
+  return queuesOf(kinds).map((one) => ({
     subject: one.queue.source,
     needs: ['RABBITMQ_URL'],
-    run: (report) => checkQueue(report, one, env, kinds),
+    run: (report) => checkQueue(report, one, env, kinds, surveyors),
   }));
+};
 
 async function checkQueue(
   report: Report,
   { queue, kind }: ReadQueue,
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
+  surveyors: ReturnType<typeof createSurveyors>,
 ): Promise<void> {
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   const fault = faultOfQueue(queue, rabbitmq, kinds);
@@ -55,11 +61,12 @@ async function checkQueue(
   try {
     const name = realName(connection, queue.name);
     const user = target.user || 'guest';
-    const missing = await findMissingToRead(connection, name, queue.binding?.exchange);
+    const missing = await findMissingToRead(connection, name, queue.binding);
     if (kind.sendsBack && (await inTime(mayPublish(connection, ''), responseTimeout(PUBLISH_TIMEOUT))) === false)
       missing.push('write exchange amq.default, to send dead letters back');
     if (missing.length > 0) {
-      const advice = `add them to its current patterns, and set all of these with rabbitmqctl set_permissions -p ${target.name || '/'} ${user}`;
+      const command = missing.every((one) => one.startsWith(TOPIC)) ? 'set_topic_permissions' : 'set_permissions';
+      const advice = `add them to its current patterns, and set all of these with rabbitmqctl ${command} -p ${target.name || '/'} ${user}`;
       report.problem('permissions', `user ${user} lacks permissions (${missing.join(', ')}): ${advice}`);
       return;
     }
@@ -67,36 +74,31 @@ async function checkQueue(
     if (kind.sendsBack && (await findMissingToRoute(connection, redriveExchangeOf(name, '').name)).length > 0)
       report.warning(
         'redrive',
-        `user ${user} can only send back dead letters whose routing key is the name of their queue: give it all three permissions on ` +
+        `user ${user} cannot send back dead letters whose exchange also leads to other queues: give it all three permissions on ` +
           'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
       );
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
-    const state = await refuseStream(connection, queue)
-      .then(() => readQueue(connection, name).catch(unlessRefused))
-      .catch(unlessMissing);
-    if (state === 'refused')
+    const view = await surveyors(queue, rabbitmq).read();
+    // For an ordered kind, at most one of our consumers subscribes.
+    const own = view.survey ? undefined : await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name));
+    const use = { ...useBy(kind), ownConsumers: own && needsSendOrder(kind) ? 1 : own };
+    const found = await inspectQueue(connection, queue, view, use).catch(unlessMissing);
+    const hazards = found?.hazards ?? (queue.binding ? bindingHazards(view, queue.binding.exchange) : []);
+    for (const one of hazards) report[statusOf(one)](one.topic ?? 'queue', describeHazard(one));
+    if (hazards.some(({ verdict }) => verdict === 'refuse')) return;
+    if (found?.counts) report.ok('queue', `queue ${name} exists, and has ${found.counts.ready} messages ready`);
+    else if (found)
       report[needsSendOrder(kind) ? 'problem' : 'warning']('queue', `queue ${name} exists, but ${NO_COUNTS}`);
-    else if (state) {
-      report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
-      const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
-      // Count other programs' consumers by subtracting ours. For an ordered kind, at most one of ours subscribes, and it stops if any other does.
-      const others = state.consumers - (needsSendOrder(kind) ? Math.min(own, 1) : own);
-      if (others > 0)
-        report[needsSendOrder(kind) ? 'problem' : 'warning'](
-          'consumers',
-          `queue ${name} has consumers that are not ours (${others}), and each message goes to only one consumer: stop them, or ` +
-            'get a copy of each message with from: { exchange, routingKey }',
-        );
-    } else if (queue.binding)
+    else if (queue.binding)
       report.ok('queue', `no consumer has declared queue ${name} yet; they do so when they start`);
     else report.problem('queue', `queue ${name} ${isMissing(target)}`);
-  } catch (error) {
-    if (!(error instanceof StreamError)) throw error;
-    report.problem('queue', error.message);
   } finally {
     await connection.close();
   }
 }
+
+const statusOf = ({ verdict, topic }: Hazard) =>
+  verdict === 'refuse' ? 'problem' : topic === 'management' ? 'skipped' : 'warning';
 
 const isMissing = ({ name }: Target): string =>
   `does not exist in virtual host "${name || '/'}": correct its name or url in the config, or start the program that declares it`;

@@ -1,5 +1,5 @@
 // Consumes other programs' queues and stores the messages in the destination, to be processed in their lanes.
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import type { ConsumerPart, PartContext } from '../../consumer/plugin.ts';
 import { createIgnoredLog } from '../../messages/ignored.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
@@ -8,21 +8,26 @@ import { needsSendOrder } from '../../messages/message-kind.ts';
 import { hasRetention, heartbeatIntervalOf } from '../../messages/retention.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../../rabbitmq/declare.ts';
-import { readQueue } from '../../rabbitmq/management.ts';
+import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
+import type { Surveyor } from '../../rabbitmq/survey.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { realName } from '../../rabbitmq/topology.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { createSurveyors } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
+import { createLookout, type Outlook, StreamError } from './lookout.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
-import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError, unlessRefused } from './reader.ts';
+import { connectTo, queueInlet } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { storeDeliveries } from './store.ts';
 
 /** How often to check whether the lane was paused or has reopened, in milliseconds. */
 const WATCH_INTERVAL = 500;
+/** How often to look for new hazards while we read, in milliseconds. */
+const LOOK_INTERVAL = 2_000;
 /** How often to redeclare our bindings, in milliseconds. Bindings are lost if the exchange is deleted and recreated. */
 const BIND_INTERVAL = 5_000;
 /** How long to keep deliveries unacknowledged while the lane is full, in milliseconds. Must stay below the broker's `consumer_timeout`. */
@@ -48,9 +53,10 @@ export const consumeQueues: ConsumerPart = async (context) => {
     if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
   report();
+  const surveyors = createSurveyors();
   await Promise.all(
     served.map((one) =>
-      consumeQueue(one, context, (problem) => {
+      consumeQueue(one, context, surveyors(one.queue, configuration.rabbitmq), (problem) => {
         const { source } = one.queue;
         failing.set({ source }, problem === undefined ? 0 : 1);
         problems.set(source, problem && `${source}: ${problem}`);
@@ -63,6 +69,7 @@ export const consumeQueues: ConsumerPart = async (context) => {
 /** The steps that can fail. A step's error stays reported until that step succeeds. */
 type Step =
   | 'opening'
+  | 'checking it'
   | 'reading'
   | 'binding'
   | 'checking the lane'
@@ -75,6 +82,7 @@ type Step =
 async function consumeQueue(
   { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
+  surveyor: Surveyor,
   onProblem: (problem: string | undefined) => void,
 ): Promise<void> {
   const { configuration, kinds, pool, stop, cutOff } = context;
@@ -87,6 +95,7 @@ async function consumeQueue(
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = needsSendOrder(kind) ? createSoleReader(queue, pool) : undefined;
+  const lookout = createLookout({ kind, queue }, surveyor, logger);
 
   const problems = new Map<Step, string>();
   let isStarting = true;
@@ -146,7 +155,7 @@ async function consumeQueue(
     await tryOnce('reporting to retention', noteHeartbeat(pool, { source, at: Date.now() }));
   }
 
-  async function pass(batch: Batch<ConsumeMessage>): Promise<void> {
+  async function pass(batch: Batch<Message>): Promise<void> {
     const { due, isRepeatable } = await store(batch.messages(), {
       kind,
       source,
@@ -177,13 +186,13 @@ async function consumeQueue(
     }
   }
 
-  /** Reads until the lane closes or stays full, or another reader joins an ordered queue. Leaves no deliveries unacknowledged. */
-  async function readWhileOpen(connection: BrokerConnection, works: () => void): Promise<void> {
+  /** Reads until the lane closes or stays full, a hazard appears, or another reader joins an ordered queue. Leaves no deliveries unacknowledged. */
+  async function readWhileOpen(connection: BrokerConnection, outlook: Outlook, works: () => void): Promise<void> {
     const enough = new AbortController();
     const { signal, release } = follow(stop, enough.signal);
     const watch = async () => {
       while (!signal.aborted) {
-        if ((await roomOfLane()) === 'closed' || !(await isAllowed(soleReader?.mayContinue(connection))))
+        if ((await roomOfLane()) === 'closed' || !(await isAllowed(soleReader?.mayContinue(connection, outlook.polls))))
           enough.abort();
         else if (!problems.has('reading') && !problems.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
@@ -199,15 +208,38 @@ async function consumeQueue(
       succeeds('reading');
       works();
     };
+    const isStillSafe = async () => {
+      const { obstacle, polls } = await unlessAborted(lookout.look(connection, outlook), stop);
+      return !obstacle && polls === outlook.polls;
+    };
+    const keepLooking = async () => {
+      // If a look fails, so does the reader, which reports the error.
+      for (await pause(LOOK_INTERVAL, signal); !signal.aborted; await pause(LOOK_INTERVAL, signal))
+        if (!(await isStillSafe().catch(() => true))) enough.abort();
+    };
     const watching = watch();
-    const inlet = soleReader
-      ? orderedQueueInlet(connection, queue.name, { onOpen })
-      : queueInlet(connection, queue.name, { batchSize, batchWait, onOpen });
+    void keepLooking();
+    const inlet = queueInlet(connection, queue.name, {
+      ...outlook,
+      batchSize,
+      batchWait,
+      keepsOrder: !!soleReader,
+      onOpen,
+    });
     try {
       for await (const batch of inlet.read({ signal })) {
+        if (
+          lookout.learnsFrom(batch.messages()) &&
+          (await lookout.look(connection, outlook)).obstacle?.verdict === 'refuse'
+        )
+          break;
         const [room] = await Promise.all([roomOfLane(), pass(batch)]);
+        lookout.progressed();
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
       }
+    } catch (error) {
+      lookout.failed(reasonOf(error));
+      throw error;
     } finally {
       enough.abort();
       release();
@@ -234,19 +266,22 @@ async function consumeQueue(
     const closing = new AbortController();
     let binding: Promise<void> | undefined;
     try {
-      await refuseStream(connection, queue);
+      if (queue.binding) await unlessAborted(lookout.checkBinding(queue.binding.exchange), stop);
       const replication = queue.url === undefined ? rabbitmq.replication : undefined;
       if (queue.binding) await declareTopology(connection, topologyOf(queue, connection), logger, replication);
       binding = keepBound(connection, closing.signal);
       while (!stop.aborted) {
         step = 'opening';
-        // Probe the queue, so that we notice a lost connection or a deleted queue even while we are not consuming from it.
-        await readQueue(connection, queue.name).catch(unlessRefused);
+        // This also notices a lost connection or a deleted queue while we are not reading.
+        const outlook = await unlessAborted(lookout.look(connection), stop);
+        const { obstacle } = outlook;
         succeeds('opening');
+        if (obstacle?.verdict === 'refuse') fails('checking it', new Error(describeHazard(obstacle)));
+        else succeeds('checking it');
         report();
         step = 'reading';
-        if ((await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
-        else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, works);
+        if (obstacle || (await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
+        else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, outlook, works);
         else {
           // Clear any read error now. Another consumer has taken over, so this one may never read again.
           succeeds('reading');

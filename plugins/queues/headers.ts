@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import { fieldsOf } from '../../messages/body.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
@@ -9,7 +9,7 @@ import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '.
  * Returns two views of a delivery. The `exact` view, used to derive the key, restores the 64-bit integers and invalid UTF-8 that amqplib
  * alters when parsing. The `shown` view is for handlers. It still replaces invalid UTF-8, which the database cannot store.
  */
-export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
+export function describeDelivery(delivery: Message, queue: string): Record<'shown' | 'exact', QueueDelivery> {
   const { exchange, routingKey } = delivery.fields;
   const { headers } = delivery.properties;
   const properties: Record<string, unknown> = {};

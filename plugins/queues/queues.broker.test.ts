@@ -34,7 +34,9 @@ async function complaintsAbout(url: string, ...kinds: AnyKind[]): Promise<string
   const findings: Finding[] = [];
   for (const { run } of checksOfQueues({ RABBITMQ_URL: url }, defineConfig({ kinds }).kinds))
     await run(createReport('', findings));
-  return findings.flatMap(({ status, message }) => (status === 'ok' ? [] : `${status}: ${message}`)).join('\n');
+  return findings
+    .flatMap(({ status, message }) => (status === 'ok' || status === 'skipped' ? [] : `${status}: ${message}`))
+    .join('\n');
 }
 
 for (const { title, broker } of eachBroker()) {
@@ -183,13 +185,13 @@ for (const { title, broker } of eachBroker()) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
         const [stream] = queuesPart.sources?.(defineConfig({ kinds: [kind] }).kinds) ?? [];
-        expect(await stream?.queue?.readBacklog({ RABBITMQ_URL: ours })).toBe('unsupported');
+        expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours })).toMatchObject({ state: 'unsupported' });
       }
 
       await allowWriting('^from_a$');
       const kinds: AnyKind[] = [kindFrom({ queue: 'classic', url }, 'classic'), orderedFrom({ queue: 'quorum', url })];
       const [source] = queuesPart.sources?.(defineConfig({ kinds }).kinds) ?? [];
-      expect(await source?.queue?.readBacklog({ RABBITMQ_URL: ours })).toBe(1);
+      expect(await source?.queue?.inspect({ RABBITMQ_URL: ours })).toMatchObject({ state: 'readable', backlog: 1 });
       kinds.push(kindFrom({ exchange: 'amq.topic', routingKey: '#', url }));
       expect(await complaintsAbout(ours, ...kinds)).toBe('');
       const { states } = await start(ours, kinds);

@@ -7,8 +7,8 @@ import { escapeUnicode } from '../../messages/failure.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import { inTime } from '../../runtime/abort.ts';
+import { NO_COUNTS, readCounts, unlessRefused } from './inspect.ts';
 import type { ForeignQueue } from './queue.ts';
-import { NO_COUNTS, readCounts, unlessRefused } from './reader.ts';
 
 /** How long a reader's claim on the queue lasts, in ms. Renewed after `RENEWED_AFTER`. Shutdown waits up to `RELEASE_TIMEOUT` to release it. */
 const CLAIM_TIME = 10_000;
@@ -51,9 +51,9 @@ export function createSoleReader({ name, source }: ForeignQueue, pool: Pool) {
       return !isCrowded && claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER;
     },
     /** Renews the claim. Resolves with false if the claim was lost or the queue has a second consumer. Rejects if a server is unavailable. */
-    async mayContinue(connection: BrokerConnection): Promise<boolean> {
+    async mayContinue(connection: BrokerConnection, polls: boolean): Promise<boolean> {
       if (claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER) return true;
-      return (await claim()) && (await countConsumers(connection)) <= 1;
+      return (await claim()) && (await countConsumers(connection)) <= (polls ? 0 : 1);
     },
     /** Lets another consumer take over immediately. Never rejects. */
     async release(): Promise<void> {

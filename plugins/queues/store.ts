@@ -1,4 +1,4 @@
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import { findCrashers } from '../../consumer/quarantine/reading.ts';
 import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -37,7 +37,7 @@ export interface Stored {
 }
 
 /** Resolves when all deliveries are durable in the destination, so that they can be acknowledged. */
-export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: StoreOptions) => Promise<Stored>;
+export type StoreDeliveries = (deliveries: readonly Message[], options: StoreOptions) => Promise<Stored>;
 
 export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
@@ -75,7 +75,7 @@ export async function receiveAll(
 
 /** Decodes a delivery using the kind's `from` option. Never throws. */
 export function incomingOf(
-  delivery: ConsumeMessage,
+  delivery: Message,
   kind: AnyKind,
   { source, queueName }: Pick<StoreOptions, 'source' | 'queueName'>,
 ): Incoming {

@@ -1,39 +1,53 @@
-import type { WebPart } from '../../apis/web/plugin.ts';
-import { replyCodeOf } from '../../rabbitmq/connection.ts';
+import type { QueueReport, WebPart } from '../../apis/web/plugin.ts';
+import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
-import { readQueue } from '../../rabbitmq/management.ts';
+import { obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
 import { realName } from '../../rabbitmq/topology.ts';
+import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
-import { type ForeignQueue, queuesOf } from './queue.ts';
-import { connectTo, refuseStream, StreamError } from './reader.ts';
+import { createSurveyors, inspectQueue, probeQueueType, useBy } from './inspect.ts';
+import { queuesOf, type ReadQueue } from './queue.ts';
+import { connectTo } from './reader.ts';
+
+/** If a survey takes longer than this many milliseconds, the previous one is used. */
+const SURVEY_TIMEOUT = 2_000;
+/** Every probe makes the broker log an error, so its result is reused for this many milliseconds. */
+const PROBE_INTERVAL = 60_000;
 
 export const queuesPart: WebPart = {
-  sources: (kinds) =>
-    queuesOf(kinds).map(({ queue }) => ({
-      source: queue.source,
+  sources(kinds) {
+    const surveyors = createSurveyors();
+    return queuesOf(kinds).map((one) => ({
+      source: one.queue.source,
       by: 'queue',
-      queue: { name: realName({ prefix: '' }, queue.name), readBacklog: backlogReader(queue) },
-    })),
+      queue: { name: realName({ prefix: '' }, one.queue.name), inspect: inspectorOf(one, surveyors) },
+    }));
+  },
 };
 
-function backlogReader(queue: ForeignQueue) {
-  // Every queue type probe makes the broker log an error, so probe again only when the consumer count changes.
-  let probedWith: number | undefined;
-  return async (env: NodeJS.ProcessEnv) => {
+function inspectorOf({ queue, kind }: ReadQueue, surveyors: ReturnType<typeof createSurveyors>) {
+  let probed: { type: string; until: number } | undefined;
+  async function probe(connection: BrokerConnection, name: string): Promise<string> {
+    if (probed && performance.now() < probed.until) return probed.type;
+    // The probe needs more permissions than counting does.
+    const type = await probeQueueType(connection, name).catch(() => 'classic');
+    probed = { type, until: performance.now() + PROBE_INTERVAL };
+    return type;
+  }
+  return async (env: NodeJS.ProcessEnv): Promise<QueueReport> => {
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
     const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
+    const surveyor = surveyors(queue, rabbitmq);
     try {
-      const { ready, consumers } = await readQueue(connection, queue.name);
-      // Ignore probe errors other than `StreamError`. The probe needs more permissions than reading the count does.
-      const refusal =
-        consumers !== probedWith && (await refuseStream(connection, queue).catch((error: unknown) => error));
-      if (refusal instanceof StreamError) return 'unsupported';
-      probedWith = consumers;
-      return ready;
+      const view = (await inTime(surveyor.read(), responseTimeout(SURVEY_TIMEOUT))) ?? surveyor.last();
+      const { counts, hazards } = await inspectQueue(connection, queue, view, useBy(kind), probe);
+      if (obstacleIn(hazards)?.verdict === 'refuse') return { state: 'unsupported', backlog: null, hazards };
+      return { state: counts ? 'readable' : 'unreachable', backlog: counts?.ready ?? null, hazards };
     } catch (error) {
-      probedWith = undefined;
-      if (replyCodeOf(error) === 404) return 'missing';
+      probed = undefined;
+      if (replyCodeOf(error) === 404) return { state: 'missing', backlog: null };
       throw error;
     } finally {
       await connection.close();

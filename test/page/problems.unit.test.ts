@@ -32,6 +32,8 @@ const configWith = (lane: string) => ({
   kinds: [{ name: 'people', names: ['people'], lane, options: { lane } }],
 });
 
+const SHARED = { verdict: 'wait', text: 'it has another consumer', remedy: DETAIL } as const;
+
 /** `key` is that of the notification. In the state `unsure`, the problem is invisible, but may still exist. */
 type Case = [verdict: 'ok' | 'unknown' | 'warning' | 'problem', key: string | null, state: Changes, unsure?: Changes];
 
@@ -66,6 +68,14 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { balance: balanceWith({ queues: [{ name: 'mail', state: 'missing', backlog: null }] }) },
     { balance: undefined },
   ],
+  queue_left_alone: [
+    'warning',
+    'queue_left_alone:mail',
+    { balance: balanceWith({ queues: [{ name: 'mail', state: 'readable', backlog: 0, hazards: [SHARED] }] }) },
+    { balance: undefined },
+  ],
+  redrive_waiting: ['warning', 'redrive_waiting:1', { waitingRedrives: [{ id: '1', kinds: [], waitsFor: DETAIL }] }],
+  harmful_policy: ['problem', 'harmful_policy', { policyLosses: [DETAIL] }, { policyLosses: undefined }],
   unbalanced: [
     'problem',
     'unbalanced:crm',

@@ -14,9 +14,16 @@ import type { Services } from '../services.ts';
 const QueueState = Type.Object({
   name: Type.String(),
   state: Type.Enum(['readable', 'missing', 'unreachable', 'unsupported'], {
-    description: 'unreachable: its broker does not respond, or refuses the login. unsupported: it is a stream.',
+    description:
+      'unreachable: its broker does not respond, or refuses the login. unsupported: a hazard forbids reading it.',
   }),
   backlog: nullable(Type.Integer(), 'Messages that are ready in the queue. Null unless it is readable.'),
+  hazards: Type.Optional(
+    Type.Array(
+      Type.Object({ verdict: Type.Enum(['go on', 'wait', 'refuse']), text: Type.String(), remedy: Type.String() }),
+      { description: 'What reading the queue could do to another program, and what could not be checked.' },
+    ),
+  ),
 });
 type QueueState = Static<typeof QueueState>;
 
@@ -79,17 +86,15 @@ function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.P
   // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
   const read = shareReading(
     () =>
-      queue.readBacklog(env).catch((err: unknown) => {
+      queue.inspect(env).catch((err: unknown) => {
         logger.debug({ err, queue: name }, 'a queue is unreachable');
         return undefined;
       }),
     () => 0,
   );
   return async (): Promise<QueueState> => {
-    const backlog = await inTime(read(), responseTimeout(BROKER_TIMEOUT));
-    return typeof backlog === 'number'
-      ? { name, state: 'readable', backlog }
-      : { name, state: backlog ?? 'unreachable', backlog: null };
+    const report = await inTime(read(), responseTimeout(BROKER_TIMEOUT));
+    return { name, state: 'unreachable', backlog: null, ...report };
   };
 }
 

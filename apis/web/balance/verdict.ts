@@ -1,19 +1,19 @@
 // Turns the balance's counts into a status and an explanation, which the desk, the CLI and the list of problems show.
+import { describeHazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 
 type Source = Balance['sources'][number];
 
-const REMEDIES = {
-  missing: 'does not exist. Create it, or correct its name in the config.',
-  unsupported: 'is a stream, which consumers refuse to read. Use a classic or quorum queue.',
-};
-
 const faultsOfQueues = ({ received }: Source) =>
-  (received?.queues ?? []).flatMap(({ name, state }) =>
-    state === 'readable' || state === 'unreachable' ? [] : `queue ${name} ${REMEDIES[state]}`,
-  );
+  (received?.queues ?? []).flatMap(({ name, state, hazards }) => {
+    if (state === 'missing') return `queue ${name} does not exist. Create it, or correct its name in the config.`;
+    if (state !== 'unsupported') return [];
+    // Web processes up to release 1.6.0 name no hazards, and only refuse streams.
+    const obstacle = hazards && obstacleIn(hazards);
+    return obstacle ? `${describeHazard(obstacle)}.` : `queue ${name} is a stream. Use a classic or quorum queue.`;
+  });
 const differingIn = ({ verified = [] }: Source) =>
   verified.flatMap((one) => (one.result && unaccountedIn(one.result) > 0 ? labelOf(one, verified) : []));
 

@@ -8,17 +8,15 @@ import {
 } from '../../../db/destination/dead-letters/commands.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { parsedOfKept } from '../../../messages/body.ts';
 import { causeUnder } from '../../../messages/cause.ts';
-import { maskOfMessage } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
-import { webPartsOf } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
+import { Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
   count: Type.Integer({ description: 'Number of selected dead letters.' }),
@@ -27,14 +25,22 @@ export const DryRunAnswer = named('DryRunAnswer', {
     Type.Object({
       kind: Type.String(),
       count: Type.Integer(),
-      sends_back: Type.Boolean({
-        description: 'True if a redrive sends these messages back to the queues in which they died.',
-      }),
+      sends_back: Type.Boolean({ description: "True if a redrive sends these messages to another program's queues." }),
     }),
   ),
   causes: Type.Array(Type.Object({ cause_key: Type.String(), cause: Type.String(), count: Type.Integer() }), {
     description: 'The 20 most frequent causes.',
   }),
+  targets: Type.Optional(
+    Type.Array(Type.Object({ ...Target, count: Type.Integer() }), {
+      description: 'The queues to which letters of other programs would go, the most frequent first.',
+    }),
+  ),
+  hazards: Type.Optional(
+    Type.Array(Type.Object({ ...Caveat, count: Type.Integer() }), {
+      description: 'What would delay or change those letters, and what could not be checked. The 20 most frequent.',
+    }),
+  ),
   refusals: Type.Optional(
     Type.Array(Type.Object({ reason: Type.String(), count: Type.Integer() }), {
       description:
@@ -58,7 +64,7 @@ interface Context {
   logger: Pick<Logger, 'warn'>;
 }
 
-/** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds. */
+/** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds, not counting the first letter. */
 const MAX_CHECKED = 50_000;
 const CHECK_TIMEOUT = 5_000;
 const PAGE_SIZE = 100;
@@ -83,32 +89,42 @@ async function checkLetters(
   selected: Preview['kinds'],
   { kinds, pool, env, logger }: Context,
   givenUp: AbortSignal,
-): Promise<Pick<Answer, 'refusals' | 'unchecked'>> {
-  const parts = await webPartsOf(kinds);
-  const deadline = performance.now() + responseTimeout(CHECK_TIMEOUT);
-  const counts = new Map<string, number>();
-  let unchecked: number | undefined;
-  for (const { kind: name, count } of selected) {
-    const kind = kinds.get(name);
-    const check = kind && env && parts.map((part) => part.checkRedrive?.(kind, env)).find(Boolean);
-    if (!check) continue;
-    unchecked = (unchecked ?? 0) + count;
+): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'unchecked'>> {
+  const own = selected.filter(({ kind }) => env && kinds.get(kind)?.sendsBack);
+  if (own.length === 0) return {};
+  const forecastOf = createForecaster(kinds, env);
+  const isCanary = command.maxDeadShare !== null;
+  const targets = createTally<{ queue: string; consumers: number | null }>(({ queue }) => queue);
+  const hazards = createTally<NonNullable<Forecast['hazards']>[number]>(({ text }) => text);
+  const refusals = createTally<{ reason: string }>(({ reason }) => reason);
+  let unchecked = sumOf(own, 'count');
+  let deadline: number | undefined;
+  for (const { kind: name } of own) {
     try {
       for await (const letter of withBodies(pool, await readSelected(pool, command, name, MAX_CHECKED))) {
-        if (givenUp.aborted || performance.now() > deadline) break;
-        const body = letter.body();
-        const refusal = await check(body && parsedOfKept(letter.messageId, body));
-        const reason = refusal && (maskOfMessage(letter, kinds)?.(refusal) ?? refusal);
-        if (reason) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+        if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;
+        const { queue, consumers = null, refusal, ...found } = (await forecastOf(letter, { isCanary })) ?? {};
+        deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
+        if (queue !== undefined) targets.add({ queue, consumers });
+        if (refusal !== undefined) refusals.add({ reason: refusal });
+        for (const hazard of found.hazards ?? []) hazards.add(hazard);
         unchecked -= 1;
       }
     } catch (error) {
+      deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
       logger.warn({ err: error, kind: name }, 'a dry run could not check whether letters can be sent back');
     }
   }
-  if (unchecked === undefined) return {};
-  const refusals = [...counts].map(([reason, count]) => ({ reason, count })).sort((a, b) => b.count - a.count);
-  return { refusals: refusals.slice(0, 20), unchecked: Math.max(0, unchecked) };
+  const frequent = { targets: targets.top(Infinity), hazards: hazards.top(20), refusals: refusals.top(20) };
+  return { ...frequent, unchecked: Math.max(0, unchecked) };
+}
+
+function createTally<T>(keyOf: (item: T) => string) {
+  const counts = new Map<string, T & { count: number }>();
+  return {
+    add: (item: T) => counts.set(keyOf(item), { ...item, count: (counts.get(keyOf(item))?.count ?? 0) + 1 }),
+    top: (limit: number) => [...counts.values()].sort((a, b) => b.count - a.count).slice(0, limit),
+  };
 }
 
 async function* withBodies(pool: Pool, messageIds: readonly string[]): AsyncGenerator<KeptMessage> {

@@ -5,8 +5,11 @@ import {
   readLetterDetails,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readTrail } from '../../../db/destination/messages/failures.ts';
+import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
+import { inTime } from '../../../runtime/abort.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { HTTP_SOURCE, SCHEDULE_SOURCE, FOLLOW_UP_SOURCE } from '../../../messages/outgoing.ts';
@@ -29,8 +32,11 @@ import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.
 import type { Services } from '../services.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
 import { LetterState } from './filter.ts';
+import { createForecaster, Forecast } from './forecast.ts';
 
 const tags = ['desk'];
+/** A letter is shown without its target if its broker takes longer than this many milliseconds. */
+const FORECAST_TIMEOUT = 2_000;
 
 export const Death = {
   cycle: Type.Integer(),
@@ -89,9 +95,8 @@ export const LetterDetails = named('LetterDetails', {
   headers: Type.Record(Type.String(), Type.Unknown()),
   body: nullable(ShownBody, 'Without the field `received`. Null after the body of a stored message was deleted.'),
   received: ReceivedField,
-  sends_back: Type.Optional(
-    Type.Boolean({ description: 'True if a redrive sends it back to the queue in which it died.' }),
-  ),
+  sends_back: Type.Optional(Type.Boolean({ description: "True if a redrive sends it to another program's queue." })),
+  redrive: Type.Optional(Forecast),
   template: nullable(
     Type.Record(Type.String(), Type.Unknown()),
     'A message of this type to fill in, for a letter whose body cannot be read. Null if the type is unknown.',
@@ -130,7 +135,7 @@ const DOWNLOADS = {
 
 export type LetterServices = Pick<
   Services,
-  'kinds' | 'lanes' | 'pool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger'
+  'kinds' | 'lanes' | 'pool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'env'
 >;
 
 /** `GET /v0/dead-letters/{message_id}`, `/body` and `/original`: shows and downloads one dead letter. */
@@ -158,6 +163,14 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     return letter;
   }
 
+  const forecastOf = createForecaster(kinds, services.env);
+  async function readForecast(letter: KnownDetails): Promise<{ redrive?: Forecast }> {
+    if (letter.state !== 'dead' || !kinds.get(letter.kind)?.sendsBack) return {};
+    const reading = withLargeBody(pool, letter).then((whole) => forecastOf(whole, { isBrief: true }));
+    const redrive = await inTime(reading, responseTimeout(FORECAST_TIMEOUT)).catch(() => undefined);
+    return redrive ? { redrive } : {};
+  }
+
   const readContent = createContentReader(pool, kinds);
   app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
@@ -174,6 +187,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: kinds.get(letter.kind)?.sendsBack !== undefined,
+      ...(await readForecast(letter)),
       log: details?.history ?? 'unavailable',
       timeline: details?.timeline ?? [],
       ...(await onDestination(() => readRelatives(pool, letter))),

@@ -32,7 +32,10 @@ export const Operation = named('Operation', {
     description:
       'stopped: by its canary; it can be resumed. done: all messages are sent or marked; some outcomes may be pending.',
   }),
-  waits_for: nullable(Type.String(), 'The error of the broker, while the operation waits for it.'),
+  waits_for: nullable(
+    Type.String(),
+    "Why the operation waits: the broker's error, or a hazard of another program's queue.",
+  ),
   stopped_by: nullable(
     Type.Object({
       sent: Type.Integer({ description: 'Messages in the last step.' }),

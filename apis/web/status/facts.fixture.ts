@@ -67,6 +67,7 @@ export function factsWith(changes: Changes = {}): Facts {
     declined: [],
     balance: balanceWith(),
     reports: [],
+    policyLosses: [],
     losses: [],
     failures: [],
     standstills: [],

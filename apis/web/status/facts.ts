@@ -1,5 +1,6 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
+import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';
 import { type BlockedWaits, countBlockedWaits } from '../../../db/destination/waits/links.ts';
@@ -28,6 +29,7 @@ import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
 export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifications'>, Pick<Services, 'sources'> {
   now: Date;
   losses: readonly Loss[];
+  waitingRedrives?: readonly WaitingRedrive[];
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -117,6 +119,8 @@ export async function createHealth(
     const streaks = await parts.streaks();
     const failures = streaks && (await withErrors(streaks, services));
     const losses = await readLosses(pool);
+    const sendsBack = [...kinds.values()].some((kind) => kind.sendsBack);
+    const waitingRedrives = sendsBack ? await readWaitingRedrives(pool) : [];
     const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
@@ -126,7 +130,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    const ofParts = { scheduler, blockedWaits, declined, drift, balance };
+    const ofParts = { scheduler, blockedWaits, declined, drift, balance, waitingRedrives };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };

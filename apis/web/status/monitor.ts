@@ -11,18 +11,21 @@ import { type BrokerSettings, declareTopology } from '../../../rabbitmq/declare.
 import { startReporting } from '../../../rabbitmq/reports.ts';
 import { subscribeToExchange } from '../../../rabbitmq/subscription.ts';
 import { REPORTS_EXCHANGE, reportsTopology } from '../../../rabbitmq/topology.ts';
-import { inTime, unlessAborted } from '../../../runtime/abort.ts';
+import { inTime, shareReading, unlessAborted } from '../../../runtime/abort.ts';
 import type { Host } from '../../../runtime/lifecycle.ts';
 import { ProcessReport, REPORT_TTL } from '../../../runtime/reports.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import type { Monitored, Services } from '../services.ts';
+import { readPolicyLosses } from './hazards.ts';
 import { watchSnapshots } from './old-snapshots.ts';
 import { lookForWork } from './standstills.ts';
 
 /** In milliseconds. */
 const INTERVAL = 5_000;
 const ALARM_TIMEOUT = 3_000;
+const POLICY_INTERVAL = 10_000;
+const POLICY_TIMEOUT = 1_000;
 const MAX_REPORTS = 200;
 /** After this many failed searches in a row, their last result is too old. */
 const MAX_FAILURES = 3;
@@ -42,6 +45,11 @@ export function createMonitor(options: Options, host: Host) {
   const snapshots = watchSnapshots(pool);
   const received = new Map<string, { report: ProcessReport; at: number }>();
   let failures = 0;
+  const readLosses = shareReading(
+    async () => (policyLosses = rabbitmq && (await readPolicyLosses(rabbitmq, options.lanes))),
+    () => POLICY_INTERVAL,
+  );
+  let policyLosses: string[] | undefined;
 
   function forgetExpired(): void {
     for (const [id, { at }] of received) if (performance.now() - at > REPORT_TTL) received.delete(id);
@@ -88,6 +96,8 @@ export function createMonitor(options: Options, host: Host) {
     async read(): Promise<Monitored> {
       // A broker that does not respond is a problem of its own.
       const alarm = inTime(findAlarm(), responseTimeout(ALARM_TIMEOUT)).catch(() => undefined);
+      // If the management API is slow, its previous answer is used.
+      const policies = inTime(readLosses(), POLICY_TIMEOUT).catch(() => undefined);
       const unwritable = await probeWrites();
       forgetExpired();
       const reports = [...(await readReports(pool)), ...[...received.values()].map(({ report }) => report)];
@@ -96,6 +106,7 @@ export function createMonitor(options: Options, host: Host) {
       return {
         unwritable,
         alarm: await alarm,
+        policyLosses: (await policies) ?? policyLosses,
         reports,
         crashes: await readCrashes(pool),
         standstills,

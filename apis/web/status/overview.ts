@@ -4,6 +4,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
 import type { Facts } from './facts.ts';
+import { notesOfQueues } from './hazards.ts';
 import { noteOf } from './old-snapshots.ts';
 import { findProblems, RULES } from './problems.ts';
 import type { Finding } from './rule.ts';
@@ -30,9 +31,10 @@ export function registerOverview(app: HttpServer, { guard, monitor }: Services, 
   const read = () => onDestination(() => readFacts().catch(explain));
   app.get('/v0/overview', { onRequest: guard.reading, schema }, async (request): Promise<Overview> => {
     const facts = await read();
-    if (!facts.oldSnapshots?.length) return overviewOf(facts);
-    const showsNames = await guard.isViewer(request);
-    return { ...overviewOf(facts), notes: facts.oldSnapshots.map((one) => noteOf(one, showsNames)) };
+    const { oldSnapshots = [] } = facts;
+    const showsNames = oldSnapshots.length > 0 && (await guard.isViewer(request));
+    const notes = [...oldSnapshots.map((one) => noteOf(one, showsNames)), ...notesOfQueues(facts)];
+    return { ...overviewOf(facts), ...(notes.length > 0 && { notes }) };
   });
 }
 

@@ -198,10 +198,30 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   queue_unavailable: {
     topic: RABBITMQ,
-    meaning: 'An [existing queue](../rabbitmq/queues.md) that a kind reads is missing, is unreachable, or is a stream.',
+    meaning:
+      'An [existing queue](../rabbitmq/queues.md) that a kind reads is missing or unreachable, or a [hazard](../rabbitmq/hazards.md) forbids reading it.',
     action:
-      "Check the queue's name and URL in the config. The web process needs the same access to the queue as the consumers.",
-    fields: ['`queue`', '`state`'],
+      "Apply the remedy that the problem names, or check the queue's name and URL in the config. The web process needs the same access to the queue as the consumers.",
+    fields: ['`queue`', '`state`, and the hazard in `detail`'],
+  },
+  queue_left_alone: {
+    topic: RABBITMQ,
+    meaning: 'Another program consumes a queue that a kind names, so we do not read it.',
+    action: 'Stop that consumer, or name another queue. Reading continues by itself.',
+    fields: ['`queue`', 'the remedy in `detail`'],
+  },
+  redrive_waiting: {
+    topic: RABBITMQ,
+    meaning: "Letters of a redrive wait for another program's queue, which may be full or have no consumer.",
+    action: 'Start the service, or let it catch up. To keep the unsent letters dead, run `operations cancel`.',
+    fields: ['`operation`', 'the [hazard](../rabbitmq/hazards.md) in `detail`'],
+  },
+  harmful_policy: {
+    topic: RABBITMQ,
+    meaning:
+      'A [policy](../rabbitmq/broker.md#policies) lets our own queues drop messages, which the balance may never have counted. The check needs the management API.',
+    action: 'Apply the remedy that the problem names.',
+    fields: ['', 'the policies and their remedies in `detail`'],
   },
 
   source_unavailable: {

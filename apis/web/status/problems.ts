@@ -10,6 +10,7 @@ import { configMismatch, ignoredOption, notConfigured } from './configs.ts';
 import { crashing } from './crashing.ts';
 import type { Facts } from './facts.ts';
 import { failing } from './failing.ts';
+import { harmfulPolicy, queueLeftAlone, queueUnavailable, redriveWaiting } from './hazards.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
 import {
   eachKind,
@@ -101,6 +102,7 @@ export const RULES: Record<ProblemType, Rule> = {
     absence: () => 'over',
     over: () => 'all processes agree about the broker',
   }),
+  harmful_policy: harmfulPolicy,
   config_mismatch: configMismatch,
   ignored_option: ignoredOption,
   data_lost: rule({
@@ -157,18 +159,9 @@ export const RULES: Record<ProblemType, Rule> = {
     absence: overInSource,
     over: ({ source }) => `source ${source} is up to date`,
   }),
-  queue_unavailable: rule({
-    severity: 'problem',
-    section: 'balance',
-    find: ({ balance }) =>
-      (balance?.sources ?? [])
-        .flatMap(({ received }) => received?.queues ?? [])
-        .flatMap(({ name, state }) => (state === 'readable' ? [] : { kinds: [], queue: name, state })),
-    summary: ({ queue, state }) => `Queue ${queue} is ${state}`,
-    absence: (_, { balance }) => overIf(balance),
-    over: ({ queue }) => `queue ${queue} is no longer unavailable`,
-    causes: ['broker_unavailable'],
-  }),
+  queue_unavailable: queueUnavailable,
+  queue_left_alone: queueLeftAlone,
+  redrive_waiting: redriveWaiting,
   unbalanced: rule({
     severity: 'problem',
     section: 'balance',
@@ -330,7 +323,7 @@ export const RULES: Record<ProblemType, Rule> = {
     summary: ({ lane, count }) => `Handlers hold ${counted(count, 'group')} of lane ${lane}`,
     absence: (stored, facts) => overInLane(stored, facts, () => facts.scheduler),
     over: ({ lane }) => `no group of lane ${lane} is held`,
-    causes: STANDSTILL,
+    causes: [...STANDSTILL, 'redrive_waiting'],
   }),
   dead_letters: rule({
     severity: 'problem',

@@ -44,6 +44,9 @@ export const Problem = named('Problem', {
     'config_mismatch',
     'ignored_option',
     'broker_mismatch',
+    'harmful_policy',
+    'queue_left_alone',
+    'redrive_waiting',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),
@@ -58,7 +61,7 @@ export const Problem = named('Problem', {
 export type Problem = Static<typeof Problem>;
 
 const Note = Type.Object({
-  code: Type.Enum(['old_snapshot']),
+  code: Type.Enum(['old_snapshot', 'queue_hazard']),
   text: Type.String({ description: 'Describes it in English. Names and remedies need a login.' }),
   since: Time('When it began or was found'),
 });

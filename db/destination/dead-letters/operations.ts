@@ -41,7 +41,7 @@ export interface Operation {
   id: string;
   act: Action;
   state: OperationState;
-  /** The error currently blocking the operation, such as a broker outage. */
+  /** The error currently blocking the operation, such as a broker outage or a full queue. */
   waitsFor: string | null;
   actor: string;
   comment: string | null;
@@ -73,9 +73,10 @@ export interface Operation {
 
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting is counted as having died again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
+  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
+         case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor",
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
          case when o.act in ('redrive', 'edit')
               then greatest(o.taken - coalesce(p.stored, 0) - coalesce(p.under_way, 0), 0) else 0 end as "deadAgain",
@@ -113,6 +114,16 @@ export async function readRunning(pool: Pool, limit: number): Promise<string[]> 
   return rows.map(({ id }) => id);
 }
 
+export type WaitingRedrive = Pick<Operation, 'id' | 'kinds'> & { waitsFor: string };
+
+/** Lists the redrives whose letters wait for another program's queue. */
+export const readWaitingRedrives = (pool: Pool): Promise<WaitingRedrive[]> =>
+  rowsOf(
+    pool,
+    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where starts_with(waits_for, 'queue ') and id in (
+       select operation from ${TOTALS_NOW} t where state = 'waiting' group by operation having sum(messages) > 0) order by ordered_at`,
+  );
+
 export type StateChange = 'pause' | 'resume' | 'cancel';
 const CHANGES: Record<StateChange, { to: OperationState; from: OperationState[] }> = {
   pause: { to: 'paused', from: ['running'] },
@@ -131,7 +142,10 @@ export function changeOperation(
   return inTransaction(pool, async (client) => {
     await client.query('select from ingestion.operations where id = $1 for update', [id]);
     const operation = await readOperation(client, id);
-    if (operation === undefined || !from.includes(operation.state)) return operation && { operation, changed: false };
+    if (operation === undefined) return undefined;
+    // A redrive that has handed all its letters to the consumers can still be canceled while they wait for a queue.
+    const isWaiting = action === 'cancel' && operation.state === 'done' && operation.waitsFor !== null;
+    if (!from.includes(operation.state) && !isWaiting) return { operation, changed: false };
     if (operation.state === 'stopped' && to === 'running') await beginNextStep(client, operation);
     await client.query(
       `update ingestion.operations set state = $2, waits_for = null, finished_at = case when $2 = 'cancelled' then clock_timestamp() end
@@ -210,7 +224,7 @@ export const isUnchanged = (client: PoolClient, { id, taken, canaryTaken }: Oper
 
 export async function finishOperation(client: PoolClient, id: string): Promise<void> {
   await client.query(
-    `update ingestion.operations set state = 'done', waits_for = null, finished_at = clock_timestamp()
+    `update ingestion.operations set state = 'done', waits_for = case when starts_with(waits_for, 'queue ') then waits_for end, finished_at = clock_timestamp()
       where id = $1 and state in ('running', 'paused')`,
     [id],
   );
@@ -222,8 +236,9 @@ const ofOperation = (value: string) => `(select ${value} from ingestion.operatio
 /**
  * SQL condition for the dead letters that operation `$1` has yet to process. Uses subqueries, because with a join or an `or`, each batch
  * would rescan the index from the start. Before the first batch, the cursor is null, so we substitute `-infinity` and an arbitrary UUID.
+ * Another program's dead letter may have died before the operation began, although we only read it afterward.
  */
-const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
+const REMAINING = `m.died_at <= ${ofOperation('until')} and m.first_seen_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
 
 /** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */

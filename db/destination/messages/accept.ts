@@ -30,10 +30,10 @@ const namesOf = (columns: object) => Object.keys(columns).join(', ');
  * Builds the INSERT for new messages. The input rows need the given columns plus the placement columns, and must be sorted by message ID to avoid deadlocks.
  * A follow-up commits with its parent, so it must not look older than the end of that parent, which may have the same unique key.
  */
-const insertOf = (columns: object, rows: string, isDead = 'false') => `
+const insertOf = (columns: object, rows: string, isDead = 'false', diedAt = 'now()') => `
   insert into ingestion.messages (${namesOf(columns)}, priority, debounce, lane, group_key, state, due_at, died_at, first_seen_at)
   select ${namesOf(columns)}, priority, debounce, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
-         case when not ${isDead} then due_at end, case when ${isDead} then now() end,
+         case when not ${isDead} then due_at end, case when ${isDead} then ${diedAt} end,
          case when debounce is null then now() else statement_timestamp() end
     from (select ${PLACED_VALUES}, * from ${rows}) placed (new_lane, new_group, due_at)
       on conflict (message_id) do nothing returning message_id as id`;
@@ -105,6 +105,7 @@ function statementOf(isPlaced: boolean) {
     ...RECEIVED,
     ignored: ['int4', ({ message }) => Number(message.isIgnored)],
     ignored_type: ['text', ({ message }) => message.ignoredType],
+    died_at: ['timestamptz', ({ message }) => message.dead?.at?.getTime()],
     traceparent: ['text', ({ message }) => message.traceparent],
     body: ['bytea', ({ message, isCandidate }) => (isCandidate ? message.body() : undefined)],
     ...(isPlaced && columnsVia(({ message }: Received) => message, PLACEMENT)),
@@ -113,8 +114,8 @@ function statementOf(isPlaced: boolean) {
   const isNew = '(message_id in (table inserted)) is true';
   // Keep the bodies out of the first CTE, because PostgreSQL materializes it and would copy them.
   const text = `
-    with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, ${placement.join(', ')} from ${bulk.unnest()}),
-    inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', '(reason is not null)')}),
+    with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, died_at, ${placement.join(', ')} from ${bulk.unnest()}),
+    inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', '(reason is not null)', 'least(died_at, now())')}),
     bodies as (
       insert into ingestion.message_bodies (message_id, traceparent, body, is_received)
       select message_id, traceparent, body, request_hash is null from ${bulk.unnest()} where ${isNew} on conflict (message_id) do nothing

@@ -84,6 +84,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
     ...POSITION,
     ...columnsVia(({ dead }: { dead: Dead }) => dead, ERROR),
     title: ['text', ({ dead }) => dead.title],
+    died_at: ['timestamptz', ({ dead }) => dead.at?.getTime()],
     failure: [
       'text',
       (message) =>
@@ -101,7 +102,9 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
     ...copied(ERROR),
     attempt: 'm.attempt + 1',
     deaths: '0',
-    died_at: 'now()',
+    // Whatever the broker's clock says, the death follows the redrive, which would otherwise select the message again.
+    died_at: `least(now(), greatest(coalesce(i.died_at, now()),
+      (select o.until + interval '1 microsecond' from ingestion.operations o where o.id = m.operation)))`,
     title: 'i.title',
     failures: withFailure('i.failure'),
   },

@@ -1,4 +1,4 @@
-import type { GetMessage } from 'amqplib';
+import type { GetMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { forgetBodies } from '../../../db/destination/messages/bodies.ts';
 import { readOperation } from '../../../db/destination/dead-letters/operations.ts';
@@ -93,8 +93,11 @@ for (const { title, broker } of eachBroker()) {
       await channel.assertQueue('wait', { messageTtl: 0, deadLetterExchange: '', deadLetterRoutingKey: 'slow' });
       channel.sendToQueue('slow', EMPTY, { expiration: '0', headers: { 'x-retry-count': 3, tenant: 7 } });
       await system.untilLetters('slow', [{ state: 'dead' }]);
+      const received: Message[] = [];
+      await channel.consume('slow', (message) => message && received.push(message), { noAck: true });
+      const next = () => eventually(() => received.shift() ?? Promise.reject(new Error('no message')));
       await system.redrive('slow');
-      const { content, fields, properties } = await system.take('slow');
+      const { content, fields, properties } = await next();
       expect(fields.exchange).toBe('');
       expect(properties.headers).toEqual({
         'x-retry-count': 0,
@@ -102,7 +105,7 @@ for (const { title, broker } of eachBroker()) {
         [LETTER_HEADER]: expect.any(String) as string,
       });
       channel.sendToQueue('wait', content, properties);
-      expect((await system.take('slow')).properties.headers).toMatchObject({ tenant: 7 });
+      expect((await next()).properties.headers).toMatchObject({ tenant: 7 });
     });
 
     test.each(['events', ''])(
@@ -269,11 +272,11 @@ for (const { title, broker } of eachBroker()) {
       await system.untilLetters('brief.dlq', [{ state: 'dead' }]);
       expect(await system.requestRedrive('lost', { dry_run: true })).toMatchObject({
         ...{ count: 2, unchecked: 0 },
-        refusals: [{ reason: 'queue lost.missing does not exist', count: 1 }],
+        refusals: expect.arrayContaining([{ reason: 'queue lost.missing does not exist', count: 1 }]) as unknown,
       });
       await Promise.all([system.redrive('lost'), system.redrive('brief.dlq')]);
       const dead = (why: string) => ({ state: 'dead', error_message: expect.stringContaining(why) as string });
-      await system.untilLetters('lost', [dead('lost.full rejected it'), dead('lost.missing does not exist')]);
+      await system.untilLetters('lost', [dead('lost.full is too low'), dead('lost.missing does not exist')]);
       await system.untilLetters('brief.dlq', [dead('Set returnTo')]);
     });
 

@@ -15,6 +15,8 @@ export interface Death extends Omit<Route, 'queue'> {
   expiration?: string | undefined;
   /** True if the headers include a timestamp, so that repeated failures of the same message can be told apart. */
   hasTime: boolean;
+  /** When it died, if the broker or a framework has recorded that. */
+  diedAt?: Date | undefined;
 }
 
 interface DeathOptions {
@@ -35,16 +37,26 @@ const textOf = (value: unknown): string | undefined =>
 const joined = (...parts: unknown[]): string | undefined =>
   parts.flatMap((part) => textOf(part) ?? []).join(': ') || undefined;
 
-/** Spring's `RepublishMessageRecoverer` does not record the queue. We can only infer it if the message came through the default exchange. */
+/** Reads the headers in which Spring and many services record a message's route. They only name the queue if it came through the default exchange. */
+export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {
+  const valueOf = (pattern: RegExp) => Object.entries(headers).find(([name]) => pattern.test(name))?.[1];
+  const [routingKey] = textsOf([valueOf(/^(x[-_])?original[-_]?routing[-_]?key$/i)]);
+  const exchange = valueOf(/^(x[-_])?original[-_]?exchange$/i);
+  return {
+    queue: exchange === '' ? textOf(routingKey) : undefined,
+    basis: 'routingKey',
+    exchange: textOf(exchange),
+    routingKey,
+  };
+}
+
+/** Reads the headers of Spring's `RepublishMessageRecoverer`. */
 function spring(headers: Headers): Report {
   const stack = textOf(headers['x-exception-stacktrace']);
-  const [routingKey] = textsOf([headers['x-original-routingKey']]);
   // Use the root cause, because the outermost exception is just Spring's wrapper.
   const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
-  const queue = headers['x-original-exchange'] === '' ? textOf(routingKey) : undefined;
-  const exchange = textOf(headers['x-original-exchange']);
   const message = textOf(headers['x-exception-message']) ?? root;
-  return { message, stack, queue, basis: 'routingKey', exchange, routingKey };
+  return message === undefined ? {} : { message, stack, ...recordedRouteOf(headers) };
 }
 
 /** MassTransit moves a failed message from `name` to `name_error`, or to `name_skipped` if no consumer handles its type. */
@@ -89,11 +101,15 @@ function rascal(headers: Headers): Report {
   };
 }
 
+const frameworkReportOf = (headers: Headers, deadLetterQueue = ''): Report | undefined =>
+  [spring(headers), massTransit(headers, deadLetterQueue), nServiceBus(headers), rascal(headers)].find(
+    ({ message }) => message !== undefined,
+  );
+
+export const hasFrameworkError = (headers: Headers): boolean => frameworkReportOf(headers) !== undefined;
+
 function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: DeathOptions): Report {
-  const reports = [spring(headers), massTransit(headers, deadLetterQueue), nServiceBus(headers), rascal(headers)];
-  const report = reports.find(({ message }) => message !== undefined) ?? {
-    message: joined(...exceptionOf(headers, body)),
-  };
+  const report = frameworkReportOf(headers, deadLetterQueue) ?? { message: joined(...exceptionOf(headers, body)) };
   const value = (errorHeader && headers[errorHeader]) ?? taskOf(body)?.options.traceback;
   const named = textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value)?.trim();
   if (named === undefined) return report;
@@ -111,6 +127,24 @@ function entriesOf(headers: Headers): Record<string, unknown>[] {
 
 const isGivenUp = ({ reason }: Record<string, unknown>): boolean =>
   reason === 'rejected' || reason === 'delivery_limit';
+
+/** How the broker has last dead-lettered the message from this queue, if it has. */
+export function deadLetteringOf(headers: Headers, queue: string): 'rejected' | 'expired' | undefined {
+  const entry = entriesOf(headers).find((one) => one.queue === queue);
+  return entry && (entry.reason === 'expired' ? 'expired' : 'rejected');
+}
+
+/** The broker records whole seconds, so our own clock is more exact for a death within this many milliseconds. */
+const JUST_NOW = 2_000;
+
+function timeOf(report: Report, entry: Headers | undefined, entries: readonly Headers[]): Date | undefined {
+  // An entry keeps the time of its first death, so after several rounds, another entry may be closer to the last one.
+  const recorded = entry && Number(entry.count ?? 1) <= 1 ? [entry] : entries;
+  // NServiceBus writes 2027-01-04 09:30:00:123456 Z.
+  const reported = Date.parse(report.time?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z') ?? '');
+  const time = reported || Math.max(0, ...recorded.map((one) => Date.parse(String(one.time)) || 0));
+  return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
+}
 
 function describe({ reason, queue }: Record<string, unknown>): string {
   const where = `queue ${String(queue)}`;
@@ -144,6 +178,7 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
     // If the message died by expiring, drop its expiration: the operator who redrives it wants it processed anyway.
     expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
     hasTime: entries.length > 0 || report.time !== undefined,
+    diedAt: timeOf(report, entry, entries),
   };
 }
 

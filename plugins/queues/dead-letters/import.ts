@@ -1,6 +1,6 @@
 // A one-time import of a queue into the destination. Deliveries are acknowledged only after they are stored, so it is safe to interrupt.
 import { userInfo } from 'node:os';
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import { locateLanes } from '../../../db/destination/configs.ts';
 import { createDeskBroker } from '../../../apis/web/transport/broker.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
@@ -16,13 +16,15 @@ import type { Arrived } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
 import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
 import { isDrained } from '../../../rabbitmq/confirmed-counts.ts';
+import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
 import { ticketsNow } from '../../../rabbitmq/tickets.ts';
 import { follow, pause } from '../../../runtime/abort.ts';
 import { ConfigurationError, parseDuration, readConfiguration } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { attemptLogSettings, databaseSettings, destinationSettings } from '../../../runtime/settings.ts';
-import { queueInlet, readCounts } from '../reader.ts';
+import { type Inspection, readCounts } from '../inspect.ts';
+import { queueInlet } from '../reader.ts';
 import { incomingOf, receiveAll, type StoreOptions } from '../store.ts';
 import { deathOf } from './death.ts';
 import { deadOf } from './letter.ts';
@@ -40,7 +42,10 @@ const STUCK = 30_000;
 export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: ImportOptions): Promise<ImportReport> {
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...attemptLogSettings }, env);
   const logger = createLogger('import-queue', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-  return withQueue(env, kinds, options, async ({ connection, kind, foreign: { source }, rabbitmq, ...opened }) => {
+  return withQueue(env, kinds, options, 'import', async (opened) => {
+    const { connection, kind, rabbitmq, inspection } = opened;
+    const { source } = opened.foreign;
+    for (const one of inspection.hazards) logger.warn(describeHazard(one));
     const { queue, as, signal = new AbortController().signal } = options;
     await requireAddress(env);
     const found = opened.found || (await readCounts(connection, queue)).ready;
@@ -64,7 +69,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       if (found === 0) return report;
       // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
-      await readUntil(connection, queue, found, signal, async (deliveries, confirm) => {
+      await readUntil(connection, { ...inspection, queue }, found, signal, async (deliveries, confirm) => {
         const { due, ...counts } = await store(deliveries, storing, options);
         await confirm();
         for (const name of ['received', 'ignored', 'deadAgain'] as const) report[name] += counts[name] ?? 0;
@@ -95,10 +100,10 @@ function actorOf(): string {
 /** Reads `count` deliveries, plus any that were prefetched. Stops early if another consumer empties the queue. */
 async function readUntil(
   connection: BrokerConnection,
-  queue: string,
+  { queue, polls, deliveryLimit }: Inspection & { queue: string },
   count: number,
   stop: AbortSignal,
-  take: (deliveries: ConsumeMessage[], confirm: () => Promise<void>) => Promise<void>,
+  take: (deliveries: Message[], confirm: () => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const enough = new AbortController();
   const { signal, release } = follow(stop, enough.signal);
@@ -109,7 +114,8 @@ async function readUntil(
       if (signal.aborted) return;
       const waited = performance.now() - waitsSince;
       if (waited < QUIET) continue;
-      if (isDrained(await readQueue(connection, queue))) return;
+      const counts = await readQueue(connection, queue);
+      if (polls ? counts.ready === 0 : isDrained(counts)) return;
       if (waited > STUCK)
         throw new ConfigurationError(
           `Queue ${queue} delivers nothing. Stop its other consumer, which may be the only active one`,
@@ -120,7 +126,8 @@ async function readUntil(
   watching.catch(() => undefined);
   try {
     let taken = 0;
-    for await (const batch of queueInlet(connection, queue, BATCH).read({ signal })) {
+    const startsNarrow = deliveryLimit !== undefined;
+    for await (const batch of queueInlet(connection, queue, { ...BATCH, polls, startsNarrow }).read({ signal })) {
       waitsSince = Infinity;
       taken += batch.size;
       await take(batch.messages(), batch.confirm);
@@ -135,7 +142,7 @@ async function readUntil(
 }
 
 async function store(
-  deliveries: readonly ConsumeMessage[],
+  deliveries: readonly Message[],
   options: StoreOptions,
   { as, errorHeader }: ImportOptions,
 ): Promise<Partial<ImportReport> & { due: string[] }> {

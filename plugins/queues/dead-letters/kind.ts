@@ -3,13 +3,14 @@ import { markHandlerAsBuiltIn } from '../../../messages/around.ts';
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
 import { LONGEST_DELAY } from '../../../messages/failure.ts';
 import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
+import { textOfKey } from '../../../messages/placement.ts';
 import type { Plugin } from '../../../messages/plugin.ts';
-import { receivedOf } from '../../../messages/received.ts';
+import { metadataOf, receivedOf } from '../../../messages/received.ts';
 import { parseDuration } from '../../../runtime/configuration.ts';
 import { faultOfOptions, optionsOf, withoutUndefined } from '../../../runtime/options.ts';
 import { queuesPlugin } from '../plugin.ts';
 import { foreignQueueOf } from '../queue.ts';
-import { keptLetterOf } from './kept.ts';
+import { type KeptLetter, keptLetterOf } from './kept.ts';
 import type { DeadLettersOptions } from './options.ts';
 
 const OPTIONS = optionsOf<DeadLettersOptions>({
@@ -29,9 +30,9 @@ const CONCURRENCY = 50;
  * only if they have a message ID and the same body, properties and routing keys. Messages that only share an ID, as after a fanout, are
  * separate dead letters.
  *
- * While RabbitMQ is unavailable, a redrive waits without using up attempts. If your routing keys are the names of your queues, the RabbitMQ
- * user only has to read the dead-letter queue and write to `amq.default`. Otherwise, we declare an exchange such as
- * `billing.ingestion-redrive.events`, which stays until its queue is deleted.
+ * While RabbitMQ is unavailable or a queue is full, a redrive waits without using up attempts. If your messages came through the default
+ * exchange, the RabbitMQ user only has to read the dead-letter queue and write to `amq.default`. If their exchange also leads to other queues,
+ * we declare one such as `billing.ingestion-redrive.events`, which stays until its queue is deleted.
  *
  * @example
  * ```ts
@@ -58,6 +59,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     retries: { attempts: 1 },
     ...withoutUndefined({ keep, hide }),
     steps: ['send', 'watch'],
+    group: (body) => textOfKey(likelyQueueOf(keptLetterOf(body), returnTo)) ?? name,
     plugins: [queuesPlugin, deadLettersPlugin],
     reads: {
       queue: foreignQueueOf({ ...options, queue }, name),
@@ -74,6 +76,21 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
       throw new Error(`only a consumer can send back the dead letters of ${name}`);
     },
   };
+}
+
+/** The letters of one queue form a group, so that a queue which is full holds up no others. */
+function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOptions['returnTo']): string | undefined {
+  const diedIn = letter?.death.queue;
+  try {
+    return (
+      (typeof returnTo === 'function' ? letter && returnTo({ ...metadataOf(letter), diedIn }) : undefined) ??
+      diedIn ??
+      (isText(returnTo) ? returnTo : undefined)
+    );
+  } catch {
+    // The redrive reports this error.
+    return diedIn;
+  }
 }
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';

@@ -1,6 +1,6 @@
 // How we identify another program's dead letter: by hashes, and by a header that we add when we send it back.
 import { hash } from 'node:crypto';
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import type { LetterHashes } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { Incoming } from '../../../messages/incoming.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../../messages/body.ts';
@@ -26,7 +26,7 @@ export function readMark(headers: Readonly<Record<string, unknown>>): { messageI
 export const isDeliveryCount = (header: string): boolean =>
   header === 'x-delivery-count' || header === 'x-acquired-count';
 
-export function hashesOf(delivery: ConsumeMessage): LetterHashes {
+export function hashesOf(delivery: Message): LetterHashes {
   const { headers = [], ...properties } = splitProperties(rawPropertiesOf(delivery));
   // Sort the headers for a stable hash, because the broker reorders them when it adds one.
   const sorted = headers.filter(([name]) => !isDeliveryCount(name)).sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
@@ -43,7 +43,8 @@ export function hashesOf(delivery: ConsumeMessage): LetterHashes {
 }
 
 /** The broker or the original consumer has already given up on the message, so treat its attempts as exhausted. */
-export const deadOf = ({ message, stack }: Death): NonNullable<Incoming['dead']> => ({
+export const deadOf = ({ message, stack, diedAt }: Death): NonNullable<Incoming['dead']> => ({
+  at: diedAt,
   reason: 'attempts_exhausted',
   error: { kind: 'transient', message, ...(stack !== undefined && { stack }) },
 });

@@ -3,13 +3,15 @@ import { requireBroker } from '../../../config/broker.ts';
 import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
-import { readQueue } from '../../../rabbitmq/management.ts';
+import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
+import { createSurveyor } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration } from '../../../runtime/configuration.ts';
 import { reasonOf } from '../../../runtime/errors.ts';
 import { suggest } from '../../../runtime/options.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
+import { type Inspection, inspectQueue, managementOfQueue, NO_COUNTS } from '../inspect.ts';
 import { brokerUrlOf, faultOfQueue, type ForeignQueue, foreignQueueOf, isSameVirtualHost } from '../queue.ts';
-import { connectTo, refuseStream } from '../reader.ts';
+import { connectTo } from '../reader.ts';
 import type { ImportOptions } from './options.ts';
 
 export interface OpenedQueue {
@@ -18,13 +20,15 @@ export interface OpenedQueue {
   foreign: ForeignQueue;
   rabbitmq: ReturnType<typeof brokerOf>;
   found: number;
+  inspection: Inspection;
 }
 
-/** Rejects with a `ConfigurationError` if the options conflict with the config or the queue does not exist. */
+/** Rejects with a `ConfigurationError` if the options conflict with the config, or the queue is missing or must not be read. */
 export async function withQueue<T>(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
   options: ImportOptions,
+  purpose: 'import' | 'dry run',
   use: (opened: OpenedQueue) => Promise<T>,
 ): Promise<T> {
   requireBroker(kinds, 'import-queue');
@@ -40,15 +44,21 @@ export async function withQueue<T>(
     );
   const connection = await connectTo(foreign, rabbitmq, 'import-queue');
   try {
-    const { ready } = await readQueue(connection, options.queue).catch((error: unknown) => {
+    const view = await createSurveyor(managementOfQueue(foreign, rabbitmq), 0).read();
+    const inspection = await inspectQueue(connection, foreign, view, {
+      purpose,
+      mayReadQuorum: options.readQuorum,
+    }).catch((error: unknown) => {
       if (replyCodeOf(error) !== 404) throw error;
       const host = decodeURIComponent(new URL(connection.url).pathname.slice(1)) || '/';
       throw new ConfigurationError(
         `There is no queue ${options.queue} in virtual host "${host}". Check its name and --url`,
       );
     });
-    await refuseStream(connection, foreign);
-    return await use({ connection, kind, foreign, rabbitmq, found: ready });
+    const refusal = inspection.hazards.find(({ verdict }) => verdict === 'refuse');
+    if (refusal) throw new ConfigurationError(`${options.queue} cannot be imported: ${describeHazard(refusal)}`);
+    if (!inspection.counts) throw new ConfigurationError(`Queue ${options.queue} exists, but ${NO_COUNTS}`);
+    return await use({ connection, kind, foreign, rabbitmq, inspection, found: inspection.counts.ready });
   } finally {
     await connection.close();
   }

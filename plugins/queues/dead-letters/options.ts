@@ -76,7 +76,7 @@ export interface ImportOptions {
   /** The header in which the other program has written its error. */
   errorHeader?: string | undefined;
   /**
-   * Lets a preview read a quorum queue, although each read counts toward the queue's delivery limit.
+   * Lets a preview read a quorum queue, although each read raises a message's delivery count, which has a limit.
    * @defaultValue `false`
    */
   readQuorum?: boolean | undefined;
@@ -116,4 +116,6 @@ export interface ImportPreview {
   undecodable: number;
   /** The causes of the failures, each with the queue in which the messages died. The most frequent comes first. */
   causes: { cause: string; queue: string | undefined; count: number }[];
+  /** What reading the queue could do, what could not be checked, and why no messages were read. Each text has a remedy. */
+  hazards?: string[];
 }

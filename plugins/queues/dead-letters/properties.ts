@@ -23,15 +23,29 @@ const FAILURES = [
 /** Retry counters are reset to zero rather than removed, because a consumer may expect the header to exist. */
 const RETRY_COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-attempts?)$/i;
 
+const isKept = (name: string): boolean =>
+  name !== 'CC' && name !== 'BCC' && !isDeliveryCount(name) && !FAILURES.some((one) => one.test(name));
+
+/** A redrive adds at most this many bytes to the properties. */
+export const ADDED_BYTES = 100;
+
+/** The headers by which an exchange would route the letter. A value that we change becomes an object, which no binding can be compared with. */
+export const headersAfterRedrive = (headers: Readonly<Record<string, unknown>>, errorHeader: string | undefined) =>
+  Object.fromEntries(
+    Object.entries(headers)
+      .filter(([name]) => name !== errorHeader && isKept(name))
+      .map(([name, value]) => [name, RETRY_COUNTER.test(name) ? {} : value]),
+  );
+
 export function propertiesFor(given: SplitProperties, changes: Changes): SplitProperties {
   const { mark, cc = [], expiration, errorHeader = '', keepsUser } = changes;
   const { userId, headers = [], ...others } = given;
   const added: [string, Buffer][] = [[LETTER_HEADER, headerValueOf(mark)]];
   if (cc.length > 0) added.push(['CC', headerValueOf(cc)]);
   if (userId && !keepsUser) added.push(['x-original-user-id', headerValueOf(userId)]);
-  const dropped = ['CC', 'BCC', Buffer.from(errorHeader).toString('latin1'), ...added.map(([name]) => name)];
+  const dropped = [Buffer.from(errorHeader).toString('latin1'), ...added.map(([name]) => name)];
   const kept = headers
-    .filter(([name]) => !dropped.includes(name) && !isDeliveryCount(name) && !FAILURES.some((one) => one.test(name)))
+    .filter(([name]) => !dropped.includes(name) && isKept(name))
     .map(([name, value]): [string, Buffer] => [name, reset(name, value)]);
   return {
     ...(expiration !== undefined && /^\d{1,20}$/.test(expiration) && { expiration: Buffer.from(expiration) }),

@@ -1,14 +1,20 @@
-// A dead letter must keep its routing keys, because its consumer and dead-letter exchange may depend on them. The original exchange would
-// also deliver it to other queues, and the default exchange routes only by queue name. So we add an exchange bound only to the target
-// queue. We leave that exchange in place, because consumers such as Celery publish retries to a delivery's exchange, possibly days later.
+// A dead letter must keep its routing keys, because its consumer and dead-letter exchange may depend on them. If the original exchange would
+// also deliver it to other queues, we add an exchange that is bound only to the target queue. We leave that exchange in place, because
+// consumers such as Celery publish retries to a delivery's exchange, possibly days later.
 import { hash } from 'node:crypto';
 import type { Channel } from 'amqplib';
+import type { Survey } from '../../../rabbitmq/survey.ts';
 
 export interface RedriveExchange {
   name: string;
   queue: string;
   /** The exchange that the message first arrived through. Our exchange uses it as its alternate exchange, forwarding whatever it cannot route. */
   original: string;
+  /**
+   * Some services derive names from the exchange of a delivery, as in `events.dlx`, and their channel closes if such an exchange is missing.
+   * Each sibling has the name that they would derive from ours, and forwards everything to its original.
+   */
+  siblings: { name: string; original: string }[];
 }
 
 const DEFAULT = 'amq.default';
@@ -18,10 +24,29 @@ const INFIX = `.${LABEL}.`;
 export const isRedriveExchange = (name: string): boolean => name.includes(LABEL);
 
 /** The exchange name starts with the queue name, so the consumer's existing permissions are likely to cover it. */
-export function redriveExchangeOf(queue: string, original: string): RedriveExchange {
-  const name = `${queue}${INFIX}${original || DEFAULT}`;
-  const isLegal = Buffer.byteLength(name) <= 255 && !name.startsWith('amq.');
-  return { name: isLegal ? name : `${LABEL}.${hash('sha256', name, 'hex')}`, queue, original };
+export function redriveExchangeOf(queue: string, original: string, derived: readonly string[] = []): RedriveExchange {
+  const readable = `${queue}${INFIX}${original || DEFAULT}`;
+  const name = isLegal(readable) ? readable : `${LABEL}.${hash('sha256', readable, 'hex')}`;
+  const siblings = [...new Set(derived)].map((one) => ({
+    name: one.startsWith(original) ? name + one.slice(original.length) : one.slice(0, -original.length) + name,
+    original: one,
+  }));
+  return { name, queue, original, siblings: siblings.filter((one) => isLegal(one.name)) };
+}
+
+const isLegal = (name: string): boolean => Buffer.byteLength(name) <= 255 && !name.startsWith('amq.');
+
+export const isDerivedFrom = (name: string, exchange: string): boolean =>
+  name !== exchange && (name.startsWith(exchange) || name.endsWith(exchange)) && !isRedriveExchange(name);
+
+const FOR_FAILURES = /retr|dl[xqe]|dead|err|fail|delay|wait|park|nack|requeue/i;
+
+/** Lists the exchanges whose names a service may derive for its retries and failures. The broker itself uses the queue's dead-letter exchange. */
+export function siblingsOf({ exchanges, queues }: Survey, exchange: string, queue: string): string[] {
+  const own = queues.get(queue)?.deadLettering?.exchange;
+  return [...exchanges.keys()].filter(
+    (name) => name !== own && isDerivedFrom(name, exchange) && FOR_FAILURES.test(name.replace(exchange, '')),
+  );
 }
 
 /** Extracts the original exchange from a redrive exchange's name. That name appears in the headers when a redriven message fails again. */
@@ -37,12 +62,16 @@ export const patternOf = (routingKey: string): string =>
     .map((word) => (/\d/.test(word) ? '*' : word))
     .join('.');
 
-/** Declares the exchange and binds the queue to it. The exchange is auto-deleted when the queue is deleted. */
+/** Declares the exchange and binds the queue to it. The exchange is auto-deleted with the queue, and each sibling with its original. */
 export async function bindRedriveExchange(
   channel: Channel,
-  { name, queue, original }: RedriveExchange,
+  { name, queue, original, siblings }: RedriveExchange,
   pattern: string,
-): Promise<void> {
+): Promise<undefined> {
+  for (const sibling of siblings) {
+    await channel.assertExchange(sibling.name, 'fanout', { autoDelete: true });
+    await channel.bindExchange(sibling.original, sibling.name, '');
+  }
   await channel.assertExchange(name, 'topic', { autoDelete: true, arguments: { 'alternate-exchange': original } });
   await channel.bindQueue(queue, name, pattern);
 }

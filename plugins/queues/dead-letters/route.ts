@@ -1,62 +1,90 @@
-// Plans a dead letter's route back to its queue, or explains why there is none. Used by both redrives and dry runs.
+// Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
 import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
-import { metadataOf } from '../../../messages/received.ts';
-import { deathOf } from './death.ts';
+import { describeHazard, type Hazard, hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import { queueDown, type SendingHazard, sendingHazards } from '../../../rabbitmq/hazards/sending.ts';
+import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../rabbitmq/routing.ts';
+import type { Survey, View } from '../../../rabbitmq/survey.ts';
+import { deadLetteringOf, hasFrameworkError } from './death.ts';
 import type { KeptLetter } from './kept.ts';
-import type { Binding, Lookups, QueueRouting } from './lookups.ts';
-import { originalExchangeOf, type RedriveExchange, redriveExchangeOf } from './redrive-exchange.ts';
+import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
+import {
+  isDerivedFrom,
+  isRedriveExchange,
+  originalExchangeOf,
+  type RedriveExchange,
+  redriveExchangeOf,
+  siblingsOf,
+} from './redrive-exchange.ts';
 import { resetStamps } from './symfony.ts';
+import { isShortText, keysOf, type Refused, type Surroundings, targetOf } from './target.ts';
+
+/** One of the other program's exchanges, which may be the default exchange, or one that we declare. */
+export type Through = string | RedriveExchange;
 
 export interface Plan {
   route: Route;
-  /** Undefined if the dead letter goes through the default exchange. */
-  through: RedriveExchange | undefined;
+  through: Through;
+  /** None of them refuses the letter. */
+  hazards: SendingHazard[];
 }
 
-export interface Refused {
-  refusal: string;
+export interface Lookups extends Pick<Surroundings, 'depthOf'> {
+  view: View;
+  /** The broker's major version. */
+  major: number;
+  /** Lists the permissions that we lack to send through an exchange. */
+  missingPermissions: (through: Through) => Promise<string[]>;
 }
 
-/** Decides where to send a dead letter back to. This runs at redrive time, so corrected options also apply to dead letters stored earlier. */
-export async function planReturn(letter: KeptLetter, options: SendingBack, broker: Lookups): Promise<Plan | Refused> {
+export interface PlanOptions extends SendingBack {
+  deadLetterQueue: string;
+  isCanary: boolean;
+}
+
+/** This runs at redrive time, so corrected options also apply to dead letters stored earlier. Throws what a function in `returnTo` throws. */
+export async function planReturn(letter: KeptLetter, options: PlanOptions, broker: Lookups): Promise<Plan | Refused> {
   if (isExpiredTask(letter))
     return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
   const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
   if (signed && !resetStamps(signed, '').equals(signed))
     return { refusal: 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message' };
-  const target = await targetOf(letter, options, broker);
+  const { survey } = broker.view;
+  const target = await targetOf(letter, options, { survey, depthOf: broker.depthOf });
   if ('refusal' in target) return target;
   const { queue } = target;
-  if ((await broker.consumersOf(queue)) === 'missing') return { refusal: `queue ${queue} does not exist` };
+  const depth = await broker.depthOf(queue);
+  if (depth === 'missing') return { refusal: `queue ${queue} does not exist` };
 
-  const routing = await broker.routingOf(queue);
-  const route = isShortText(target.routingKey) ? target : { ...target, ...inferKey(letter, queue, routing) };
-  const { routingKey = queue, cc = [] } = route;
-  const exchange = originalExchangeOf(isShortText(route.exchange) ? route.exchange : '');
-  // Refuse the redrive if the broker would drop the message on its next failure. A message that keeps its routing keys and was never
-  // dead-lettered by the broker is exempt, because it runs no more risk than a new message.
-  if ((route !== target || letter.headers?.['x-death']) && wouldDrop(routing, [routingKey, ...cc]))
-    return {
-      refusal:
-        `the dead-letter exchange of queue ${queue} would drop it if it failed again. Bind the dead-letter queue with the key ` +
-        `"${routingKey}", or give ${queue} a dead-letter routing key`,
-    };
+  const isInferred = !isShortText(target.routingKey);
+  const route = isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target;
+  const headers = headersAfterRedrive(letter.headers ?? {}, options.errorHeader);
+  const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
+  const hazards = sendingHazards(broker.view, {
+    name: queue,
+    keys: keysOf(route),
+    headers,
+    bytes: Buffer.byteLength(letter.bytes, 'base64'),
+    propertyBytes: Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES,
+    expiration: Number.isNaN(expiration) ? undefined : expiration,
+    death: deadLetteringOf(letter.headers ?? {}, queue),
+    isGuess: isInferred,
+    deadLetterQueue: options.deadLetterQueue,
+    isImported: letter.queue !== options.deadLetterQueue,
+    isCanary: options.isCanary,
+  });
+  if (depth === 'down') hazards.push(queueDown(queue));
+  const obstacle = obstacleIn(hazards);
+  if (obstacle?.verdict === 'refuse') return { refusal: describeHazard(obstacle) };
 
-  const isAddressedByName = routingKey === queue && cc.length === 0;
-  const candidates = [
-    ...(isAddressedByName && exchange === '' ? [] : [redriveExchangeOf(queue, exchange)]),
-    ...(isAddressedByName ? [undefined] : []),
-  ];
   let missing: string[] = [];
-  for (const through of candidates) {
+  for (const through of waysOf(letter, route, headers, survey)) {
     missing = await broker.missingPermissions(through);
-    if (missing.length === 0) return { route, through };
+    if (missing.length === 0)
+      return { route, through, hazards: [...hazards, ...changesOf(letter, route, through, broker)] };
   }
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
 }
-
-const isShortText = (value: unknown): value is string => typeof value === 'string' && Buffer.byteLength(value) <= 255;
 
 function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {
   if (typeof task !== 'string' || typeof expires !== 'string') return false;
@@ -64,80 +92,94 @@ function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean
   return Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires) < Date.now();
 }
 
-async function targetOf(letter: KeptLetter, options: SendingBack, broker: Lookups): Promise<Route | Refused> {
-  const { returnTo } = options;
-  const { queue: diedIn, basis, routingKey, exchange, cc } = originOf(letter, options);
-  let queue: unknown = diedIn;
-  if (typeof returnTo === 'function') queue = returnTo({ ...metadataOf(letter), diedIn }) ?? diedIn;
-  else if (returnTo !== undefined && !(isShortText(diedIn) && (await isCertain(diedIn, basis, letter, broker))))
-    queue = returnTo;
+const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
 
-  const refuse = (why: string) => ({ refusal: `${why}. Set returnTo in deadLettersOf` });
-  if (queue === undefined) return refuse('its headers do not name the queue in which it died');
-  if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
-  if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
-  if (queue === diedIn) return { queue, basis, routingKey, exchange, cc };
-  // The message is going to a different queue, so drop the routing key if it is just the original queue's name.
-  const isOtherAddress = routingKey === diedIn && basis !== 'routingKey';
-  return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
-}
+/** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
+const parkedThrough = ({ exchange = '', headers = {} }: KeptLetter, queue: string): string =>
+  deadLetteringOf(headers, queue) || hasFrameworkError(headers) ? '' : originalExchangeOf(exchange);
 
-/** Release 1.3.0 stored only the queue and the routing key, so the rest is read from the headers. */
-function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader }: SendingBack) {
-  if (death.basis) return death;
-  const found = deathOf(headers, { deadLetterQueue: queue, errorHeader });
-  return found.queue === death.queue ? { ...found, ...death } : { ...death, basis: 'named' as const };
-}
+/** Lists the exchanges that bring the letter to its queue and to no other, best first. */
+function waysOf(
+  letter: KeptLetter,
+  route: Route,
+  headers: Record<string, unknown>,
+  survey: Survey | undefined,
+): Through[] {
+  const { queue } = route;
+  const exchange = exchangeOf(route);
+  const keys = keysOf(route);
+  const isAddressedByName = keys.length === 1 && keys[0] === queue;
+  if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
 
-/**
- * Whether we are sure which queue a message died in. If so, it goes back there instead of to the fixed `returnTo` queue, which may be wrong
- * when several queues share a dead-letter queue. A queue name that we only inferred is checked with the broker.
- */
-async function isCertain(queue: string, basis: Route['basis'], letter: KeptLetter, broker: Lookups): Promise<boolean> {
-  if (basis === 'routingKey') return (await broker.consumersOf(queue)) !== 'missing';
-  if (basis !== 'expiry') return basis === 'named';
-  // The message expired in this queue, so it might be just a delay queue for retries. We accept it as the original queue only if it has
-  // consumers, or if it dead-letters to the exchange and routing key that this dead letter arrived with.
-  if (Number(await broker.consumersOf(queue)) > 0) return true;
-  const { exchange, routingKey = letter.death.routingKey } = (await broker.routingOf(queue))?.deadLettering ?? {};
-  return exchange === letter.exchange && routingKey === letter.routingKey;
+  const reached = survey?.exchanges.get(exchange)?.isInternal === false && routeOf(survey, exchange, { keys, headers });
+  const isOriginal = Array.isArray(reached) && reached.length === 1 && reached[0] === queue;
+  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery.
+  const parked = parkedThrough(letter, queue);
+  const needed = isDerivedFrom(parked, exchange) ? [parked] : [];
+  const likely = survey ? siblingsOf(survey, exchange, queue) : [];
+  return [
+    ...(isOriginal ? [exchange] : []),
+    redriveExchangeOf(queue, exchange, [...needed, ...likely]),
+    redriveExchangeOf(queue, exchange, needed),
+    ...(isAddressedByName && needed.length === 0 ? [''] : []),
+  ];
 }
 
 /** Infers a dead letter's routing key when it is missing from the headers. */
 function inferKey(
-  { exchange, routingKey = '', queue: deadLetterQueue }: KeptLetter,
-  queue: string,
-  routing: QueueRouting | undefined,
+  letter: KeptLetter,
+  name: string,
+  survey: Survey | undefined,
 ): Pick<Route, 'exchange' | 'routingKey'> {
+  const { exchange, routingKey = '', queue: deadLetterQueue } = letter;
+  const queue = survey?.queues.get(name);
+  const bindings = queue?.bindings.filter(({ source }) => !isRedriveExchange(source)) ?? [];
+  const parked = parkedThrough(letter, name);
+  const ofParking = bindings.filter(({ source }) => isDerivedFrom(parked, source));
   // Applications often dead-letter a message by republishing it with its original routing key. If this looks like such a case, send it back
   // with that key, so that it is routed correctly if it fails again.
   if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
-    const binding = routing?.bindings.find((one) => matches(one, routingKey));
-    if (binding || !routing) return { exchange: binding?.exchange, routingKey };
+    const binding = [...ofParking, ...bindings].find(({ key }) => matchesTopic(key, routingKey));
+    if (binding || !queue) return { exchange: binding?.source, routingKey };
   }
-  const [only, other] = routing?.bindings ?? [];
-  return only && !other && !/[*#]/.test(only.pattern) && wouldDrop(routing, [queue])
-    ? { exchange: only.exchange, routingKey: only.pattern }
+  const [only, other] = ofParking.length > 0 ? ofParking : bindings;
+  const isLiteral = only !== undefined && !other && !/[*#]/.test(only.key);
+  if (only && ofParking.length > 0) return { exchange: only.source, routingKey: isLiteral ? only.key : name };
+  const needsKey = survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [name] }).length === 0;
+  return isLiteral && needsKey
+    ? { exchange: only.source, routingKey: only.key }
     : { exchange: undefined, routingKey: undefined };
 }
 
-/** Whether the dead-letter exchange would drop a message with these routing keys. False if it has no bindings, since the keys are then not to blame. */
-function wouldDrop(routing: QueueRouting | undefined, keys: readonly string[]): boolean {
-  const bindings = routing?.deadLettering?.bindings ?? [];
-  return bindings.length > 0 && !bindings.some((binding) => keys.some((key) => matches(binding, key)));
-}
+/** Headers that RabbitMQ adds when it converts a message from another protocol. Most converted messages have none. */
+const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$|message-id$|correlation-id$)/;
 
-/** Matches the key using topic exchange rules. */
-function matches({ pattern }: Binding, key: string): boolean {
-  const words = key === '' ? [] : key.split('.');
-  // For each way to match the pattern so far, how many of the key's words it consumes. In ascending order.
-  let counts = [0];
-  for (const part of pattern === '' ? [] : pattern.split('.')) {
-    const [fewest = Infinity] = counts;
-    counts =
-      part === '#'
-        ? [...words.keys(), words.length].filter((count) => count >= fewest)
-        : counts.filter((count) => part === '*' || part === words[count]).map((count) => count + 1);
-  }
-  return counts.includes(words.length);
+/** Says how the message that the service receives differs from the one that it received the first time. */
+function changesOf(letter: KeptLetter, route: Route, through: Through, { major }: Lookups): Hazard[] {
+  const [original, used] = [exchangeOf(route), typeof through === 'string' ? through : through.name];
+  const arrives = (how: string, remedy: string) => [hazard('go on', `it arrives in ${route.queue} ${how}`, remedy)];
+  const mayBeConverted = major >= 4 || Object.keys(letter.headers ?? {}).some((name) => OF_OTHER_PROTOCOLS.test(name));
+  return [
+    ...(route.routingKey === undefined
+      ? arrives(
+          'with that name as its routing key, because its own is not recorded',
+          'Have the service add the headers x-original-exchange and x-original-routing-key',
+        )
+      : []),
+    ...(original !== '' && used !== original
+      ? arrives(
+          `through ${used || 'the default exchange'} instead of ${original}`,
+          'If the service publishes to the exchange of a delivery, it needs permission to write to ours',
+        )
+      : []),
+    ...(mayBeConverted
+      ? [
+          hazard(
+            'go on',
+            'if it was published over AMQP 1.0 or MQTT, it loses what AMQP 0-9-1 lacks, such as subject and group_sequence, and its IDs become strings',
+            'Check that the service does not need them',
+          ),
+        ]
+      : []),
+  ];
 }

@@ -1,30 +1,50 @@
 import { expect, test } from 'vitest';
+import { type Described, surveyLike } from '../../../rabbitmq/survey.fixture.ts';
+import type { View } from '../../../rabbitmq/survey.ts';
 import { deathOf } from './death.ts';
 import type { KeptLetter } from './kept.ts';
-import type { QueueRouting } from './lookups.ts';
 import { planReturn } from './route.ts';
 
 const hashes = { body: '', id: undefined, death: '' };
-const ROUTING: Record<string, QueueRouting | undefined> = {
-  billing: { bindings: [{ exchange: 'shop', pattern: 'invoice.#.eu' }] },
-  mail: { bindings: [], deadLettering: { exchange: '', routingKey: 'dead' } },
-  wait: { bindings: [], deadLettering: { exchange: '', routingKey: 'billing' } },
-  strict: {
-    bindings: [{ exchange: 'shop', pattern: 'paid' }],
-    deadLettering: { exchange: 'dlx', bindings: [{ exchange: 'dlx', pattern: 'paid' }] },
+const BROKER: Described = {
+  queues: {
+    dead: {},
+    billing: { consumers: 1 },
+    refunds: { consumers: 1 },
+    audit: { consumers: 1 },
+    mail: { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead' },
+    wait: { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'billing' },
+    'refunds.wait': { 'dead-letter-exchange': 'shop', 'dead-letter-routing-key': 'refund', 'message-ttl': 5 },
+    strict: { 'dead-letter-exchange': 'dlx' },
+    'amq.gen-1': {},
   },
-  'amq.gen-1': undefined,
+  exchanges: { shop: 'topic', dlx: 'direct', 'shop.dlx': 'topic', 'retry.shop': 'topic', 'shop.v2': 'topic' },
+  bindings: [
+    ['shop', 'invoice.#.eu', 'billing'],
+    ['shop', 'invoice.late.eu', 'audit'],
+    ['shop', 'refund', 'refunds'],
+    ['shop', 'paid', 'strict'],
+    ['dlx', 'paid', 'dead'],
+  ],
 };
+const survey = surveyLike(BROKER);
 
-function plan(headers: Record<string, unknown>, more: Partial<KeptLetter> = {}, mayDeclare = true) {
+function plan(
+  headers: Record<string, unknown>,
+  more: Partial<KeptLetter> = {},
+  { mayDeclare = true, options = { returnTo: 'billing' } as object, view = { survey } as View } = {},
+) {
   const death = { ...deathOf(headers, { deadLetterQueue: 'dead' }), hashes };
   return planReturn(
     { queue: 'dead', exchange: '', routingKey: 'dead', headers, bytes: '', rawProperties: '', death, ...more },
-    { returnTo: 'billing', watch: 0 },
+    { watch: 0, deadLetterQueue: 'dead', isCanary: false, ...options },
     {
-      consumersOf: (queue) => Promise.resolve(queue in ROUTING ? 0 : 'missing'),
-      routingOf: (queue) => Promise.resolve(ROUTING[queue]),
-      missingPermissions: (through) => Promise.resolve(through && !mayDeclare ? ['configure'] : []),
+      ...{ view, major: 3 },
+      depthOf(name) {
+        const queue = survey.queues.get(name);
+        return Promise.resolve(queue ? { ready: 0, consumers: queue.consumers?.length ?? 0 } : 'missing');
+      },
+      missingPermissions: (through) => Promise.resolve(typeof through === 'object' && !mayDeclare ? ['configure'] : []),
     },
   );
 }
@@ -45,7 +65,7 @@ test.each([
   ['came to another queue by its name', 'mail', spring('mail')],
   ['has only waited in another queue', 'billing', died('wait', 'expired')],
 ])('with returnTo billing, a letter that %s returns to %s', async (_, queue, headers) => {
-  expect(await plan(headers)).toMatchObject({ route: { queue }, through: undefined });
+  expect(await plan(headers)).toMatchObject({ route: { queue }, through: '' });
 });
 
 test('a letter for which release 1.3.0 took the routing key for the queue returns to returnTo', async () => {
@@ -65,7 +85,7 @@ test.each([
 
 test('a letter without a key gets the only one of its queue, if its dead-letter exchange needs that', async () => {
   const headers = { 'NServiceBus.ExceptionInfo.Message': 'no', 'NServiceBus.FailedQ': 'strict' };
-  expect(await plan(headers)).toMatchObject({ route: { routingKey: 'paid' }, through: { original: 'shop' } });
+  expect(await plan(headers)).toMatchObject({ route: { routingKey: 'paid' }, through: 'shop' });
 });
 
 test('a letter that came by BCC stays dead, because the broker does not reveal that key', async () => {
@@ -73,14 +93,66 @@ test('a letter that came by BCC stays dead, because the broker does not reveal t
 });
 
 test('without permission for our exchange, only a letter whose key is its queue goes back', async () => {
-  expect(await plan(died('mail', 'rejected', 'mail', 'shop'), {}, false)).toMatchObject({ through: undefined });
-  expect(await plan(died('mail', 'rejected', 'paid', 'shop'), {}, false)).toEqual(refused('lacks permissions'));
+  expect(await plan(died('mail', 'rejected', 'mail', 'shop'), {}, { mayDeclare: false })).toMatchObject({
+    through: '',
+  });
+  expect(await plan(died('mail', 'rejected', 'paid', 'shop'), {}, { mayDeclare: false })).toEqual(
+    refused('lacks permissions'),
+  );
 });
 
 test('our exchange has a legal name, whatever the names of the queue and its exchange', async () => {
   const through = { name: expect.stringMatching(/^ingestion-redrive\.\w{64}$/) as string };
   expect(await plan(died('amq.gen-1', 'rejected', 'paid', 'shop'))).toMatchObject({ through });
   expect(await plan(died('mail', 'rejected', 'paid', 'x'.repeat(255)))).toMatchObject({ through });
+});
+
+const parked = (key: string) => ({ 'x-original-exchange': 'shop', 'x-original-routing-key': key });
+
+test('a letter takes its original exchange only if that reaches no other queue', async () => {
+  expect(await plan(died('billing', 'rejected', 'invoice.eu', 'shop'))).toMatchObject({ through: 'shop' });
+  const ours = { through: { name: 'billing.ingestion-redrive.shop' } };
+  expect(await plan(died('billing', 'rejected', 'invoice.late.eu', 'shop'))).toMatchObject(ours);
+  expect(await plan(died('billing', 'rejected', 'invoice.eu', 'shop'), {}, { view: {} })).toMatchObject(ours);
+});
+
+test('our exchange comes with the names that a service may derive from it', async () => {
+  const sibling = { name: 'billing.ingestion-redrive.shop.dlx', original: 'shop.dlx' };
+  const retry = { name: 'retry.billing.ingestion-redrive.shop', original: 'retry.shop' };
+  const arrival = { exchange: 'shop.dlx', routingKey: 'failed' };
+  for (const headers of [parked('invoice.late.eu'), {}])
+    expect(await plan(headers, arrival)).toMatchObject({ through: { siblings: [sibling, retry] } });
+  expect(await plan(parked('invoice.eu'), arrival, { view: {} })).toMatchObject({ through: { siblings: [sibling] } });
+  expect(await plan({}, arrival, { mayDeclare: false })).toEqual(refused('lacks permissions'));
+});
+
+test.each([
+  ['its headers', parked('refund'), {}],
+  ['the key with which it was parked', {}, { exchange: 'errors', routingKey: 'refund' }],
+  ['its delay queue', died('refunds.wait', 'expired'), {}],
+])("a fixed returnTo does not get another queue's letter, as told by %s", async (_, headers, more) => {
+  expect(await plan(headers, more)).toEqual(refused('its route leads to refunds'));
+  const options = { returnTo: () => 'billing' };
+  expect(await plan(headers, more, { options })).toMatchObject({ route: { queue: 'billing' } });
+});
+
+test('a letter that has waited in a delay queue goes where that queue has sent it, and never back into it', async () => {
+  expect(await plan(died('refunds.wait', 'expired'), {}, { options: {} })).toMatchObject({
+    route: { queue: 'refunds', routingKey: 'refund' },
+    through: 'shop',
+  });
+  for (const options of [{}, { returnTo: ({ diedIn }: { diedIn: string }) => diedIn }])
+    expect(await plan(died('wait', 'expired'), {}, { options, view: {} })).toEqual(refused('may be a delay queue'));
+  expect(await plan({}, {}, { options: { returnTo: 'refunds.wait' } })).toEqual(
+    refused('is a delay queue for refunds'),
+  );
+});
+
+test('the plan says what a message from another protocol loses', async () => {
+  const { hazards } = (await plan({ ...died('mail', 'rejected'), 'x-opt-tenant': 1 })) as {
+    hazards: { text: string }[];
+  };
+  expect(hazards.map(({ text }) => text)).toEqual([expect.stringContaining('subject and group_sequence')]);
 });
 
 test('only a task of Celery that has expired stays dead', async () => {

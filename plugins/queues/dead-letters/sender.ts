@@ -1,18 +1,25 @@
-// Publishes dead letters back to their original queues.
-import type { ConfirmChannel } from 'amqplib';
+// The connection through which dead letters return to their queues, and what we know about their broker.
 import { Unavailable } from '../../../messages/failure.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
-import { joinProperties, publishRaw, splitProperties } from '../../../rabbitmq/raw-properties.ts';
+import { type Hazard, hazard } from '../../../rabbitmq/hazards/hazard.ts';
+import { readQueue } from '../../../rabbitmq/management.ts';
+import { findMissingToRoute, findMissingToWrite } from '../../../rabbitmq/permissions.ts';
+import { joinProperties, splitProperties } from '../../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../../rabbitmq/reconnect.ts';
-import { inTime } from '../../../runtime/abort.ts';
+import { createSurveyor, STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
+import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { isError } from '../../../runtime/errors.ts';
+import { rememberingAll } from '../../../runtime/remembering.ts';
+import { managementOfQueue, unlessRefused } from '../inspect.ts';
 import type { ForeignQueue } from '../queue.ts';
 import { connectTo } from '../reader.ts';
-import { cached, createLookups, type Lookups, managementOfQueue } from './lookups.ts';
+import type { TimedDepth } from './gate.ts';
 import { type Changes, propertiesFor } from './properties.ts';
+import { publish, type Publishing, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from './redrive-exchange.ts';
-import type { Plan } from './route.ts';
-import { isError } from '../../../runtime/errors.ts';
+import type { Lookups, Plan, Through } from './route.ts';
+import type { Refused } from './target.ts';
 
 interface Return extends Plan {
   rawProperties: Buffer;
@@ -20,58 +27,45 @@ interface Return extends Plan {
   changes: Omit<Changes, 'keepsUser'>;
 }
 
-interface Sent {
-  /** Why the message did not reach the queue. Undefined on success. */
-  refusal: string | undefined;
-  /** Describes any change that had to be made to the message. */
-  warning?: string;
+/** `warning` describes a change that had to be made to the message. */
+export type Sent = { warning?: string } | Refused | { waitsFor: Hazard };
+
+/** These share one deadline, and reject with `Unavailable` once it has passed. A send that times out may still have been delivered. */
+export interface Broker extends Lookups {
+  /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
+  depthOf: (queue: string, since?: number) => Promise<TimedDepth | 'missing' | 'down' | undefined>;
+  send: (letter: Return) => Promise<Sent>;
+  deadline: number;
 }
 
-interface Sender {
-  /**
-   * Returns the broker operations for one dead letter. They share a single deadline and reject with `Unavailable` once it passes. A send
-   * that times out may still have been delivered.
-   */
-  begin(): Lookups & { send(letter: Return): Promise<Sent> };
-  clearCache(): void;
-}
-
-interface Session {
-  connection: BrokerConnection;
-  /** Idle channels, available for reuse. */
-  channels: Set<ConfirmChannel>;
+interface Session extends Publishing {
   /** Resolves when the broker accepts messages. */
   isOpen: Promise<unknown>;
-}
-
-interface Cache extends Lookups {
-  /** If the broker refuses the binding, resolves with the reason. */
-  bind: (exchange: RedriveExchange, pattern: string) => Promise<string | undefined>;
-  /** The `user_id` values that the broker has rejected. */
-  refusedUsers: Set<string>;
+  cache?: ReturnType<typeof cacheOf>;
 }
 
 /** The connection's idle timeout, in milliseconds. Redrives are rare, and handlers have no shutdown hook to close the connection. */
 const LINGER = 2_000;
+/** How long a survey and the counts of a queue are reused, in milliseconds. */
+const SURVEY_INTERVAL = 2_000;
+const COUNT_INTERVAL = 1_000;
 
 /** `timeout` is in milliseconds. */
-export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, timeout: number): Sender {
+export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, timeout: number) {
   const open = () =>
     reconnecting(async () => sessionOf(await connectTo(queue, rabbitmq, `sending back ${queue.source}`)));
+  const surveyor = createSurveyor(managementOfQueue(queue, rabbitmq), SURVEY_INTERVAL);
   let sessions = open();
-  let caches = new WeakMap<Session, Cache>();
   let running = 0;
   let idle: NodeJS.Timeout | undefined;
+  /** What we learned before this time does not count. */
+  let validSince = -Infinity;
+  /** The other program's exchanges that have refused or returned a letter, although the survey and our permissions allow them. */
+  const avoided = new Set<string>();
   const close = () => {
     void sessions.close();
     sessions = open();
   };
-  const cacheOf = ({ connection }: Session): Cache => ({
-    // Each management API lookup gets a quarter of the timeout. A redrive may make two lookups, and can proceed even if both time out.
-    ...createLookups(connection, managementOfQueue(queue, rabbitmq), timeout / 4),
-    bind: cached((exchange, pattern) => bind(connection, exchange, pattern)),
-    refusedUsers: new Set(),
-  });
 
   async function request<T>(deadline: number, work: (cache: Cache, session: Session) => Promise<T>): Promise<T> {
     running += 1;
@@ -81,12 +75,11 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
         await session.isOpen;
         if (session.connection.isBlocked()) return 'blocked';
         if (performance.now() >= deadline) return undefined;
-        const cache = caches.get(session) ?? cacheOf(session);
-        caches.set(session, cache);
-        return { result: await work(cache, session) };
+        if (!session.cache || session.cache.since < validSince) session.cache = cacheOf(session.connection);
+        return { result: await work(session.cache, session) };
       });
       const done = await inTime(working, Math.max(0, deadline - performance.now()));
-      if (done === undefined) throw new Error(`it did not confirm a message within ${timeout} ms`);
+      if (done === undefined) throw new Error(`it did not answer within ${timeout} ms`);
       if (done === 'blocked') throw new Error('it blocks publishing because of a memory or disk alarm');
       return done.result;
     } catch (error) {
@@ -98,103 +91,161 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
   }
 
   return {
-    begin() {
+    /** Call this for a new redrive. Its operator has probably just fixed something in the broker. */
+    forget(): void {
+      validSince = performance.now();
+      avoided.clear();
+    },
+    /** Returns the broker operations for one dead letter. */
+    async begin(): Promise<Broker> {
       const deadline = performance.now() + timeout;
+      const { major, found } = await request(deadline, async (_, { connection }) => ({
+        major: connection.major,
+        found: await surveyor.read(validSince),
+      }));
+      // An old survey would be wrong about consumers and bindings, and we are more cautious without one.
+      const view = found.error === undefined ? found : { error: found.error };
       return {
-        consumersOf: (name) => request(deadline, (cache) => cache.consumersOf(name)),
-        routingOf: (name) => request(deadline, (cache) => cache.routingOf(name)),
-        missingPermissions: (through) => request(deadline, (cache) => cache.missingPermissions(through)),
-        send: (letter) => request(deadline, (cache, session) => send(session, cache, letter)),
+        ...{ view, major, deadline },
+        depthOf: (name, since) =>
+          request(deadline, async ({ counter }) => withStatistics(await counter(name)(since), name, view.survey)),
+        missingPermissions: async (through) =>
+          typeof through === 'string' && avoided.has(through)
+            ? [`write exchange ${through}`]
+            : request(deadline, (cache) => cache.missingPermissions(through)),
+        send: (letter) => request(deadline, (cache, session) => send(session, cache, letter, avoided)),
       };
     },
-    clearCache: () => void (caches = new WeakMap()),
   };
 }
 
 function sessionOf(connection: BrokerConnection): Session {
-  const channels = new Set<ConfirmChannel>();
+  const publishing: Publishing = { connection, channels: new Set() };
   // During a resource alarm, the broker accepts a connection's first message but does not confirm it, and only then reports the alarm. Make
   // that message an empty probe, because an unconfirmed dead letter would be sent twice.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
-  return { connection, channels, isOpen: publish({ connection, channels }, '', empty) };
+  return { ...publishing, isOpen: publish(publishing, empty) };
 }
 
-async function send(session: Session, { bind, refusedUsers }: Cache, letter: Return): Promise<Sent> {
+type Cache = ReturnType<typeof cacheOf>;
+
+const cacheOf = (connection: BrokerConnection) => ({
+  since: performance.now(),
+  counter: rememberingAll((queue: string) => {
+    let isRefused = false;
+    const read = async () => {
+      // Each refusal leaves an error in the broker's log, so we ask only once.
+      const counts = isRefused ? 'refused' : await count(connection, queue);
+      isRefused = counts === 'refused';
+      return counts;
+    };
+    return shareReading(read, () => COUNT_INTERVAL);
+  }),
+  missingPermissions: cached(async (through: Through): Promise<string[]> => {
+    if (typeof through === 'string') return findMissingToWrite(connection, [through]);
+    const { name, queue, original, siblings } = through;
+    const lists = await Promise.all([
+      ...[name, ...siblings.map((one) => one.name)].map((own, n) =>
+        findMissingToRoute(connection, own, n ? undefined : queue),
+      ),
+      findMissingToWrite(connection, [original, ...siblings.map((one) => one.original)]),
+    ]);
+    return lists.flat();
+  }),
+  bind: cached((exchange: RedriveExchange, pattern: string) =>
+    onChannel(connection, (channel) => bindRedriveExchange(channel, exchange, pattern)).catch((error: unknown) => {
+      if (isError(error) && replyCodeOf(error) !== undefined) return refusalOf(error);
+      throw error;
+    }),
+  ),
+  /** The `user_id` values that the broker has rejected. */
+  refusedUsers: new Set<string>(),
+});
+
+function cached<Args extends unknown[], T>(ask: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
+  const answer = rememberingAll((key: string) => ask(...(JSON.parse(key) as Args)));
+  return (...args) => answer(JSON.stringify(args));
+}
+
+async function count(
+  connection: BrokerConnection,
+  queue: string,
+): Promise<TimedDepth | 'missing' | 'down' | 'refused'> {
+  const at = performance.now();
+  try {
+    const counts = await readQueue(connection, queue);
+    // A quorum queue without a responsive leader reports two zeros after 250 ms.
+    return counts.ready + counts.consumers === 0 && performance.now() - at > 200
+      ? { ready: Infinity, consumers: 0, at }
+      : { ...counts, at };
+  } catch (error) {
+    // The broker also returns 404 when the queue's node is down, so check the error text.
+    if (replyCodeOf(error) === 404) return String(error).includes('no queue') ? 'missing' : 'down';
+    return unlessRefused(error);
+  }
+}
+
+/** Adds the programs that poll the queue. If the broker refuses to count, falls back on the survey, which lags. */
+function withStatistics(counts: Awaited<ReturnType<typeof count>>, name: string, survey: Survey | undefined) {
+  const { statistics, consumers = [] } = survey?.queues.get(name) ?? {};
+  const pollers = Number(statistics?.isPolled ?? 0);
+  if (typeof counts === 'object') return { ...counts, consumers: counts.consumers + pollers };
+  if (counts !== 'refused') return counts;
+  if (!survey || !statistics) return undefined;
+  return { ready: statistics.ready, consumers: consumers.length + pollers, at: survey.takenAt - STATISTICS_LAG };
+}
+
+async function send(
+  session: Session,
+  { bind, refusedUsers }: Cache,
+  letter: Return,
+  avoided: Set<string>,
+): Promise<Sent> {
   const { route, through, body, changes } = letter;
   const { queue, routingKey = queue } = route;
-  const unbound = through && (await bind(through, patternOf(routingKey)));
-  if (unbound !== undefined) return { refusal: unbound };
+  const unbound = typeof through === 'object' && (await bind(through, patternOf(routingKey)));
+  if (unbound) return unbound;
   const properties = splitProperties(letter.rawProperties);
   const user = properties.userId?.toString();
   const publishAs = (keepsUser: boolean) =>
-    publish(session, queue, {
-      exchange: through?.name ?? '',
+    publish(session, {
+      exchange: typeof through === 'string' ? through : through.name,
       routingKey,
       properties: joinProperties(propertiesFor(properties, { ...changes, keepsUser })),
       body,
     });
-  if (user === undefined || !refusedUsers.has(user)) {
-    const refusal = await publishAs(true);
-    if (user === undefined || !refusal?.includes('user_id property')) return { refusal };
+  let keepsUser = user === undefined || !refusedUsers.has(user);
+  let outcome = await publishAs(keepsUser);
+  if (user !== undefined && typeof outcome === 'object' && outcome.refusal.includes('user_id property')) {
     refusedUsers.add(user);
+    outcome = await publishAs((keepsUser = false));
   }
-  const warning = `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`;
-  return { refusal: await publishAs(false), warning };
-}
-
-const bind = (connection: BrokerConnection, exchange: RedriveExchange, pattern: string): Promise<string | undefined> =>
-  onChannel(connection, (channel) => bindRedriveExchange(channel, exchange, pattern)).then(
-    () => undefined,
-    (error: unknown) => {
-      if (isError(error) && replyCodeOf(error) !== undefined) return refusalOf(error);
-      throw error;
-    },
-  );
-
-const refusalOf = ({ message }: Error): string =>
-  `the broker refused it: ${/with message "(.*)"$/s.exec(message)?.[1] ?? message}`;
-
-/**
- * If the broker refuses the message, resolves with the reason. Rejects if the connection fails. Each channel carries one message at a time,
- * because some refusals close the channel without identifying the offending message.
- */
-async function publish(
-  { connection, channels }: Pick<Session, 'connection' | 'channels'>,
-  queue: string,
-  message: Parameters<typeof publishRaw>[1],
-): Promise<string | undefined> {
-  const [unused] = channels;
-  const channel = unused ?? (await connection.model.createConfirmChannel());
-  if (unused) channels.delete(unused);
-  else channel.on('error', () => undefined).on('close', () => channels.delete(channel));
-  return new Promise((resolve, reject) => {
-    let isReturned = false;
-    let hasEnded = false;
-    const onReturn = () => (isReturned = true);
-    const onError = (error: Error) => {
-      hasEnded = true;
-      resolve(refusalOf(error));
+  if (outcome === 'confirmed')
+    return keepsUser
+      ? {}
+      : { warning: `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator` };
+  if (outcome === 'rejected')
+    return {
+      waitsFor: hazard(
+        'wait',
+        `queue ${queue} rejects messages, probably because it is full`,
+        'Letters continue once it has room',
+      ),
     };
-    const onClose = () => {
-      hasEnded = true;
-      reject(connection.lastError() ?? new Error('the connection closed'));
+  // No probe shows topic permissions, and a binding may have changed since the survey. The next try uses our own exchange.
+  if (
+    typeof through === 'string' &&
+    through !== '' &&
+    (outcome === 'returned' || /ACCESS_REFUSED|NOT_FOUND/.test(outcome.refusal))
+  ) {
+    avoided.add(through);
+    return {
+      waitsFor: hazard(
+        'wait',
+        `queue ${queue} cannot be reached through exchange ${through}`,
+        'Letters take another way',
+      ),
     };
-    const finish = (refusal: string | undefined) => {
-      if (hasEnded) return;
-      channel.off('return', onReturn).off('error', onError).off('close', onClose);
-      channels.add(channel);
-      resolve(refusal);
-    };
-    // Our close listener must run before amqplib's, which would make a closed channel look like a nack from the queue.
-    channel.on('return', onReturn).on('error', onError).prependListener('close', onClose);
-    try {
-      publishRaw(channel, message, (error) => {
-        if (error) finish(`queue ${queue} rejected it, probably because it is full`);
-        else finish(isReturned ? `queue ${queue} does not exist` : undefined);
-      });
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-      finish(error.message);
-    }
-  });
+  }
+  return outcome === 'returned' ? { refusal: `queue ${queue} does not exist` } : outcome;
 }

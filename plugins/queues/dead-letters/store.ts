@@ -1,5 +1,5 @@
 // Stores each delivery from a dead-letter queue, either as a new dead letter or as another failure of a redriven message.
-import type { ConsumeMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import {
   type LetterHashes,
@@ -21,7 +21,7 @@ import { type Candidate, recognize, type Seen } from './recognize.ts';
 
 /** A delivery, with the message to store if it turns out to be a new dead letter. */
 interface Letter extends Omit<Seen, 'isStored'> {
-  delivery: ConsumeMessage;
+  delivery: Message;
   incoming: Incoming;
   received: ReceivedMessage;
   death: Death;
@@ -30,7 +30,7 @@ interface Letter extends Omit<Seen, 'isStored'> {
 type Sent = Candidate & { row: KeptMessage };
 
 export async function storeLetters(
-  deliveries: readonly ConsumeMessage[],
+  deliveries: readonly Message[],
   options: StoreOptions,
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
@@ -50,7 +50,7 @@ export async function storeLetters(
   };
 }
 
-function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
+function letterOf(delivery: Message, options: StoreOptions): Letter {
   const incoming = incomingOf(delivery, options.kind, options);
   const headers = incoming.metadata.headers ?? {};
   const death = deathOf(headers, {
@@ -66,7 +66,7 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
   return { delivery, incoming, received, hashes, death, mark: readMark(headers) };
 }
 
-function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death, hashes: LetterHashes): Incoming {
+function deadIncoming(delivery: Message, incoming: Incoming, death: Death, hashes: LetterHashes): Incoming {
   const { queue, basis, exchange, routingKey, cc, expiration } = death;
   const metadata: Omit<KeptLetter, 'bytes'> = {
     ...incoming.metadata,
@@ -136,8 +136,8 @@ async function classify(
 function nextDeathOf({ delivery, incoming, hashes, death: found }: Letter, { row, route: sent }: Sent): NextDeath {
   const { messageId: id, source } = row;
   const route = routeAfter(sent, found);
-  const { message, stack, expiration, hasTime } = found;
-  const death = { message, stack, expiration, hasTime, ...route };
+  const { message, stack, expiration, hasTime, diedAt } = found;
+  const death = { message, stack, expiration, hasTime, diedAt, ...route };
   const arrived = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), id, source });
   const dead = arrived.dead ?? { ...deadOf(death), title: undefined };
   return { before: row, arrived, dead, hashes, route };

@@ -1,6 +1,8 @@
-import type { WebPart } from '../../../apis/web/plugin.ts';
+import type { RedriveChecker, WebPart } from '../../../apis/web/plugin.ts';
 import { textOf, Unavailable } from '../../../messages/failure.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
+import { standingHazards } from '../../../rabbitmq/hazards/sending.ts';
+import { realName } from '../../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
@@ -8,23 +10,32 @@ import { keptLetterOf } from './kept.ts';
 import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
 
-/** The timeout for checking one dead letter, in milliseconds. */
-const TIMEOUT = 5_000;
+/** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
+const TIMEOUT = 10_000;
 
 export const deadLettersPart: WebPart = {
-  checkRedrive({ reads, sendsBack }, env) {
+  redriveChecker({ reads, sendsBack }, env): RedriveChecker | undefined {
     if (!reads || !sendsBack) return undefined;
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
     const sender = createSender(reads.queue, rabbitmq, responseTimeout(TIMEOUT));
-    return async (body) => {
+    const deadLetterQueue = realName(rabbitmq, reads.queue.name);
+    return async (body, { isCanary = false, isBrief = false }) => {
       const letter = keptLetterOf(body);
-      if (!letter) return 'it was not read from a queue';
+      if (!letter) return { refusal: 'it was not read from a queue' };
       try {
-        const plan = await planReturn(letter, sendsBack, sender.begin());
-        return 'refusal' in plan ? plan.refusal : undefined;
+        const broker = await sender.begin();
+        const lookups = isBrief ? { ...broker, missingPermissions: () => Promise.resolve([]) } : broker;
+        const plan = await planReturn(letter, { ...sendsBack, deadLetterQueue, isCanary }, lookups);
+        if ('refusal' in plan) return plan;
+        const { queue } = plan.route;
+        const found = await broker.depthOf(queue);
+        const depth = typeof found === 'object' ? found : undefined;
+        // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
+        const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
+        return { queue, consumers: depth?.consumers ?? null, hazards };
       } catch (error) {
         if (error instanceof Unavailable) throw error;
-        return `returnTo failed: ${textOf(error)}`;
+        return { refusal: `returnTo failed: ${textOf(error)}` };
       }
     };
   },

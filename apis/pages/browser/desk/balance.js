@@ -147,9 +147,10 @@ export function startBalance(page) {
     <p class="note">${text('received.others', { duplicates: number(duplicates), ignored: number(ignored) })}</p>
     ${types.length === 0 ? nothing : html`<p class="note">${text('received.types')} ${foreignText(types.map(({ type, events }) => `${type} (${number(events)})`).join(', '))}</p>`}
     ${unaccounted === 0 ? nothing : html`<p class="note firm">${text('received.remedy')}</p>`}
-    ${queues.map(({ name, state }) =>
+    ${queues.map(({ name, state, hazards = [] }) => [
       state === 'readable' ? nothing : html`<p class="note firm">${text(`received.queue.${state}`, { name })}</p>`,
-    )}
+      hazards.map((one) => html`<p class="note" lang="en">${foreignText(`${one.text}. ${one.remedy}.`)}</p>`),
+    ])}
   `;
 
   /**

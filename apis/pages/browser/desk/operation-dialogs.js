@@ -60,14 +60,18 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     const sources = counted.sources.map((of) => [foreignText(page.text.source(of.source)), formats.number(of.count)]);
     const causes = counted.causes.map((of) => [foreignText(of.cause), formats.number(of.count)]);
     const kinds = counted.kinds.map((of) => [foreignText(of.kind), formats.number(of.count)]);
-    const refused = (counted.refusals ?? []).reduce((sum, of) => sum + of.count, 0);
-    const sentBack =
-      kind === 'redrive' ? counted.kinds.reduce((sum, of) => sum + (of.sends_back ? of.count : 0), 0) - refused : 0;
+    const targets = (counted.targets ?? []).map((of) => [
+      foreignText(of.queue),
+      of.consumers === null ? '–' : formats.number(of.consumers),
+      formats.number(of.count),
+    ]);
+    const hazards = (counted.hazards ?? []).map((of) => [foreignText(of.text), formats.number(of.count)]);
     const refusals = (counted.refusals ?? []).map((of) => [foreignText(of.reason), formats.number(of.count)]);
     const number = text('letters.title');
     return html`
       <p><strong class="big">${formats.number(counted.count)}</strong> ${count(`${kind}.would`, counted.count)}</p>
-      ${sentBack > 0 ? html`<p class="firm">${count('redrive.sends-back', sentBack)}</p>` : nothing}
+      ${targets.length > 0 ? table([text('dry-run.targets'), text('dry-run.consumers'), number], targets) : nothing}
+      ${hazards.length > 0 ? table([text('dry-run.hazards'), number], hazards) : nothing}
       ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
       ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>

@@ -50,7 +50,7 @@ export function progressOf(operation) {
  * @param {Pick<Desk, 'text' | 'formats'>} page @param {Operation} operation
  */
 export function whyItStands({ text: { text, count }, formats }, { waits_for: why, stopped_by: stopped, canary }) {
-  if (why !== null) return text('operation.waits', { why });
+  if (why !== null) return text(why.startsWith('queue ') ? 'operation.waits-for-queue' : 'operation.waits', { why });
   if (stopped === null) return '';
   const { sent, dead_again: dead, error } = stopped;
   const said = count('operation.died-again', sent, {

@@ -115,10 +115,21 @@ export function actions(page, message) {
       operatorButton(page, 'redrive', () => page.openCommand({ ...command, kind: 'redrive', again: true })),
   ];
   if (!buttons.some(Boolean)) return nothing;
-  const sendsBack = letter?.sends_back && page.text.text(canSendAgain ? 'letter.send-again' : 'letter.sends-back');
+  const sendsBack =
+    letter?.sends_back && (canSendAgain ? text('letter.send-again') : isDead && forecastOf(page, letter));
   // Each button keeps its position, so that the focused one is never reused for another action.
   return html`<div class="letter-actions cluster">
     ${buttons.map((one) => one || nothing)}
     ${[sendsBack, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
   </div>`;
+}
+
+/** @param {Desk} page @param {import('../desk/components.js').LetterDetails} letter */
+function forecastOf({ text: { text, count } }, { redrive: { queue, consumers, refusal: why } = {} }) {
+  if (why !== undefined) return foreignText(text('letter.stays-dead', { why }));
+  if (queue === undefined) return text('letter.sends-back');
+  const isCounted = typeof consumers === 'number';
+  return foreignText(
+    isCounted ? count('letter.sends-to-consumers', consumers, { queue }) : text('letter.sends-to', { queue }),
+  );
 }

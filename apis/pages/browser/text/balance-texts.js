@@ -123,8 +123,8 @@ export const balanceTexts = {
     'A fila {name} não existe. Crie a fila ou corrija o nome na configuração.',
   ],
   'received.queue.unsupported': [
-    'Queue {name} is a stream. Use a classic or quorum queue.',
-    'A fila {name} é um stream. Use uma fila clássica ou quorum.',
+    'Queue {name} cannot be read safely.',
+    'A fila {name} não pode ser lida com segurança.',
   ],
   'received.queue.unreachable': [
     'The broker of queue {name} does not respond or refuses the login. The command doctor says why.',

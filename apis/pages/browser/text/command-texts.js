@@ -9,6 +9,9 @@ export const commandTexts = {
   'dry-run.sources': ['By source', 'Por origem'],
   'dry-run.kinds': ['By kind', 'Por tipo'],
   'dry-run.causes': ['By cause', 'Por causa'],
+  'dry-run.targets': ['Sent to queue', 'Enviadas para a fila'],
+  'dry-run.consumers': ['Consumers', 'Consumidores'],
+  'dry-run.hazards': ['Before you redrive', 'Antes de reenviar'],
   'dry-run.refusals': ['Cannot be sent back, and will stay dead', 'Não podem ser devolvidas e continuarão mortas'],
   'dry-run.unchecked': [
     '{n} {message was|messages were} not checked. There are too many, or the broker is unavailable.',
@@ -24,10 +27,6 @@ export const commandTexts = {
     'Mensagens reenviadas são publicadas de novo, a partir da tentativa 1.',
   ],
   'redrive.would': ['will be redriven.', '{será reenviada|serão reenviadas}.'],
-  'redrive.sends-back': [
-    '{n} {message goes|messages go} back, unchanged, to the queue in which {it|they} died. Another program reads that queue.',
-    '{n} {mensagem volta|mensagens voltam}, sem alterações, para a fila em que {morreu|morreram}. Outro programa lê essa fila.',
-  ],
   'redrive.submit': ['Redrive {n}', 'Reenviar {n}'],
   'redrive.canary': ['Start with a canary', 'Começar com um canário'],
   'redrive.canary.hint': [

@@ -53,9 +53,15 @@ export const letterTexts = {
     'O outro programa pode tê-la processado. Reenvie-a apenas se ele a perdeu.',
   ],
   'letter.sends-back': [
-    'This message belongs to another program. A redrive sends it back, unchanged, to the queue in which it died.',
-    'Esta mensagem pertence a outro programa. O reenvio a devolve, sem alterações, à fila em que morreu.',
+    'This message belongs to another program. The preview of a redrive names its queue.',
+    'Esta mensagem pertence a outro programa. A prévia do reenvio mostra a fila de destino.',
   ],
+  'letter.sends-to': ['A redrive sends it to {queue}.', 'O reenvio a envia para {queue}.'],
+  'letter.sends-to-consumers': [
+    'A redrive sends it to {queue}, which has {n} {consumer|consumers}.',
+    'O reenvio a envia para {queue}, que tem {n} {consumidor|consumidores}.',
+  ],
+  'letter.stays-dead': ['A redrive would leave it dead: {why}', 'O reenvio a deixaria morta: {why}'],
   'event.redriven': ['Redriven', 'Reenviada'],
   'event.edited': ['Edited and redriven', 'Editada e reenviada'],
   'event.discarded': ['Discarded', 'Descartada'],

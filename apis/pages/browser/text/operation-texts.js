@@ -37,6 +37,7 @@ export const operationTexts = {
     'mortas de novo neste lote: {dead} de {sent} ({share}, limite {most})',
   ],
   'operation.most-often': ['most frequent error: {error}', 'erro mais frequente: {error}'],
+  'operation.waits-for-queue': ['waiting: {why}', 'em espera: {why}'],
   'operation.waits': [
     'waiting: the message broker is unavailable ({why})',
     'em espera: o broker de mensagens está indisponível ({why})',

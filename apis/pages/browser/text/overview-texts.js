@@ -79,6 +79,12 @@ export const overviewTexts = {
   'problem.source_unavailable': ['Source {name} does not respond.', 'A origem {name} não responde.'],
   'problem.source_outdated': ['Source {name} needs an update.', 'A origem {name} precisa de uma atualização.'],
   'problem.queue_unavailable': ['Queue {name} cannot be read.', 'Não é possível ler a fila {name}.'],
+  'problem.queue_left_alone': ['Queue {name} is not being read.', 'A fila {name} não está sendo lida.'],
+  'problem.redrive_waiting': ['A redrive is waiting:', 'Um reenvio está aguardando:'],
+  'problem.harmful_policy': [
+    'A policy of RabbitMQ can drop our messages.',
+    'Uma política do RabbitMQ pode descartar nossas mensagens.',
+  ],
   'problem.no_consumer': ['No consumer reads lane {name}.', 'Nenhum consumidor lê a fila {name}.'],
   'problem.lane_held': ['Lane {name} has waited for {detail} for {age}.', 'A fila {name} aguarda {detail} há {age}.'],
   'problem.lane_paused': ['{detail} paused lane {name} {age} ago.', '{detail} pausou a fila {name} há {age}.'],

@@ -1,0 +1,93 @@
+// Problems with RabbitMQ's queues: the hazards of other programs' queues, and policies that drop our own messages.
+import { type Lanes, PRIMARY_LANE } from '../../../messages/lanes.ts';
+import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
+import { describeHazard, type Hazard } from '../../../rabbitmq/hazards/hazard.ts';
+import { ignoreManagementError, listQueues } from '../../../rabbitmq/management.ts';
+import { findConflicts, readPolicies } from '../../../rabbitmq/policies.ts';
+import { consumerTopology, intakeTopology, orderedLanesOf, ownName, quorumQueue } from '../../../rabbitmq/topology.ts';
+import type { Facts } from './facts.ts';
+import { overIf, rule } from './rule.ts';
+import type { Note } from './schema.ts';
+
+const queuesIn = ({ balance }: Facts) => (balance?.sources ?? []).flatMap(({ received }) => received?.queues ?? []);
+
+const sentenceOf = (hazard: Hazard): string =>
+  `${describeHazard(hazard).replace(/^./, (first) => first.toUpperCase())}.`;
+
+function detailOf(hazards: readonly Hazard[] = [], verdict: Hazard['verdict']): { detail?: string } {
+  const texts = hazards.filter((one) => one.verdict === verdict).map(sentenceOf);
+  return texts.length > 0 ? { detail: texts.join(' ') } : {};
+}
+
+export const queueUnavailable = rule({
+  severity: 'problem',
+  section: 'balance',
+  find: (facts) =>
+    queuesIn(facts).flatMap(({ name, state, hazards }) =>
+      state === 'readable' ? [] : { kinds: [], queue: name, state, ...detailOf(hazards, 'refuse') },
+    ),
+  summary: ({ queue, state }) => `Queue ${queue} is ${state}`,
+  absence: (_, { balance }) => overIf(balance),
+  over: ({ queue }) => `queue ${queue} is no longer unavailable`,
+  causes: ['broker_unavailable'],
+});
+
+export const queueLeftAlone = rule({
+  severity: 'warning',
+  section: 'balance',
+  find: (facts) =>
+    queuesIn(facts).flatMap(({ name, hazards }) => {
+      const { detail } = detailOf(hazards, 'wait');
+      return detail ? { kinds: [], queue: name, detail } : [];
+    }),
+  summary: ({ queue }) => `Queue ${queue} is not being read`,
+  absence: ({ queue }, facts) =>
+    overIf(facts.balance && !queuesIn(facts).some(({ name, state }) => name === queue && state !== 'readable')),
+  over: ({ queue }) => `queue ${queue} is being read again`,
+});
+
+export const redriveWaiting = rule({
+  severity: 'warning',
+  find: ({ waitingRedrives = [] }) =>
+    waitingRedrives.map(({ id, kinds, waitsFor }) => ({ kinds, operation: id, detail: `${waitsFor}.` })),
+  summary: ({ operation }) => `Redrive ${operation} waits`,
+  text: ({ operation, detail }) => `Redrive ${operation} waits, because ${detail}`,
+  absence: () => 'over',
+  over: ({ operation }) => `redrive ${operation} no longer waits`,
+});
+
+export const harmfulPolicy = rule({
+  severity: 'problem',
+  find: ({ policyLosses = [] }) => (policyLosses.length > 0 ? [{ kinds: [], detail: policyLosses.join('. ') }] : []),
+  summary: () => 'A policy of RabbitMQ lets our queues drop messages',
+  text: ({ detail }) => `RabbitMQ can drop our messages: ${detail}`,
+  absence: (_, { policyLosses }) => overIf(policyLosses),
+  over: () => 'no policy of RabbitMQ lets our queues drop messages',
+});
+
+/** The hazards that do not keep us from reading. */
+export const notesOfQueues = (facts: Facts): Note[] =>
+  queuesIn(facts).flatMap(({ hazards = [] }) =>
+    hazards.flatMap((one) =>
+      one.verdict === 'go on' ? { code: 'queue_hazard', text: sentenceOf(one), since: facts.now.toISOString() } : [],
+    ),
+  );
+
+/** Describes the policies that let our own queues lose messages. Resolves with undefined if the management API is unavailable. */
+export async function readPolicyLosses(
+  { prefix, replication }: BrokerSettings,
+  lanes: Lanes,
+): Promise<string[] | undefined> {
+  const policies = await readPolicies(replication.management).catch(ignoreManagementError);
+  if (!policies?.length) return policies && [];
+  // Only consumers know the delays and the bound queues, so ask the broker for those. Its version makes no difference to the conflicts.
+  const broker = { prefix, major: 4 };
+  const listed = await listQueues(replication.management, `^\\Q${prefix}\\E(wait_\\d+|from_.+)$`);
+  const names = listed.map(({ name }) => name.slice(prefix.length));
+  const ttlDelays = names.flatMap((name) => (name.startsWith('wait_') ? Number(name.slice('wait_'.length)) : []));
+  const topology = consumerTopology(broker, { ttlDelays, delayedExchange: false }, [...lanes.all.keys()]);
+  const bound = names.flatMap((name) => (name.startsWith('from_') ? quorumQueue(broker, ownName(name)) : []));
+  const intake = intakeTopology(broker, lanes, [...new Set([PRIMARY_LANE, ...orderedLanesOf(lanes)])]);
+  const queues = [...topology.queues, ...intake.queues, ...bound];
+  return findConflicts({ ...topology, queues }, policies).flatMap(({ isLoss, advice }) => (isLoss ? advice : []));
+}

@@ -1,0 +1,106 @@
+// Looks at another program's queue before we read it. Readers, imports, `doctor` and the web process all use this, so they agree.
+import { type AnyKind, needsSendOrder } from '../../messages/message-kind.ts';
+import { readConfirmed } from '../../rabbitmq/confirmed-counts.ts';
+import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
+import type { BrokerSettings } from '../../rabbitmq/declare.ts';
+import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
+import { bindingHazards, type Reading, readingHazards, type Way, wayToRead } from '../../rabbitmq/hazards/reading.ts';
+import { type Management, managementOf, readQueue } from '../../rabbitmq/management.ts';
+import { createSurveyor, type Surveyor, type View } from '../../rabbitmq/survey.ts';
+import { type Name, realName } from '../../rabbitmq/topology.ts';
+import { splitUrls } from '../../runtime/configuration.ts';
+import type { ForeignQueue } from './queue.ts';
+
+/** If the queue is on another broker, this assumes the default management port. */
+export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSettings): Management {
+  const { management } = rabbitmq.replication;
+  if (url === undefined) return management;
+  const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
+  const isOurBroker = hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
+  return managementOf(url, isOurBroker ? management.addresses.join(',') : '');
+}
+
+/** How long readers and the web process reuse a survey, in milliseconds. */
+const SURVEY_INTERVAL = 10_000;
+
+/** Returns a function that gives all queues with the same URL one surveyor. */
+export function createSurveyors(): (queue: ForeignQueue, rabbitmq: BrokerSettings) => Surveyor {
+  const surveyors = new Map<string | undefined, Surveyor>();
+  return (queue, rabbitmq) => {
+    const surveyor = surveyors.get(queue.url) ?? createSurveyor(managementOfQueue(queue, rabbitmq), SURVEY_INTERVAL);
+    surveyors.set(queue.url, surveyor);
+    return surveyor;
+  };
+}
+
+/** RabbitMQ 4.2.6 and 4.3.0 require the `configure` permission for a passive declare, and no version allows it for an exclusive queue. */
+export function unlessRefused(error: unknown): 'refused' {
+  if (replyCodeOf(error) !== 403 && replyCodeOf(error) !== 405) throw error;
+  return 'refused';
+}
+
+export const NO_COUNTS =
+  'the broker refuses to count its messages and consumers, which the balance and ordered kinds need. If it is RabbitMQ 4.2.6 or 4.3.0, ' +
+  'upgrade it, or give the user the permission configure on the queue';
+
+/**
+ * AMQP does not expose a queue's type, so try consuming with an offset. Only streams accept that, and otherwise the error includes the
+ * queue type. The probe removes no messages and needs only read permission, but leaves an error in the broker's log.
+ */
+export async function probeQueueType(connection: BrokerConnection, name: string): Promise<string> {
+  try {
+    await onChannel(connection, async (channel) => {
+      await channel.prefetch(1);
+      await channel.consume(name, () => undefined, { arguments: { 'x-stream-offset': 'next' } });
+    });
+    return 'stream';
+  } catch (error) {
+    if (replyCodeOf(error) === 405) return 'exclusive';
+    if (replyCodeOf(error) !== 406) throw error;
+    // If the error names no type, assume the one that needs the most care.
+    return String(error).includes('queue type rabbit_quorum_queue') ? 'quorum' : 'classic';
+  }
+}
+
+/** Like `readConfirmed`, for a queue of any type. Only quorum queues need a confirmation, which could auto-delete a classic one. */
+export async function readCounts(connection: BrokerConnection, name: Name) {
+  const counts = await readQueue(connection, name);
+  if (counts.ready + counts.consumers > 0) return counts;
+  const isQuorum = typeof name !== 'string' || (await probeQueueType(connection, name)) === 'quorum';
+  return isQuorum ? readConfirmed(connection, name) : counts;
+}
+
+export type Use = Omit<Reading, 'name' | 'type' | 'consumers'> & { isSubscribed?: boolean };
+
+export const useBy = (kind: AnyKind): Use => ({
+  purpose: kind.sendsBack ? 'dead letters' : 'handler',
+  isOrdered: needsSendOrder(kind),
+  hasPriority: kind.priority !== undefined,
+});
+
+export interface Inspection extends Way {
+  type: string;
+  /** Undefined if the broker refuses to count. `consumers` does not include the reader that asks. */
+  counts: { ready: number; consumers: number } | undefined;
+  hazards: Hazard[];
+}
+
+/** Changes nothing. Rejects with the broker's error, whose code is 404 if the queue does not exist. */
+export async function inspectQueue(
+  connection: BrokerConnection,
+  { name: given, binding }: ForeignQueue,
+  view: View,
+  use: Use,
+  probe = probeQueueType,
+): Promise<Inspection> {
+  const name = realName(connection, given);
+  const found = await readQueue(connection, name).catch(unlessRefused);
+  const counts =
+    found === 'refused'
+      ? undefined
+      : { ...found, consumers: Math.max(0, found.consumers - Number(use.isSubscribed ?? 0)) };
+  const type = view.survey?.queues.get(name)?.type ?? (binding ? 'quorum' : await probe(connection, name));
+  const reading = { ...use, name, type, consumers: counts?.consumers };
+  const hazards = [...readingHazards(view, reading), ...(binding ? bindingHazards(view, binding.exchange) : [])];
+  return { type, counts, hazards, ...wayToRead(view, reading) };
+}

@@ -1,0 +1,133 @@
+// Decides whether a consumer may read another program's queue now, and how.
+import type { Message } from 'amqplib';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
+import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
+import { readQueue } from '../../rabbitmq/management.ts';
+import type { Surveyor } from '../../rabbitmq/survey.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { type Inspection, inspectQueue, probeQueueType, unlessRefused, useBy } from './inspect.ts';
+import type { ReadQueue } from './queue.ts';
+
+/** A stream can never be read, so it keeps a consumer from starting. */
+export class StreamError extends ConfigurationError {}
+
+/** After this many failures in a row, a reader rests. */
+const MAX_FAILURES = 3;
+/** The first rest, in milliseconds. Each further one is twice as long. */
+const FIRST_REST = 60_000;
+const LONGEST_REST = 3_600_000;
+/** After a failure, the survey must be younger than this many milliseconds, because the queue may have been replaced. */
+const FRESH = 1_000;
+
+/**
+ * How long a reader rests after its connection has failed this often at the same message, in milliseconds. Each failure counts toward the
+ * delivery limit, so it stops for good before the broker would drop that message.
+ */
+export function restAfter(failures: number, deliveryLimit: number | undefined): number {
+  if (failures < MAX_FAILURES) return 0;
+  if (failures >= (deliveryLimit ?? Infinity)) return Infinity;
+  return Math.min(deliveryLimit === undefined ? LONGEST_REST : Infinity, FIRST_REST * 2 ** (failures - MAX_FAILURES));
+}
+
+export interface Outlook extends Inspection {
+  obstacle: Hazard | undefined;
+  /** Whether to take redelivered messages one at a time, so that one which fails costs its neighbors no deliveries. */
+  startsNarrow: boolean;
+}
+
+export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, logger: Logger) {
+  const seen: { expiration?: true; priority?: true } = {};
+  let firstPriority: unknown;
+  const logged = new Set<string>();
+  /** The type of the queue on the current connection, if we had to probe it. */
+  let probed: { connection: BrokerConnection; type: string } | undefined;
+  let inspected: BrokerConnection | undefined;
+  let ready: number | undefined;
+  let failure: { count: number; at: number; reason: string; ready: number | undefined } | undefined;
+
+  async function probe(connection: BrokerConnection, name: string): Promise<string> {
+    if (probed?.connection !== connection) probed = { connection, type: await probeQueueType(connection, name) };
+    return probed.type;
+  }
+
+  /** On a new connection, the survey must include the queue, which may just have been declared. */
+  async function viewFor(connection: BrokerConnection) {
+    const now = performance.now();
+    if (inspected === connection || queue.binding) return surveyor.read();
+    const view = await surveyor.read(inspected ? now - FRESH : undefined);
+    const isListed = typeof queue.name === 'string' && view.survey?.queues.has(queue.name);
+    return isListed || view.error !== undefined ? view : surveyor.read(now);
+  }
+
+  function ofFailures(deliveryLimit: number | undefined): Hazard[] {
+    // If messages have left the queue, the one that fails may be among them.
+    if (failure?.ready !== undefined && ready !== undefined && ready < failure.ready) failure = undefined;
+    const rest = restAfter(failure?.count ?? 0, deliveryLimit);
+    if (!failure || performance.now() >= failure.at + rest) return [];
+    const until = rest === Infinity ? 'until this consumer is restarted' : `for ${rest / 60_000} min`;
+    return [
+      hazard(
+        'refuse',
+        `reading has failed ${failure.count} times in a row at the first message of the queue (${failure.reason}). ` +
+          `Each try counts toward a delivery limit, so we have stopped ${until}`,
+        'Take that message out with a client of its own protocol, and reading continues',
+      ),
+    ];
+  }
+
+  function logOnce(hazards: readonly Hazard[]): void {
+    for (const one of hazards) {
+      if (one.verdict !== 'refuse' && !logged.has(one.remedy)) logger.warn(describeHazard(one));
+      logged.add(one.remedy);
+    }
+  }
+
+  return {
+    /** Rejects if we must not bind our queue to the exchange. */
+    async checkBinding(exchange: string): Promise<void> {
+      const obstacle = obstacleIn(bindingHazards(await surveyor.read(), exchange));
+      if (obstacle) throw new Error(describeHazard(obstacle));
+    },
+    /** Rejects with the broker's error, or with a `StreamError`. `reader` says how we are reading the queue, if we are. */
+    async look(connection: BrokerConnection, reader?: Pick<Outlook, 'polls'>): Promise<Outlook> {
+      const use = { ...useBy(kind), seen, isSubscribed: reader?.polls === false };
+      // A queue that does not exist needs no survey.
+      if (inspected !== connection) await readQueue(connection, queue.name).catch(unlessRefused);
+      const view = await viewFor(connection);
+      const inspection = await inspectQueue(connection, queue, view, use, probe);
+      inspected = connection;
+      const { type, counts, hazards, deliveryLimit } = inspection;
+      if (type === 'stream') throw new StreamError(hazards.map(describeHazard).join());
+      logOnce(hazards);
+      if (!reader) ready = counts?.ready;
+      const listed = typeof queue.name === 'string' && !view.error && view.survey?.queues.get(queue.name)?.consumers;
+      const isUnlisted = !reader && kind.sendsBack && listed && (counts?.consumers ?? 0) > listed.length;
+      const all = [
+        ...hazards,
+        ...(reader ? [] : ofFailures(deliveryLimit)),
+        ...(isUnlisted ? [hazard('wait', 'it has a new consumer', 'The next survey says whose it is')] : []),
+      ];
+      return { ...inspection, obstacle: obstacleIn(all), startsNarrow: deliveryLimit !== undefined || !!failure };
+    },
+    /** Returns true if the deliveries reveal something new, so that we have to look again before we store them. */
+    learnsFrom(deliveries: readonly Message[]): boolean {
+      const before = Object.keys(seen).length;
+      for (const { properties } of deliveries) {
+        if (properties.expiration !== undefined) seen.expiration = true;
+        firstPriority ??= properties.priority ?? 0;
+        if ((properties.priority ?? 0) !== firstPriority) seen.priority = true;
+      }
+      return Object.keys(seen).length > before;
+    },
+    progressed(): void {
+      failure = undefined;
+    },
+    /** Call this if reading has failed. A failure at an empty queue is not that of a message. */
+    failed(reason: string): void {
+      const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
+      failure = { count, at: performance.now(), reason, ready: count > 1 ? ready : undefined };
+    },
+  };
+}

@@ -1,0 +1,30 @@
+/** What reading another program's queue, or sending to it, would do to that program. */
+export interface Hazard {
+  /** `go on` is only reported. `wait` ends by itself, and `refuse` needs an operator. */
+  verdict: 'go on' | 'wait' | 'refuse';
+  /** Begins in lowercase, and has no period. */
+  text: string;
+  /** A sentence without a period. */
+  remedy: string;
+  /** The name of the check in `doctor`, unless it is `queue`. */
+  topic?: 'consumers' | 'management';
+}
+
+export const hazard = (verdict: Hazard['verdict'], text: string, remedy: string): Hazard => ({ verdict, text, remedy });
+
+export const describeHazard = ({ text, remedy }: Hazard): string => `${text}. ${remedy}`;
+
+/** Returns the hazard that keeps us from going on, if any. */
+export const obstacleIn = <T extends Hazard>(hazards: readonly T[]): T | undefined =>
+  hazards.find(({ verdict }) => verdict === 'refuse') ?? hazards.find(({ verdict }) => verdict === 'wait');
+
+export const unchecked = (what: string, error = 'it does not list the queue'): Hazard => ({
+  verdict: 'go on',
+  text: `${what} could not be checked without the management API (${error})`,
+  remedy: 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring',
+  topic: 'management',
+});
+
+/** Lists up to three names. */
+export const listOf = (names: readonly string[]): string =>
+  names.length > 3 ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more` : names.join(', ');

@@ -1,0 +1,178 @@
+// What reading another program's queue would do. contributing/hazards.md lists every setting of a queue, including the harmless ones.
+import { deadLetterRouteOf } from '../routing.ts';
+import { CONSUMER_TAG } from '../subscription.ts';
+import { DEFAULT_DELIVERY_LIMIT, type Survey, type SurveyedQueue, type View } from '../survey.ts';
+import { type Hazard, hazard, listOf, unchecked } from './hazard.ts';
+
+export interface Reading {
+  name: string;
+  /** The type of the queue, from the survey or from a probe. */
+  type: string;
+  purpose: 'dead letters' | 'handler' | 'import' | 'dry run';
+  /** The consumers that the queue has now, apart from this reader. Undefined if the broker refuses to count them. */
+  consumers: number | undefined;
+  /** How many of those are ours, for a broker that does not list them. */
+  ownConsumers?: number | undefined;
+  /** Whether a dry run may use up a delivery of each message. */
+  mayReadQuorum?: boolean | undefined;
+  isOrdered?: boolean;
+  /** Whether the kind gives its messages a priority. */
+  hasPriority?: boolean;
+  /** Properties of the deliveries so far. They reveal what no setting of the queue shows. */
+  seen?: { expiration?: boolean; priority?: boolean };
+}
+
+/** How to read a queue without harming it. */
+export interface Way {
+  /** Use `basic.get`, because the end of a subscription could delete the queue. */
+  polls: boolean;
+  /** How often a message may return to the queue. Undefined if there is no limit. */
+  deliveryLimit: number | undefined;
+}
+
+export function wayToRead({ survey }: View, { name, type, consumers }: Reading): Way {
+  const queue = survey?.queues.get(name);
+  if (queue) return { polls: queue.isAutoDelete === true, deliveryLimit: queue.deliveryLimit };
+  // An auto-delete queue that has another consumer ends with that consumer anyway, and polling would ignore a single active one.
+  if (type === 'classic') return { polls: !consumers, deliveryLimit: undefined };
+  return { polls: false, deliveryLimit: DEFAULT_DELIVERY_LIMIT };
+}
+
+export const isOurs = (consumerTag: string): boolean => consumerTag.startsWith(CONSUMER_TAG);
+
+export function readingHazards({ survey, error }: View, reading: Reading): Hazard[] {
+  const queue = survey?.queues.get(reading.name);
+  const unreadable = ofType(reading, queue);
+  if (unreadable) return [unreadable];
+  return [
+    survey && queue
+      ? ofRetries(survey, queue, reading)
+      : unchecked(`the flags, limits and dead-letter exchange of queue ${reading.name}`, error),
+    reading.purpose === 'dry run' && ofDryRun(reading),
+    ofConsumers(queue, reading),
+    ofDeliveryLimit(queue, reading),
+    ofPriorities(queue, reading),
+    queue?.isAutoDelete &&
+      hazard(
+        'go on',
+        `queue ${queue.name} is auto-delete, so we poll it instead of subscribing. RabbitMQ deletes it when any other consumer leaves`,
+        'Declare it without that flag',
+      ),
+  ].filter((one) => typeof one === 'object');
+}
+
+const USE_A_COPY = 'get a copy of each message with from: { exchange, routingKey }';
+
+function ofType({ name, type, purpose }: Reading, queue: SurveyedQueue | undefined): Hazard | undefined {
+  const remedy =
+    purpose === 'handler'
+      ? `Use a classic or quorum queue, or ${USE_A_COPY}`
+      : 'Bind a classic or quorum queue to the exchange that feeds it, and name that queue';
+  const refuse = (why: string) => hazard('refuse', `queue ${name} ${why}`, remedy);
+  if (type === 'stream') return refuse('is a stream, so messages that arrive while no consumer runs would be skipped');
+  if (type === 'exclusive' || queue?.isExclusive) return refuse("is exclusive to another program's connection");
+  if (type !== 'classic' && type !== 'quorum') return refuse(`has the type ${type}, which we cannot read safely`);
+  return undefined;
+}
+
+/** A queue that holds its messages for at most this many milliseconds before it passes them on is not meant to keep them. */
+const LONGEST_DELAY = 3_600_000;
+
+/** Many services retry through a queue named `.dlq`, whose messages expire back into the queue that they came from. */
+function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Reading): Hazard | undefined {
+  const { name, ttl, deadLettering } = queue;
+  if (!deadLettering) return undefined;
+  const feeds = (other: SurveyedQueue) => {
+    const route = deadLetterRouteOf(survey, other, {});
+    return route !== 'unknown' && route.includes(name);
+  };
+  const route = deadLetterRouteOf(survey, queue, {});
+  // If we cannot follow the route, assume that messages return to where they came from.
+  const next = (
+    route === 'unknown' ? [...survey.queues.values()].filter(feeds) : route.map((one) => survey.queues.get(one))
+  ).flatMap((one) => (one && one !== queue ? one : []));
+  const isServed = ({ consumers = [] }: SurveyedQueue) => !consumers.every(isOurs);
+  const services = next.filter((one) => {
+    // A queue with a handler may have a TTL and a dead-letter exchange of its own.
+    if (purpose === 'handler') return feeds(one) && isServed(one);
+    const isOnlyOurs = Boolean(one.consumers?.length) && !isServed(one);
+    return feeds(one) || isServed(one) || (!isOnlyOurs && (seen?.expiration ?? Number(ttl) <= LONGEST_DELAY));
+  });
+  if (services.length === 0 || (ttl === undefined && !seen?.expiration)) return undefined;
+  return hazard(
+    'refuse',
+    `queue ${name} is a delay queue: its messages expire into ${listOf(services.map((one) => one.name))}, and reading it would end these retries`,
+    'Name the queue in which messages stay after their last retry, or remove the TTL from this one',
+  );
+}
+
+function ofConsumers(queue: SurveyedQueue | undefined, reading: Reading): Hazard | undefined {
+  const { name, purpose, consumers = Infinity, ownConsumers = Infinity, isOrdered } = reading;
+  const listed = queue?.consumers;
+  const others = listed
+    ? Math.min(consumers, listed.filter((tag) => !isOurs(tag)).length)
+    : (reading.consumers ?? 0) - ownConsumers;
+  if (others <= 0 || purpose === 'import' || purpose === 'dry run') return undefined;
+  const text = `queue ${name} has consumers that are not ours (${others}), and each message goes to only one consumer`;
+  const topic = 'consumers';
+  if (purpose === 'dead letters') {
+    const remedy = 'Stop them, or bind a second queue to the dead-letter exchange, and name that queue';
+    return { verdict: listed ? 'wait' : 'go on', text: listed ? `${text}, so we leave it alone` : text, remedy, topic };
+  }
+  // An ordered kind needs the queue for itself, and polling would ignore an exclusive or single active consumer.
+  const verdict = isOrdered ? 'refuse' : queue?.isAutoDelete ? 'wait' : 'go on';
+  return { verdict, text, remedy: `Stop them, or ${USE_A_COPY}`, topic };
+}
+
+/** AMQP cannot peek at messages, so a dry run has to take them and put them back. */
+function ofDryRun({ name, type, consumers, mayReadQuorum }: Reading): Hazard | undefined {
+  if (consumers)
+    return hazard(
+      'wait',
+      `queue ${name} has a consumer, from which a dry run would withhold messages`,
+      'Stop it first',
+    );
+  if (type !== 'quorum' || mayReadQuorum) return undefined;
+  const text = `queue ${name} is a quorum queue, which counts each read as a failed delivery, and may drop a message at its delivery limit`;
+  return hazard('wait', text, '--read-quorum reads it all the same');
+}
+
+/** An ordered reader returns its deliveries at each pause or stop, and one message may be among them twice. */
+const LOWEST_ORDERED_LIMIT = 3;
+
+function ofDeliveryLimit(queue: SurveyedQueue | undefined, { isOrdered }: Reading): Hazard | undefined {
+  const limit = queue?.deliveryLimit ?? Infinity;
+  if (!queue || !isOrdered || limit >= DEFAULT_DELIVERY_LIMIT) return undefined;
+  return hazard(
+    limit < LOWEST_ORDERED_LIMIT ? 'refuse' : 'go on',
+    `queue ${queue.name} has a delivery limit of ${limit}, and an ordered kind returns messages to it at each pause or stop`,
+    `Raise the limit to ${DEFAULT_DELIVERY_LIMIT}`,
+  );
+}
+
+function ofPriorities(queue: SurveyedQueue | undefined, reading: Reading): Hazard | undefined {
+  const { name, type, purpose, hasPriority, isOrdered, seen } = reading;
+  // Quorum queues of RabbitMQ 4 have priorities without an argument.
+  const hasPriorities = queue?.hasPriorities === true || (seen?.priority === true && (!queue || type === 'quorum'));
+  if (purpose !== 'handler' || !hasPriorities || hasPriority || isOrdered) return undefined;
+  return hazard(
+    'go on',
+    `the priorities of queue ${name} have no effect once we have read its messages`,
+    'Give the kind priority: (_, { properties }) => properties?.priority ?? 0',
+  );
+}
+
+/** These exchanges give each message to only one of their queues. */
+const DIVIDING = ['x-consistent-hash', 'x-modulus-hash', 'x-random', 'x-local-random'];
+
+/** What it would do to bind our own queue to another program's exchange. */
+export function bindingHazards({ survey }: View, name: string): Hazard[] {
+  const { type = '', alternate } = survey?.exchanges.get(name) ?? {};
+  if (DIVIDING.includes(type)) {
+    const text = `exchange ${name} (${type}) divides its messages, so our queue would take a share from the others`;
+    return [hazard('refuse', text, 'Publish to a fanout exchange in front of it, and name that one')];
+  }
+  if (alternate === undefined) return [];
+  const text = `messages of exchange ${name} that match only our routing keys no longer go to its alternate exchange ${alternate}`;
+  return [hazard('go on', text, 'If a program needs them there, bind its queue with these keys, too')];
+}

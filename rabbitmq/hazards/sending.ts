@@ -1,0 +1,204 @@
+// What would become of a dead letter that we send to another program's queue, and of the messages that are already there.
+import { type Address, deadLetterRouteOf } from '../routing.ts';
+import type { Survey, SurveyedQueue, View } from '../survey.ts';
+import { type Hazard, hazard, listOf, unchecked } from './hazard.ts';
+import { isOurs } from './reading.ts';
+
+export interface Sending extends Address {
+  name: string;
+  /** The sizes of the body, and of the properties. */
+  bytes: number;
+  propertyBytes: number;
+  /** The letter's own TTL, in milliseconds. */
+  expiration?: number | undefined;
+  /** How the broker has dead-lettered it from this queue. Undefined if a program has parked it. */
+  death?: 'rejected' | 'expired' | undefined;
+  /** Whether the queue or the routing key comes from the config or from the bindings, and not from the letter. */
+  isGuess?: boolean;
+  /** The dead-letter queue that we read, and whether the letter was imported from another one. */
+  deadLetterQueue: string;
+  isImported?: boolean;
+  isCanary?: boolean;
+}
+
+/** A hazard with a condition only applies while the queue has no consumer, or has at least `room` ready messages. */
+export interface SendingHazard extends Hazard {
+  needsConsumer?: true;
+  room?: number;
+  /** Set if the queue is so short that our consumers have to take turns. */
+  isTight?: boolean;
+  /** After this many milliseconds in the queue, the letter would vanish without a trace. */
+  dropsAfter?: number;
+}
+
+export interface Depth {
+  ready: number;
+  /** A program that polls the queue counts as one. */
+  consumers: number;
+}
+
+/** Returns the hazards that apply to a queue of this depth. If the depth is unknown, conditions cannot be checked. */
+export const standingHazards = (hazards: readonly SendingHazard[], depth: Depth | undefined): SendingHazard[] =>
+  hazards.filter(({ needsConsumer, room }) => {
+    if (needsConsumer) return depth?.consumers === 0;
+    return room === undefined || (depth !== undefined && depth.ready >= room);
+  });
+
+export function sendingHazards({ survey, error }: View, sending: Sending): SendingHazard[] {
+  const { name, death, isImported } = sending;
+  const queue = survey?.queues.get(name);
+  if (!survey || !queue)
+    return [
+      unchecked(`the limits and bindings of queue ${name}`, error),
+      // If the broker has dead-lettered the letter once, it does so again when the queue drops it.
+      paced(`queue ${name} may have a length limit`, death ? 10 : 1),
+      ...(death === 'rejected' ? [] : [whileUnserved(name, 'may let the letter expire')]),
+      ...(isImported ? [blindCanary(sending, 'return to a queue that we do not read')] : []),
+    ];
+  const fate = fateOf(survey, queue, sending);
+  return [
+    ...ofType(queue),
+    ...ofDelay(survey, queue, sending),
+    ...ofLength(queue, sending),
+    ...ofTtl(queue, sending, fate),
+    ...ofNextFailure(survey, queue, sending, fate),
+  ];
+}
+
+const paced = (why: string, room: number): SendingHazard => ({
+  ...hazard(
+    'wait',
+    `${why}, so letters are only sent while ${room > 1 ? `fewer than ${room} messages wait in it` : 'it is empty'}`,
+    'They continue as its consumers catch up',
+  ),
+  room,
+});
+
+const whileUnserved = (name: string, why: string): SendingHazard => ({
+  ...hazard('wait', `queue ${name} has no consumer, and ${why}`, 'Start its service'),
+  needsConsumer: true,
+});
+
+function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: SurveyedQueue): SendingHazard[] {
+  if (type === 'stream')
+    return [hazard('refuse', `queue ${name} is a stream, so all its readers would get the letter`, SET_RETURN_TO)];
+  if (isDown) return [queueDown(name)];
+  if (isAutoDelete || isExclusive || (type !== 'classic' && type !== 'quorum'))
+    return [whileUnserved(name, 'is temporary'), paced(`queue ${name} is deleted when its consumer leaves`, 1)];
+  return expires === undefined ? [] : [whileUnserved(name, 'is deleted with its messages if it stays unused')];
+}
+
+export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
+
+const SET_RETURN_TO = 'Set returnTo in deadLettersOf to the queue of the service';
+
+/** A letter that goes through a delay queue would reach the next queue unchecked. */
+function ofDelay(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
+  if (sending.death || queue.ttl === undefined || queue.consumers?.length !== 0) return [];
+  const route = deadLetterRouteOf(survey, queue, sending);
+  const served =
+    route === 'unknown' ? [] : route.filter((name) => name !== sending.deadLetterQueue && isServed(survey, name));
+  if (served.length === 0) return [];
+  return [hazard('refuse', `queue ${queue.name} is a delay queue for ${listOf(served)}`, SET_RETURN_TO)];
+}
+
+const isServed = ({ queues }: Survey, name: string): boolean => queues.get(name)?.consumers?.every(isOurs) === false;
+
+/** We fill at most this share of a limited queue. The rest is for the new messages of its service. */
+const SHARE = 0.1;
+/** The broker reports the bytes in a queue too late, so we assume that its messages are at least this large. */
+const ASSUMED_BYTES = 64 * 1024;
+
+function ofLength(queue: SurveyedQueue, { bytes, propertyBytes }: Sending): SendingHazard[] {
+  const { name, type, maxLength, maxBytes, statistics } = queue;
+  // Quorum queues of RabbitMQ 4 count the properties, too.
+  const size = type === 'quorum' ? bytes + propertyBytes : bytes;
+  if (maxLength === 0 || size > (maxBytes ?? Infinity))
+    return [hazard('refuse', `the length limit of queue ${name} is too low for the letter`, 'Raise the limit')];
+  const within = (limit: string, count: number): SendingHazard => ({
+    ...paced(`queue ${name} holds at most ${limit}`, Math.max(1, Math.floor(count * SHARE))),
+    isTight: count * SHARE < 1,
+  });
+  const average = statistics?.ready ? statistics.readyBytes / statistics.ready : 0;
+  return [
+    ...(maxLength === undefined ? [] : [within(`${maxLength} messages`, maxLength)]),
+    ...(maxBytes === undefined ? [] : [within(`${maxBytes} bytes`, maxBytes / Math.max(size, average, ASSUMED_BYTES))]),
+  ];
+}
+
+/** With a shorter TTL than this many milliseconds, we cannot tell a delivery from an expiry. */
+const SHORTEST_TTL = 100;
+
+function ofTtl({ name, ttl, statistics }: SurveyedQueue, { expiration, death }: Sending, fate: Fate): SendingHazard[] {
+  const hazards: SendingHazard[] = [];
+  // The broker also drops a message that returns to a queue in which it has expired.
+  const dropsAfter =
+    fate === 'dropped' || fate === 'retried' ? Math.min(ttl ?? Infinity, expiration ?? Infinity) : Infinity;
+  if (dropsAfter < SHORTEST_TTL)
+    return [hazard('refuse', `queue ${name} drops what it cannot deliver at once`, 'Give it a dead-letter exchange')];
+  if (ttl !== undefined || dropsAfter < Infinity || death === 'expired')
+    hazards.push(whileUnserved(name, 'the letter would expire or be stuck there'));
+  if (dropsAfter < Infinity) {
+    const text = `queue ${name} drops messages after ${dropsAfter} ms, so a letter only counts as stored once it has been taken`;
+    hazards.push({ ...hazard('go on', text, 'Give the queue a dead-letter exchange'), dropsAfter });
+  }
+  // Our letters also delay the messages behind them, so they may use only a share of the TTL.
+  const limit = Math.min(ttl ?? Infinity, dropsAfter);
+  const room = dropsAfter < SHORT_TTL ? 1 : Math.floor(((statistics?.rate ?? 0) * limit * SHARE) / 1_000);
+  if (limit < Infinity) hazards.push(paced(`queue ${name} lets messages expire after ${limit} ms`, Math.max(1, room)));
+  return hazards;
+}
+
+/** Statistics are too slow to show whether a message was taken within this many milliseconds, so the sender has to watch the queue. */
+export const SHORT_TTL = 60_000;
+
+/** Where a message ends up if the queue dead-letters it. `retried` means that it returns to this queue. */
+type Fate = 'returns' | 'retried' | 'elsewhere' | 'dropped' | 'unknown';
+
+function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending): Fate {
+  const reached = new Set<string>();
+  const hops: [SurveyedQueue, Address][] = [[queue, sending]];
+  for (const [from, address] of hops) {
+    const route = deadLetterRouteOf(survey, from, address);
+    if (route === 'unknown') return route;
+    const key = from.deadLettering?.routingKey;
+    for (const name of route) {
+      const next = survey.queues.get(name);
+      if (next && !reached.has(name)) hops.push([next, key === undefined ? address : { ...address, keys: [key] }]);
+      reached.add(name);
+    }
+  }
+  if (reached.has(sending.deadLetterQueue)) return 'returns';
+  if (reached.has(queue.name)) return 'retried';
+  // A shovel or another program may move it to us.
+  if ([...reached].some((name) => isServed(survey, name))) return 'unknown';
+  return reached.size > 0 ? 'elsewhere' : 'dropped';
+}
+
+function ofNextFailure(survey: Survey, { name, deadLettering }: SurveyedQueue, sending: Sending, fate: Fate): Hazard[] {
+  const { death, isGuess, isImported, keys = [] } = sending;
+  const dropsByKey =
+    fate === 'dropped' &&
+    deadLettering?.routingKey === undefined &&
+    Boolean(survey.exchanges.get(deadLettering?.exchange ?? '')?.bindings.length);
+  // A letter that keeps its routing keys and was parked by its service runs no more risk than a new message.
+  if (dropsByKey && (death || isGuess))
+    return [
+      hazard(
+        'refuse',
+        `the dead-letter exchange of queue ${name} would drop it if it failed again`,
+        `Bind the dead-letter queue with the key "${keys[0] ?? ''}", or give ${name} a dead-letter routing key`,
+      ),
+    ];
+  if (death && fate === 'dropped') return [blindCanary(sending, `be dropped by queue ${name}`)];
+  if ((death && fate === 'elsewhere') || (isImported && fate !== 'returns'))
+    return [blindCanary(sending, 'go to a queue that we do not read')];
+  return [];
+}
+
+const blindCanary = ({ isCanary, name, deadLetterQueue }: Sending, what: string): Hazard =>
+  hazard(
+    isCanary ? 'refuse' : 'go on',
+    `a letter that fails again may ${what}, so it would count as stored, and a canary could not fail`,
+    `Let queue ${name} dead-letter to ${deadLetterQueue}${isCanary ? ', or redrive without a canary' : ''}`,
+  );

@@ -1,0 +1,43 @@
+import type { Policy } from './policies.ts';
+import { CONSUMER_TAG } from './subscription.ts';
+import { type Survey, surveyOf } from './survey.ts';
+
+/** A queue's other fields are its arguments, without `x-`. `listed` overrides fields of the management API. */
+type DescribedQueue = { type?: string; consumers?: number; ours?: number; listed?: object } & Record<string, unknown>;
+
+export interface Described {
+  queues: Record<string, DescribedQueue>;
+  exchanges?: Record<string, string | { type: string; arguments: object }>;
+  bindings?: [exchange: string, key: string, queue: string][];
+  policies?: (Partial<Policy> & Pick<Policy, 'definition'>)[];
+  major?: number;
+}
+
+/** Builds a survey from the answers that the management API would give. */
+export function surveyLike({ queues, exchanges = {}, bindings = [], policies = [], major = 4 }: Described): Survey {
+  const tags = (name: string, count: number, prefix: string) =>
+    Array.from({ length: count }, (_, n) => ({ queue: { name }, consumer_tag: `${prefix}${n}` }));
+  const survey = surveyOf({
+    major,
+    policies: policies.map((one) => ({ name: 'p', vhost: '/', pattern: '', 'apply-to': 'all', priority: 0, ...one })),
+    queues: Object.entries(queues).map(([name, { type = 'classic', listed, ...given }]) => ({
+      ...{ name, type, ...listed },
+      arguments: Object.fromEntries(Object.entries(given).map(([key, value]) => [`x-${key}`, value])),
+    })),
+    exchanges: Object.entries(exchanges).map(([name, one]) => ({
+      name,
+      ...(typeof one === 'string' ? { type: one } : one),
+    })),
+    bindings: bindings.map(([source, key, destination]) => ({
+      source,
+      routing_key: key,
+      destination,
+      destination_type: 'queue',
+    })),
+    consumers: Object.entries(queues).flatMap(([name, { consumers = 0, ours = 0 }]) => [
+      ...tags(name, consumers, 'amq.ctag-'),
+      ...tags(name, ours, CONSUMER_TAG),
+    ]),
+  });
+  return { takenAt: 0, ...survey };
+}

@@ -1,0 +1,234 @@
+// A virtual host as plain data, read from the management API. `routing.ts` and `hazards/` draw their conclusions from it.
+import { fieldsOf } from '../messages/body.ts';
+import { shareReading } from '../runtime/abort.ts';
+import { ignoreManagementError, type Management, ManagementError } from './management.ts';
+import { type Policy, readPolicies, settingsOf } from './policies.ts';
+
+export interface Survey {
+  /** When the first request began, according to `performance.now()`. */
+  takenAt: number;
+  queues: ReadonlyMap<string, SurveyedQueue>;
+  /** The default exchange is not included. */
+  exchanges: ReadonlyMap<string, SurveyedExchange>;
+  policies: readonly Policy[];
+}
+
+export interface Binding {
+  source: string;
+  destination: string;
+  isToQueue: boolean;
+  key: string;
+  arguments: Readonly<Record<string, unknown>>;
+}
+
+export interface SurveyedExchange {
+  name: string;
+  type: string;
+  isInternal: boolean;
+  alternate?: string | undefined;
+  /** The bindings whose source it is. */
+  bindings: Binding[];
+}
+
+/** The limits are those in effect, whether they come from an argument, a policy or an operator policy. Times are in milliseconds. */
+export interface SurveyedQueue {
+  name: string;
+  /** `classic`, `quorum`, `stream`, or the type of a plugin. */
+  type: string;
+  isAutoDelete?: boolean;
+  isExclusive?: boolean;
+  isDown?: boolean;
+  hasPriorities?: boolean;
+  hasSingleActiveConsumer?: boolean;
+  maxLength?: number | undefined;
+  maxBytes?: number | undefined;
+  dropsHead?: boolean;
+  ttl?: number | undefined;
+  expires?: number | undefined;
+  deliveryLimit?: number | undefined;
+  deadLettering?: { exchange: string; routingKey?: string | undefined } | undefined;
+  /** The bindings whose destination it is, without the one from the default exchange. */
+  bindings: Binding[];
+  /** The tags of its consumers. This and `statistics` lag by up to `STATISTICS_LAG`, and are undefined if the broker collects none. */
+  consumers?: string[] | undefined;
+  statistics?: Statistics | undefined;
+}
+
+interface Statistics {
+  ready: number;
+  readyBytes: number;
+  unacknowledged: number;
+  /** A running total of the messages that consumers have acknowledged, or have received without the need to. */
+  finished: number;
+  /** Deliveries per second. */
+  rate: number;
+  /** Whether a program asks for messages with `basic.get`, which does not count as a consumer. */
+  isPolled: boolean;
+}
+
+/** The broker collects statistics every five seconds by default. In milliseconds. */
+export const STATISTICS_LAG = 6_000;
+/** Quorum queues of RabbitMQ 4 have this delivery limit unless they set one. */
+export const DEFAULT_DELIVERY_LIMIT = 20;
+/** The largest page that the API allows. */
+const PAGE_SIZE = 500;
+/** The timeout of a request that lists thousands of things, in milliseconds. */
+const LISTING_TIMEOUT = 20_000;
+
+const QUEUE_COLUMNS = [
+  ...['name', 'type', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
+  ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats'],
+];
+
+type Fields = Record<string, unknown>;
+
+/** Needs seven requests, and another one for each further 500 queues or exchanges. Rejects with a `ManagementError`. */
+export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
+  const takenAt = performance.now();
+  const list = async (path: string) => itemsOf(await get(path, LISTING_TIMEOUT));
+  async function listPages(path: string): Promise<Fields[]> {
+    const items: Fields[] = [];
+    for (let page = 1, pages = 1; page <= pages; page += 1) {
+      const answer = fieldsOf(await get(`${path}&page=${page}&page_size=${PAGE_SIZE}`, LISTING_TIMEOUT));
+      items.push(...itemsOf(answer.items));
+      pages = Number(answer.page_count);
+    }
+    return items;
+  }
+
+  // This request has the short timeout, so an unreachable API does not delay the caller for long.
+  const overview = fieldsOf(await get('/overview?disable_stats=true&columns=rabbitmq_version'));
+  const major = Number.parseInt(String(overview.rabbitmq_version), 10);
+  const [policies, queues, exchanges, bindings, consumers] = await Promise.all([
+    readPolicies({ get, vhost }),
+    listPages(`/queues/${vhost}?columns=${QUEUE_COLUMNS.join(',')}`),
+    listPages(`/exchanges/${vhost}?disable_stats=true`),
+    list(`/bindings/${vhost}`),
+    // The API refuses this request if it collects no statistics.
+    list(`/consumers/${vhost}?columns=consumer_tag,queue.name`).catch(ignoreManagementError),
+  ]);
+  return { takenAt, ...surveyOf({ major, policies, queues, exchanges, bindings, consumers }) };
+}
+
+function itemsOf(answer: unknown): Fields[] {
+  if (!Array.isArray(answer)) throw new ManagementError('its answer is not a list. Check RABBITMQ_MANAGEMENT_URL');
+  return answer.map(fieldsOf);
+}
+
+/** The answers of the management API. */
+interface Listings extends Record<'queues' | 'exchanges' | 'bindings', readonly Fields[]> {
+  major: number;
+  policies: readonly Policy[];
+  consumers: readonly Fields[] | undefined;
+}
+
+export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
+  const byName = <T extends { name: string }>(all: T[]) => new Map(all.map((one) => [one.name, one]));
+  const queues = byName(listings.queues.map((listed) => queueOf(listed, listings)));
+  const exchanges = byName(listings.exchanges.flatMap((listed) => (listed.name ? exchangeOf(listed, listings) : [])));
+  for (const listed of listings.bindings) {
+    const binding: Binding = {
+      source: String(listed.source),
+      destination: String(listed.destination),
+      isToQueue: listed.destination_type === 'queue',
+      key: String(listed.routing_key),
+      arguments: fieldsOf(listed.arguments),
+    };
+    if (binding.source === '') continue;
+    exchanges.get(binding.source)?.bindings.push(binding);
+    if (binding.isToQueue) queues.get(binding.destination)?.bindings.push(binding);
+  }
+  for (const { queue, consumer_tag: tag } of listings.consumers ?? [])
+    queues.get(String(fieldsOf(queue).name))?.consumers?.push(String(tag));
+  return { queues, exchanges, policies: listings.policies };
+}
+
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+
+function exchangeOf(listed: Fields, { policies }: Listings): SurveyedExchange {
+  const name = String(listed.name);
+  const byPolicy = settingsOf('exchange', name, policies, [listed.policy]).get('alternate-exchange')?.value;
+  const alternate = textOf(fieldsOf(listed.arguments)['alternate-exchange'] ?? byPolicy);
+  return { name, type: String(listed.type), isInternal: listed.internal === true, alternate, bindings: [] };
+}
+
+function queueOf(listed: Fields, { major, policies, consumers }: Listings): SurveyedQueue {
+  const [name, type] = [String(listed.name), String(listed.type)];
+  const settings = settingsOf(type, name, policies, [listed.policy, listed.operator_policy]);
+  const valuesOf = (key: string) => [fieldsOf(listed.arguments)[`x-${key}`], settings.get(key)?.value];
+  const numbersOf = (key: string) => valuesOf(key).filter((value) => typeof value === 'number');
+  const lowest = (values: number[]) => (values.length > 0 ? Math.min(...values) : undefined);
+  const argumentFirst = (key: string) => valuesOf(key).find((value) => typeof value === 'string');
+
+  // A quorum queue prefers the policy's overflow, and treats reject-publish-dlx as drop-head.
+  const overflow = type === 'quorum' ? valuesOf('overflow').findLast(Boolean) : argumentFirst('overflow');
+  const rejects = overflow === 'reject-publish' || (overflow === 'reject-publish-dlx' && type !== 'quorum');
+  // A negative delivery limit means unlimited since RabbitMQ 4. Before that, it acts like 0.
+  const limits = numbersOf('delivery-limit');
+  const deliveryLimit =
+    major < 4
+      ? lowest(limits.map((limit) => Math.max(0, limit)))
+      : lowest(limits.length > 0 ? limits.filter((limit) => limit >= 0) : [DEFAULT_DELIVERY_LIMIT]);
+  const exchange = argumentFirst('dead-letter-exchange');
+  return {
+    name,
+    type,
+    isAutoDelete: listed.auto_delete === true,
+    isExclusive: listed.exclusive === true,
+    isDown: ['down', 'crashed', 'stopped', 'minority'].includes(String(listed.state)),
+    hasPriorities: Number(valuesOf('max-priority')[0]) > 0,
+    hasSingleActiveConsumer: valuesOf('single-active-consumer')[0] === true,
+    maxLength: lowest(numbersOf('max-length')),
+    maxBytes: lowest(numbersOf('max-length-bytes')),
+    dropsHead: !rejects,
+    ttl: lowest(numbersOf('message-ttl')),
+    expires: lowest(numbersOf('expires')),
+    deliveryLimit: type === 'quorum' ? deliveryLimit : undefined,
+    deadLettering:
+      exchange === undefined ? undefined : { exchange, routingKey: argumentFirst('dead-letter-routing-key') },
+    bindings: [],
+    consumers: consumers && [],
+    statistics: consumers && statisticsOf(listed),
+  };
+}
+
+function statisticsOf(listed: Fields): Statistics {
+  const totals = fieldsOf(listed.message_stats);
+  const count = (value: unknown) => Number(value) || 0;
+  const rateOf = (name: string) => count(fieldsOf(totals[`${name}_details`]).rate);
+  return {
+    ready: count(listed.messages_ready),
+    readyBytes: count(listed.message_bytes_ready),
+    unacknowledged: count(listed.messages_unacknowledged),
+    finished: count(totals.ack) + count(totals.deliver_no_ack) + count(totals.get_no_ack),
+    rate: rateOf('deliver_get'),
+    isPolled: rateOf('get_empty') + rateOf('get') + rateOf('get_no_ack') > 0,
+  };
+}
+
+/** If the management API is unavailable, `error` says why, and `survey` is the last one that succeeded. */
+export interface View {
+  survey?: Survey | undefined;
+  error?: string | undefined;
+}
+
+export interface Surveyor {
+  /** Reuses a recent survey, unless it began before `since`, a value of `performance.now()`. */
+  read: (since?: number) => Promise<View>;
+  last: () => View;
+}
+
+/** A survey is reused for `shortest` milliseconds, or for longer if it was slow, so that it takes at most 5% of the broker's time. */
+export function createSurveyor(management: Management, shortest: number): Surveyor {
+  let last: View = { error: 'it has not answered yet' };
+  async function read(): Promise<View> {
+    try {
+      last = { survey: await takeSurvey(management) };
+    } catch (error) {
+      if (!(error instanceof ManagementError)) throw error;
+      last = { survey: last.survey, error: error.message };
+    }
+    return last;
+  }
+  return { read: shareReading(read, (took) => Math.max(shortest, 20 * took)), last: () => last };
+}
