@@ -234,11 +234,11 @@ async function consumeQueue(
         )
           break;
         const [room] = await Promise.all([roomOfLane(), pass(batch)]);
-        lookout.progressed();
+        lookout.stored(batch.messages());
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
       }
     } catch (error) {
-      lookout.failed(reasonOf(error));
+      lookout.failed(reasonOf(connection.lastError() ?? error));
       throw error;
     } finally {
       enough.abort();
@@ -278,6 +278,7 @@ async function consumeQueue(
         succeeds('opening');
         if (obstacle?.verdict === 'refuse') fails('checking it', new Error(describeHazard(obstacle)));
         else succeeds('checking it');
+        if (obstacle?.verdict === 'wait') succeeds('reading');
         report();
         step = 'reading';
         if (obstacle || (await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);

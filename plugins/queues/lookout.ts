@@ -45,7 +45,7 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
   let probed: { connection: BrokerConnection; type: string } | undefined;
   let inspected: BrokerConnection | undefined;
   let ready: number | undefined;
-  let failure: { count: number; at: number; reason: string; ready: number | undefined } | undefined;
+  let failure: { count: number; at: number; reason: string; ready: number | undefined; mayRetry?: true } | undefined;
 
   async function probe(connection: BrokerConnection, name: string): Promise<string> {
     if (probed?.connection !== connection) probed = { connection, type: await probeQueueType(connection, name) };
@@ -62,10 +62,11 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
   }
 
   function ofFailures(deliveryLimit: number | undefined): Hazard[] {
+    if (!failure) return [];
     // If messages have left the queue, the one that fails may be among them.
-    if (failure?.ready !== undefined && ready !== undefined && ready < failure.ready) failure = undefined;
-    const rest = restAfter(failure?.count ?? 0, deliveryLimit);
-    if (!failure || performance.now() >= failure.at + rest) return [];
+    if (Number(ready) < Number(failure.ready)) failure.mayRetry = true;
+    const rest = restAfter(failure.count, deliveryLimit);
+    if (failure.mayRetry || performance.now() >= failure.at + rest) return [];
     const until = rest === Infinity ? 'until this consumer is restarted' : `for ${rest / 60_000} min`;
     return [
       hazard(
@@ -121,13 +122,14 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
       }
       return Object.keys(seen).length > before;
     },
-    progressed(): void {
-      failure = undefined;
+    /** Redeliveries prove nothing, because the message that fails may have returned behind them. */
+    stored(deliveries: readonly Message[]): void {
+      if (deliveries.some(({ fields }) => !fields.redelivered)) failure = undefined;
     },
     /** Call this if reading has failed. A failure at an empty queue is not that of a message. */
     failed(reason: string): void {
       const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
-      failure = { count, at: performance.now(), reason, ready: count > 1 ? ready : undefined };
+      failure = { count, at: performance.now(), reason, ready };
     },
   };
 }

@@ -82,3 +82,21 @@ test('the queue to which a letter was sent wins over a guess, but not over the w
   expect(after({ 'x-death': [entry('wait', 'expired')] })).toEqual(sent);
   expect(after({ 'x-death': [entry('next', 'rejected')] })).toMatchObject({ queue: 'next', routingKey: 'to.next' });
 });
+
+test('a letter has died at the time that the broker or its framework has recorded', () => {
+  const [first, last] = ['2026-01-01T00:00:00.000Z', '2026-01-02T00:00:00.123Z'];
+  const timeOf = (headers: Record<string, unknown>) =>
+    deathOf(headers, { deadLetterQueue: 'dlq' }).diedAt?.toISOString();
+  const deaths = (count: number, time = first) => ({
+    'x-death': [
+      { queue: 'other', reason: 'expired', count, time: last },
+      { queue: 'billing', reason: 'rejected', count, time },
+    ],
+  });
+  expect([timeOf(deaths(1)), timeOf(deaths(3))]).toEqual([first, last]);
+  expect(timeOf({ ...deaths(1), 'MT-Fault-Message': 'no', 'MT-Fault-Timestamp': last })).toBe(last);
+  expect(
+    timeOf({ 'NServiceBus.ExceptionInfo.Message': 'no', 'NServiceBus.TimeOfFailure': '2026-01-02 00:00:00:123456 Z' }),
+  ).toBe(last);
+  for (const time of ['2999-01-01T00:00:00Z', 'never']) expect(timeOf(deaths(1, time))).toBeUndefined();
+});

@@ -7,6 +7,7 @@ import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../../../index.ts';
+import type { AnyKind } from '../../../messages/message-kind.ts';
 import { openConnection } from '../../../rabbitmq/connection.ts';
 import { keepRawProperties } from '../../../rabbitmq/raw-properties.ts';
 import { createClosers } from '../../../runtime/lifecycle.ts';
@@ -30,7 +31,13 @@ interface Letter {
   error_message: string | null;
 }
 
-export async function startSystem(broker: RunningBroker) {
+interface Setup {
+  kinds?: AnyKind[];
+  /** Runs before the processes start, and can return settings for them. */
+  prepare?: (channel: ConfirmChannel, url: string) => Promise<object | undefined>;
+}
+
+export async function startSystem(broker: RunningBroker, { kinds, prepare }: Setup = {}) {
   const closers = createClosers(silent);
   const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
   closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));
@@ -51,7 +58,7 @@ export async function startSystem(broker: RunningBroker) {
 
   const handled: unknown[] = [];
   const config = defineConfig({
-    kinds: [
+    kinds: kinds ?? [
       defineKind({ name: 'fee', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
       deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),
       deadLettersOf('long.dlq', { watch: '1h' }),
@@ -67,19 +74,22 @@ export async function startSystem(broker: RunningBroker) {
     DESK_SIGNING_SECRET: SIGNING_SECRET,
     DESK_OPERATOR_PASSWORD: OPERATOR.password,
     WEB_HTTP_PORT: '0',
+    ...(await prepare?.(channel, vhost.url)),
   };
   const consumer = await startConsumer(config, { env, logger: silent });
   closers.push('consumer', () => consumer.stop());
   const web = await startWeb(config, { env, logger: silent });
   closers.push('web', () => web.stop());
-  const call = async (path: string, body: object, token?: unknown) => {
-    const headers = { 'content-type': 'application/json', authorization: `Bearer ${String(token)}` };
-    const response = await fetch(web.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+  const call = async (path: string, body: object, headers?: object) => {
+    const init = { method: 'POST', headers: { 'content-type': 'application/json', ...headers } };
+    const response = await fetch(web.url + path, { ...init, body: JSON.stringify(body) });
     return (await response.json()) as Record<string, unknown>;
   };
   let token: unknown;
-  const post = async (path: string, body: object) =>
-    call(path, body, (token ??= (await call('/v0/login', OPERATOR)).token));
+  const login = async () => ({
+    authorization: `Bearer ${String((token ??= (await call('/v0/login', OPERATOR)).token))}`,
+  });
+  const post = async (path: string, body: object) => call(path, body, await login());
   const letters = async (title: string) => {
     const text = 'select * from ingestion.messages where starts_with(title, $1) order by title, error_message';
     return (await pool.query<Letter>(text, [title])).rows;
@@ -87,7 +97,11 @@ export async function startSystem(broker: RunningBroker) {
   const take = (queue: string) =>
     eventually(async (): Promise<GetMessage> => (await channel.get(queue)) || Promise.reject(new Error('no message')));
   return {
-    ...{ env, pool, channel, handled, take, letters, post, config, stop: () => closers.closeAll() },
+    get: async (path: string) =>
+      (await (await fetch(web.url + path, { headers: await login() })).json()) as Record<string, unknown>,
+    setPolicy: (pattern: string, definition: object, type = 'policies') =>
+      manage(`/${type}/${vhost.name}/${randomUUID()}`, 'PUT', { pattern, definition, 'apply-to': 'queues' }),
+    ...{ env, pool, channel, consumer, handled, take, letters, post, config, stop: () => closers.closeAll() },
     /** Its dead letters only reach their queue if they still have the routing key of the producer. */
     async declare(queue: string, deadLetterQueue: string, more: Options.AssertQueue = {}) {
       await channel.assertQueue(queue, { deadLetterExchange: 'dlx', ...more });
