@@ -16,6 +16,7 @@ test.each([
   [failure('53300', 'sorry, too many clients already'), 'raise max_connections'],
   [failure('53300', 'too many connections for role "clerk"'), 'alter role'],
   [failure('57P03', 'the database system is starting up'), 'is starting or stopping'],
+  [new Error('it refuses a frameMax below 8192', { cause: failure('ECONNRESET') }), 'remove it from'],
   [new Error('timeout expired'), 'a firewall lets connections from here pass'],
   [new AggregateError([failure('ECONNREFUSED')]), 'nothing listens on db.example:5432'],
   [new Error('the fetch failed', { cause: failure('ECONNREFUSED') }), 'nothing listens on db.example:5432'],

@@ -45,8 +45,8 @@ export type From<Data = unknown> = FromOptions<Data> &
   (
     | {
         /**
-         * An existing classic or quorum queue, which is never declared or changed. Streams are refused. The check for streams leaves a
-         * harmless error about `x-stream-offset` in the log of RabbitMQ.
+         * An existing classic or quorum queue, which is never declared or changed. Streams are refused. Without the management API, the
+         * check for streams leaves a harmless error about `x-stream-offset` in the log of RabbitMQ.
          */
         queue: string;
         exchange?: never;
@@ -54,7 +54,7 @@ export type From<Data = unknown> = FromOptions<Data> &
       }
     | {
         /**
-         * An existing exchange. Use it if another program needs the messages, too, or instead of an auto-delete queue. Consumers declare
+         * An existing exchange. Use it if another program needs the messages, too. Consumers declare
          * and bind the quorum queue `from_<kind>`, which gets the messages that are published from then on. They never remove that queue or
          * a binding, and a kind that is renamed with `aliases` keeps the queue.
          */

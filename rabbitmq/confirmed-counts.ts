@@ -26,6 +26,10 @@ export const unresponsive = (queue: string): BrokerUnavailableError =>
 /** Checks that a queue has no ready messages. The caller must be subscribed to it, so that a real answer includes a consumer. */
 export const isDrained = ({ ready, consumers }: Counts): boolean => ready === 0 && consumers > 0;
 
+/** Whether the counts may result from the broker's timeout. `delay` is how long the answer took, not counting the network, in milliseconds. */
+export const mayBeUnreal = ({ ready, consumers }: Counts, delay: number): boolean =>
+  ready + consumers === 0 && delay >= TIMES.quick;
+
 export async function countsOn(channel: Channel, queue: string): Promise<Counts> {
   const { messageCount, consumerCount } = await channel.checkQueue(queue);
   return { ready: messageCount, consumers: consumerCount };
@@ -61,7 +65,7 @@ export async function readConfirmed(
       roundTrip = Math.min(roundTrip, (await timed(() => channel.prefetch(1))).took);
       const isUnsubscribed = performance.now() > unsubscribedBy;
       const { result, took } = await timed(() => countsOn(channel, queue));
-      if (result.consumers > 0 ? isUnsubscribed : result.ready > 0 || took - roundTrip < TIMES.quick) return result;
+      if (result.consumers > 0 ? isUnsubscribed : !mayBeUnreal(result, took - roundTrip)) return result;
       await beforeRetry();
     }
   }

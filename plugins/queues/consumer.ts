@@ -213,9 +213,12 @@ async function consumeQueue(
       return !obstacle && polls === outlook.polls;
     };
     const keepLooking = async () => {
-      // If a look fails, so does the reader, which reports the error.
-      for (await pause(LOOK_INTERVAL, signal); !signal.aborted; await pause(LOOK_INTERVAL, signal))
+      for (;;) {
+        await pause(LOOK_INTERVAL, signal);
+        if (signal.aborted) return;
+        // If a look fails, so does the reader, which reports the error.
         if (!(await isStillSafe().catch(() => true))) enough.abort();
+      }
     };
     const watching = watch();
     void keepLooking();
@@ -238,7 +241,7 @@ async function consumeQueue(
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
       }
     } catch (error) {
-      lookout.failed(reasonOf(connection.lastError() ?? error));
+      lookout.failed(connection.lastError() ?? error);
       throw error;
     } finally {
       enough.abort();

@@ -7,7 +7,7 @@ import { createSourceUser, eachBroker } from '../../test/harness/vhosts.ts';
 import { diagnose, fill, idsOf, readyIn, systemFor, withoutManagement } from './hazards.fixture.ts';
 
 const kindFrom = (from: object, more: object = {}) =>
-  defineKind({ name: 'texts', data: Type.String(), from: from as never, handle: () => 0, ...more });
+  defineKind({ name: 'texts', data: Type.Object({}), from: from as never, handle: () => 0, ...more });
 const problemsOf = async (system: { get: (path: string) => Promise<object> }) =>
   JSON.stringify(await system.get('/v0/overview'));
 
@@ -33,9 +33,17 @@ for (const { title, broker } of eachBroker()) {
       await eventually(async () => expect(await readyIn(channel, 'old')).toBe(50));
       expect(await importQueue(system.env, config, options)).toMatchObject({ received: 50 });
       await eventually(async () => expect((await pool.query('select from ingestion.messages')).rowCount).toBe(150));
-      expect(await diagnose(system)).toMatch(/warning: queue brief is auto-delete|skipped: .* could not be checked/);
+      expect(await diagnose(system)).toContain('warning: queue brief is auto-delete');
       await system.consumer.stop();
       for (const queue of ['brief', 'old', 'ordered']) expect(await readyIn(channel, queue)).toBe(0);
+    });
+
+    test('without the management API, we subscribe to a classic queue only if the broker reveals that it stays', async () => {
+      const { channel } = await systemFor(broker, {
+        kinds: [deadLettersOf('billing.dlq')],
+        prepare: () => Promise.resolve(withoutManagement(broker)),
+      });
+      await eventually(async () => expect(await channel.checkQueue('billing.dlq')).toMatchObject({ consumerCount: 1 }));
     });
 
     test('a message that breaks the connection costs its neighbors one delivery, and stops the reader', async () => {

@@ -20,11 +20,13 @@ export const withoutManagement = (broker: RunningBroker | undefined) => ({
 });
 
 export async function fill(channel: ConfirmChannel, queue: string, ids: readonly string[], options: object = {}) {
-  for (const messageId of ids) channel.sendToQueue(queue, Buffer.from(`"${messageId}"`), { messageId, ...options });
+  for (const messageId of ids)
+    channel.sendToQueue(queue, Buffer.from(JSON.stringify({ messageId })), { messageId, ...options });
   await channel.waitForConfirms();
 }
 
-export const idsOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => prefix + n);
+export const idsOf = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, n) => `${prefix}${n}`);
 
 export const readyIn = async (channel: ConfirmChannel, queue: string) => (await channel.checkQueue(queue)).messageCount;
 

@@ -47,7 +47,7 @@ export const NO_COUNTS =
  * AMQP does not expose a queue's type, so try consuming with an offset. Only streams accept that, and otherwise the error includes the
  * queue type. The probe removes no messages and needs only read permission, but leaves an error in the broker's log.
  */
-export async function probeQueueType(connection: BrokerConnection, name: string): Promise<string> {
+async function probeQueueType(connection: BrokerConnection, name: string): Promise<string> {
   try {
     await onChannel(connection, async (channel) => {
       await channel.prefetch(1);
@@ -62,6 +62,20 @@ export async function probeQueueType(connection: BrokerConnection, name: string)
   }
 }
 
+export type Probe = Pick<Reading, 'type' | 'isAutoDelete'>;
+
+/** Finds out what it can without the management API. */
+export async function probeQueue(connection: BrokerConnection, name: string): Promise<Probe> {
+  const type = await probeQueueType(connection, name);
+  if (type !== 'classic') return { type };
+  // An invalid declaration changes nothing. Its error names the first difference, and the flags come before the arguments.
+  const refusal = await onChannel(connection, (channel) =>
+    channel.assertQueue(name, { durable: true, autoDelete: false, arguments: { 'x-message-ttl': 'invalid' } }),
+  ).then(() => '', String);
+  const [, difference = ''] = /inequivalent arg '([\w-]+)'/.exec(refusal) ?? [];
+  return { type, isAutoDelete: difference === 'auto_delete' || (difference.startsWith('x-') ? false : undefined) };
+}
+
 /** Like `readConfirmed`, for a queue of any type. Only quorum queues need a confirmation, which could auto-delete a classic one. */
 export async function readCounts(connection: BrokerConnection, name: Name) {
   const counts = await readQueue(connection, name);
@@ -70,7 +84,7 @@ export async function readCounts(connection: BrokerConnection, name: Name) {
   return isQuorum ? readConfirmed(connection, name) : counts;
 }
 
-export type Use = Omit<Reading, 'name' | 'type' | 'consumers'> & { isSubscribed?: boolean };
+export type Use = Omit<Reading, 'name' | keyof Probe | 'consumers'> & { isSubscribed?: boolean };
 
 export const useBy = (kind: AnyKind): Use => ({
   purpose: kind.sendsBack ? 'dead letters' : 'handler',
@@ -91,7 +105,7 @@ export async function inspectQueue(
   { name: given, binding }: ForeignQueue,
   view: View,
   use: Use,
-  probe = probeQueueType,
+  probe = probeQueue,
 ): Promise<Inspection> {
   const name = realName(connection, given);
   const found = await readQueue(connection, name).catch(unlessRefused);
@@ -99,8 +113,9 @@ export async function inspectQueue(
     found === 'refused'
       ? undefined
       : { ...found, consumers: Math.max(0, found.consumers - Number(use.isSubscribed ?? 0)) };
-  const type = view.survey?.queues.get(name)?.type ?? (binding ? 'quorum' : await probe(connection, name));
-  const reading = { ...use, name, type, consumers: counts?.consumers };
+  const { type, isAutoDelete }: Probe =
+    view.survey?.queues.get(name) ?? (binding ? { type: 'quorum' } : await probe(connection, name));
+  const reading = { ...use, name, type, isAutoDelete, consumers: counts?.consumers };
   const hazards = [...readingHazards(view, reading), ...(binding ? bindingHazards(view, binding.exchange) : [])];
   return { type, counts, hazards, ...wayToRead(view, reading) };
 }

@@ -1,13 +1,15 @@
 // Decides whether a consumer may read another program's queue now, and how.
 import type { Message } from 'amqplib';
-import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
 import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import type { Surveyor } from '../../rabbitmq/survey.ts';
+import { realName } from '../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { reasonOf } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import { type Inspection, inspectQueue, probeQueueType, unlessRefused, useBy } from './inspect.ts';
+import { type Inspection, inspectQueue, type Probe, probeQueue, unlessRefused, useBy } from './inspect.ts';
 import type { ReadQueue } from './queue.ts';
 
 /** A stream can never be read, so it keeps a consumer from starting. */
@@ -41,30 +43,31 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
   const seen: { expiration?: true; priority?: true } = {};
   let firstPriority: unknown;
   const logged = new Set<string>();
-  /** The type of the queue on the current connection, if we had to probe it. */
-  let probed: { connection: BrokerConnection; type: string } | undefined;
+  /** Every probe makes the broker log an error, so each connection probes once. */
+  let probed: { connection: BrokerConnection; found: Probe } | undefined;
   let inspected: BrokerConnection | undefined;
   let ready: number | undefined;
-  let failure: { count: number; at: number; reason: string; ready: number | undefined; mayRetry?: true } | undefined;
+  let failure: { count: number; at: number; reason: string; deepest: number; mayRetry?: true } | undefined;
 
-  async function probe(connection: BrokerConnection, name: string): Promise<string> {
-    if (probed?.connection !== connection) probed = { connection, type: await probeQueueType(connection, name) };
-    return probed.type;
+  async function probe(connection: BrokerConnection, name: string): Promise<Probe> {
+    if (probed?.connection !== connection) probed = { connection, found: await probeQueue(connection, name) };
+    return probed.found;
   }
 
   /** On a new connection, the survey must include the queue, which may just have been declared. */
   async function viewFor(connection: BrokerConnection) {
     const now = performance.now();
-    if (inspected === connection || queue.binding) return surveyor.read();
+    if (inspected === connection) return surveyor.read();
     const view = await surveyor.read(inspected ? now - FRESH : undefined);
-    const isListed = typeof queue.name === 'string' && view.survey?.queues.has(queue.name);
+    const isListed = view.survey?.queues.has(realName(connection, queue.name));
     return isListed || view.error !== undefined ? view : surveyor.read(now);
   }
 
   function ofFailures(deliveryLimit: number | undefined): Hazard[] {
     if (!failure) return [];
     // If messages have left the queue, the one that fails may be among them.
-    if (Number(ready) < Number(failure.ready)) failure.mayRetry = true;
+    if (Number(ready) < failure.deepest) failure.mayRetry = true;
+    failure.deepest = Math.max(failure.deepest, ready ?? 0);
     const rest = restAfter(failure.count, deliveryLimit);
     if (failure.mayRetry || performance.now() >= failure.at + rest) return [];
     const until = rest === Infinity ? 'until this consumer is restarted' : `for ${rest / 60_000} min`;
@@ -103,10 +106,11 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
       if (type === 'stream') throw new StreamError(hazards.map(describeHazard).join());
       logOnce(hazards);
       if (!reader) ready = counts?.ready;
-      const listed = typeof queue.name === 'string' && !view.error && view.survey?.queues.get(queue.name)?.consumers;
+      const listed = !view.error && view.survey?.queues.get(realName(connection, queue.name))?.consumers;
       const isUnlisted = !reader && kind.sendsBack && listed && (counts?.consumers ?? 0) > listed.length;
       const all = [
-        ...hazards,
+        // The sole reader of an ordered kind knows better whether the other consumer is one of an earlier release.
+        ...hazards.filter(({ topic }) => topic !== 'consumers' || !use.isOrdered),
         ...(reader ? [] : ofFailures(deliveryLimit)),
         ...(isUnlisted ? [hazard('wait', 'it has a new consumer', 'The next survey says whose it is')] : []),
       ];
@@ -126,10 +130,11 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
     stored(deliveries: readonly Message[]): void {
       if (deliveries.some(({ fields }) => !fields.redelivered)) failure = undefined;
     },
-    /** Call this if reading has failed. A failure at an empty queue is not that of a message. */
-    failed(reason: string): void {
+    /** Call this if reading has failed. A refusal by the broker, or a failure at an empty queue, is not that of a message. */
+    failed(error: unknown): void {
+      if ([403, 404, 405].includes(replyCodeOf(error) ?? 0)) return;
       const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
-      failure = { count, at: performance.now(), reason, ready };
+      failure = { count, at: performance.now(), reason: reasonOf(error), deepest: 0 };
     },
   };
 }

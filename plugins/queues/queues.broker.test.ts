@@ -131,7 +131,10 @@ for (const { title, broker } of eachBroker()) {
 
       await query('alter table ingestion.received_totals rename to away; update ingestion.lanes set paused_at = null');
       await eventually(() => expect(consumer.notReady()).toContain('storing failed'));
-      await eventually(async () => expect(await messagesIn(url, 'billing')).toBe(396));
+      // If the queue has a delivery limit, the reader takes one message before its full prefetch.
+      await eventually(async () =>
+        expect(await messagesIn(url, 'billing')).toBe(broker?.version.startsWith('3') ? 396 : 395),
+      );
       expect(await states()).toEqual([]);
 
       await query('alter table ingestion.away rename to received_totals');

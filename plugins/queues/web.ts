@@ -7,7 +7,7 @@ import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
-import { createSurveyors, inspectQueue, probeQueueType, useBy } from './inspect.ts';
+import { createSurveyors, inspectQueue, type Probe, probeQueue, useBy } from './inspect.ts';
 import { queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -28,13 +28,13 @@ export const queuesPart: WebPart = {
 };
 
 function inspectorOf({ queue, kind }: ReadQueue, surveyors: ReturnType<typeof createSurveyors>) {
-  let probed: { type: string; until: number } | undefined;
-  async function probe(connection: BrokerConnection, name: string): Promise<string> {
-    if (probed && performance.now() < probed.until) return probed.type;
+  let probed: { found: Probe; until: number } | undefined;
+  async function probe(connection: BrokerConnection, name: string): Promise<Probe> {
+    if (probed && performance.now() < probed.until) return probed.found;
     // The probe needs more permissions than counting does.
-    const type = await probeQueueType(connection, name).catch(() => 'classic');
-    probed = { type, until: performance.now() + PROBE_INTERVAL };
-    return type;
+    const found = await probeQueue(connection, name).catch(() => ({ type: 'classic' }));
+    probed = { found, until: performance.now() + PROBE_INTERVAL };
+    return found;
   }
   return async (env: NodeJS.ProcessEnv): Promise<QueueReport> => {
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));

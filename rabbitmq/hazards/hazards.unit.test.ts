@@ -74,6 +74,21 @@ describe('reading a queue', () => {
     ['has lost the consumer that the survey lists', read({ consumers: 1 }, {}, { consumers: 0 })],
   ])('that %s is safe', (_, hazards) => expect(hazards).toBe(''));
 
+  test('that a policy lets expire into its own dead-letter exchange is safe', () => {
+    const survey = surveyLike({
+      queues: { q: {}, 'other.dlq': {} },
+      exchanges: { dlx: 'topic' },
+      bindings: [
+        ['dlx', 'q.#', 'q'],
+        ['dlx', 'other.#', 'other.dlq'],
+      ],
+      policies: [{ definition: { 'message-ttl': 9, 'dead-letter-exchange': 'dlx' } }],
+    });
+    expect(readingHazards({ survey }, { name: 'q', type: 'classic', purpose: 'dead letters', consumers: 0 })).toEqual(
+      [],
+    );
+  });
+
   test('without a survey polls what may be auto-delete, assumes a delivery limit, and says so', () => {
     const reading = { name: 'q', type: 'classic', purpose: 'handler', consumers: 0 } as const;
     expect(wayToRead({}, reading)).toMatchObject({ polls: true });

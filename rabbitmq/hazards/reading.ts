@@ -6,8 +6,9 @@ import { type Hazard, hazard, listOf, unchecked } from './hazard.ts';
 
 export interface Reading {
   name: string;
-  /** The type of the queue, from the survey or from a probe. */
+  /** These two come from the survey, or else from a probe, which may not reveal the flag. */
   type: string;
+  isAutoDelete?: boolean | undefined;
   purpose: 'dead letters' | 'handler' | 'import' | 'dry run';
   /** The consumers that the queue has now, apart from this reader. Undefined if the broker refuses to count them. */
   consumers: number | undefined;
@@ -30,12 +31,13 @@ export interface Way {
   deliveryLimit: number | undefined;
 }
 
-export function wayToRead({ survey }: View, { name, type, consumers }: Reading): Way {
+export function wayToRead({ survey }: View, { name, type, isAutoDelete, consumers }: Reading): Way {
   const queue = survey?.queues.get(name);
-  if (queue) return { polls: queue.isAutoDelete === true, deliveryLimit: queue.deliveryLimit };
-  // An auto-delete queue that has another consumer ends with that consumer anyway, and polling would ignore a single active one.
-  if (type === 'classic') return { polls: !consumers, deliveryLimit: undefined };
-  return { polls: false, deliveryLimit: DEFAULT_DELIVERY_LIMIT };
+  return {
+    // In doubt, we subscribe beside another consumer. An auto-delete queue ends with that one anyway, and polling would ignore a single active one.
+    polls: isAutoDelete ?? (type === 'classic' && !consumers),
+    deliveryLimit: queue || type === 'classic' ? queue?.deliveryLimit : DEFAULT_DELIVERY_LIMIT,
+  };
 }
 
 export const isOurs = (consumerTag: string): boolean => consumerTag.startsWith(CONSUMER_TAG);
@@ -52,10 +54,10 @@ export function readingHazards({ survey, error }: View, reading: Reading): Hazar
     ofConsumers(queue, reading),
     ofDeliveryLimit(queue, reading),
     ofPriorities(queue, reading),
-    queue?.isAutoDelete &&
+    reading.isAutoDelete &&
       hazard(
         'go on',
-        `queue ${queue.name} is auto-delete, so we poll it instead of subscribing. RabbitMQ deletes it when any other consumer leaves`,
+        `queue ${reading.name} is auto-delete, so we poll it instead of subscribing. RabbitMQ deletes it when any other consumer leaves`,
         'Declare it without that flag',
       ),
   ].filter((one) => typeof one === 'object');
@@ -81,7 +83,10 @@ const LONGEST_DELAY = 3_600_000;
 /** Many services retry through a queue named `.dlq`, whose messages expire back into the queue that they came from. */
 function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Reading): Hazard | undefined {
   const { name, ttl, deadLettering } = queue;
-  if (!deadLettering) return undefined;
+  if (!deadLettering || (ttl === undefined && !seen?.expiration)) return undefined;
+  // A policy for all queues also gives a dead-letter queue the exchange that feeds it. The broker drops what goes around that cycle.
+  if (deadLettering.routingKey === undefined && queue.bindings.some(({ source }) => source === deadLettering.exchange))
+    return undefined;
   const feeds = (other: SurveyedQueue) => {
     const route = deadLetterRouteOf(survey, other, {});
     return route !== 'unknown' && route.includes(name);
@@ -98,7 +103,7 @@ function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Read
     const isOnlyOurs = Boolean(one.consumers?.length) && !isServed(one);
     return feeds(one) || isServed(one) || (!isOnlyOurs && (seen?.expiration ?? Number(ttl) <= LONGEST_DELAY));
   });
-  if (services.length === 0 || (ttl === undefined && !seen?.expiration)) return undefined;
+  if (services.length === 0) return undefined;
   return hazard(
     'refuse',
     `queue ${name} is a delay queue: its messages expire into ${listOf(services.map((one) => one.name))}, and reading it would end these retries`,
@@ -120,7 +125,7 @@ function ofConsumers(queue: SurveyedQueue | undefined, reading: Reading): Hazard
     return { verdict: listed ? 'wait' : 'go on', text: listed ? `${text}, so we leave it alone` : text, remedy, topic };
   }
   // An ordered kind needs the queue for itself, and polling would ignore an exclusive or single active consumer.
-  const verdict = isOrdered ? 'refuse' : queue?.isAutoDelete ? 'wait' : 'go on';
+  const verdict = isOrdered ? 'refuse' : reading.isAutoDelete ? 'wait' : 'go on';
   return { verdict, text, remedy: `Stop them, or ${USE_A_COPY}`, topic };
 }
 

@@ -266,4 +266,7 @@ const dryRunOf = (fit: ReturnType<typeof listed>): Static<typeof DryRunAnswer> =
   causes: groupsOf(fit)
     .slice(0, 20)
     .map(({ cause_key, cause, count }) => ({ cause_key, cause, count })),
+  targets: fit.flatMap(({ redrive: { queue, consumers = null } = {} }) =>
+    queue ? { queue, consumers, count: 1 } : [],
+  ),
 });

@@ -71,10 +71,12 @@ const INTERVAL = 10;
 /** Resolves with true if the queue is empty before the letter expires at `dropsAt`, a value of `performance.now()`. */
 export async function isTakenInTime(queue: string, dropsAt: number, { depthOf, deadline }: Broker): Promise<boolean> {
   const sentAt = performance.now();
-  for (const end = Math.min(dropsAt, sentAt + LONGEST_WAIT, (sentAt + deadline) / 2); ; await sleep(INTERVAL)) {
+  const end = Math.min(dropsAt, sentAt + LONGEST_WAIT, (sentAt + deadline) / 2);
+  for (;;) {
     const depth = await depthOf(queue, performance.now());
     if (performance.now() > end) return false;
     if (typeof depth === 'object' && depth.ready === 0 && depth.at >= sentAt) return true;
+    await sleep(INTERVAL);
   }
 }
 

@@ -32,7 +32,7 @@ for (const { title, broker } of eachBroker()) {
 
     test.each([
       ['a length limit', { 'max-length': 20 }, {}],
-      ['a limit on bytes', { 'max-length-bytes': 200 }, {}],
+      ['a limit on bytes', { 'max-length-bytes': 400 }, {}],
       ['a limit that rejects publishers', { 'max-length': 20, overflow: 'reject-publish' }, {}],
       ['a limit that we cannot see', { 'max-length': 20 }, withoutManagement(broker)],
     ])('into a queue with %s waits for its service, which loses nothing', async (_, policy, env) => {

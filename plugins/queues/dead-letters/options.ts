@@ -29,13 +29,14 @@ export interface DeadLettersOptions {
   errorHeader?: string;
   /**
    * The queue for dead letters whose own queue is unknown or only guessed. A function is called for every dead letter, and gets the queue that
-   * the headers name as `diedIn`. Return undefined to use that queue. A change also applies to existing dead letters.
+   * the headers name as `diedIn`. Return undefined to use that queue. A change also applies to existing dead letters. With a fixed
+   * name, a letter stays dead if the bindings show that it came from another queue.
    */
   returnTo?: ReturnTo;
   /**
    * How long a message must survive after a redrive to count as `stored`, up to 49 days. Whether the other program has processed it cannot be
    * seen, so cover that program's backlog and retries. A later death still makes the message dead again. Each step of a canary takes at
-   * least this long.
+   * least this long, and goes on until the program has taken its messages.
    * @defaultValue `'10s'`
    */
   watch?: string;

@@ -39,7 +39,8 @@ const isLegal = (name: string): boolean => Buffer.byteLength(name) <= 255 && !na
 export const isDerivedFrom = (name: string, exchange: string): boolean =>
   name !== exchange && (name.startsWith(exchange) || name.endsWith(exchange)) && !isRedriveExchange(name);
 
-const FOR_FAILURES = /retr|dl[xqe]|dead|err|fail|delay|wait|park|nack|requeue/i;
+/** The part that a service adds to the name of an exchange. */
+const FOR_FAILURES = /^[\W_]*(retr|dl[xqe]|dead|err|fail|delay|wait|park|nack|requeue)[\w-]*[\W\d]*$/i;
 
 /** Lists the exchanges whose names a service may derive for its retries and failures. The broker itself uses the queue's dead-letter exchange. */
 export function siblingsOf({ exchanges, queues }: Survey, exchange: string, queue: string): string[] {

@@ -32,7 +32,11 @@ const survey = surveyLike(BROKER);
 function plan(
   headers: Record<string, unknown>,
   more: Partial<KeptLetter> = {},
-  { mayDeclare = true, options = { returnTo: 'billing' } as object, view = { survey } as View } = {},
+  {
+    mayDeclare = true,
+    options = { returnTo: 'billing' },
+    view = { survey },
+  }: { mayDeclare?: boolean; options?: object; view?: View } = {},
 ) {
   const death = { ...deathOf(headers, { deadLetterQueue: 'dead' }), hashes };
   return planReturn(

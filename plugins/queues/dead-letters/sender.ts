@@ -1,9 +1,9 @@
 // The connection through which dead letters return to their queues, and what we know about their broker.
 import { Unavailable } from '../../../messages/failure.ts';
+import { countsOn, mayBeUnreal } from '../../../rabbitmq/confirmed-counts.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { type Hazard, hazard } from '../../../rabbitmq/hazards/hazard.ts';
-import { readQueue } from '../../../rabbitmq/management.ts';
 import { findMissingToRoute, findMissingToWrite } from '../../../rabbitmq/permissions.ts';
 import { joinProperties, splitProperties } from '../../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../../rabbitmq/reconnect.ts';
@@ -173,11 +173,12 @@ async function count(
 ): Promise<TimedDepth | 'missing' | 'down' | 'refused'> {
   const at = performance.now();
   try {
-    const counts = await readQueue(connection, queue);
-    // A quorum queue without a responsive leader reports two zeros after 250 ms.
-    return counts.ready + counts.consumers === 0 && performance.now() - at > 200
-      ? { ready: Infinity, consumers: 0, at }
-      : { ...counts, at };
+    return await onChannel(connection, async (channel) => {
+      const openedAt = performance.now();
+      const counts = await countsOn(channel, queue);
+      const delay = performance.now() - openedAt - (openedAt - at);
+      return { ...counts, at, ...(mayBeUnreal(counts, delay) && { ready: Infinity }) };
+    });
   } catch (error) {
     // The broker also returns 404 when the queue's node is down, so check the error text.
     if (replyCodeOf(error) === 404) return String(error).includes('no queue') ? 'missing' : 'down';

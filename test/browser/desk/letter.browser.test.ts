@@ -12,7 +12,8 @@ describeDesk((desk) => {
   test('shows the letter of another program, and keeps polling it while its history is ahead of its state', async () => {
     const original = { encoding: 'base64', text: '/wCA', bytes: 3, cut: false } as const;
     const received = { routing_key: 'invoice.eu', headers: { tenant: 'acme' }, properties: {}, original };
-    desk.state.letters = [fakeLetter({ message_id: ID, fate: 'stored', received, sends_back: true })];
+    const redrive = { queue: 'billing', consumers: 3 };
+    desk.state.letters = [fakeLetter({ message_id: ID, fate: 'stored', received, sends_back: true, redrive })];
     desk.state.tornReads = 1;
     const { page, errors } = await desk.open({}, `/desk#letter=${ID}`);
     const letter = page.getByRole('dialog', { name: 'Dead letter' });
@@ -22,8 +23,9 @@ describeDesk((desk) => {
     expect(await letter.locator('#letter-headers dd').textContent()).toBe('acme');
     expect(await letter.locator('#letter-original code').textContent()).toBe('/wCA');
     expect(await letter.getByRole('button', { name: 'Edit and redrive' }).count()).toBe(0);
+    await letter.getByText('A redrive sends it to billing, which has 3 consumers.').waitFor();
     await letter.getByRole('button', { name: 'Redrive', exact: true }).click();
-    await page.getByText('1 message goes back, unchanged, to the queue in which it died.').waitFor();
+    await page.getByRole('row', { name: 'billing 3 1' }).waitFor();
     await page.getByRole('button', { name: 'Redrive 1' }).click();
     await letter.getByText('History of changes').waitFor();
     await letter.getByText('Sent back to its queue').waitFor();
@@ -47,7 +49,7 @@ describeDesk((desk) => {
     });
     await page.getByRole('dialog').getByRole('button', { name: 'Redrive', exact: true }).click();
     await page.getByText('queue billing does not exist').waitFor();
-    expect(await page.getByText('goes back, unchanged').count()).toBe(0);
+    expect(await page.getByText('Sent to queue').count()).toBe(0);
     expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true }]);
   });
 

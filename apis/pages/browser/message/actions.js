@@ -116,7 +116,7 @@ export function actions(page, message) {
   ];
   if (!buttons.some(Boolean)) return nothing;
   const sendsBack =
-    letter?.sends_back && (canSendAgain ? text('letter.send-again') : isDead && forecastOf(page, letter));
+    letter?.sends_back && (canSendAgain ? page.text.text('letter.send-again') : isDead && forecastOf(page, letter));
   // Each button keeps its position, so that the focused one is never reused for another action.
   return html`<div class="letter-actions cluster">
     ${buttons.map((one) => one || nothing)}
