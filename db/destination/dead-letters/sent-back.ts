@@ -61,33 +61,6 @@ export async function noteSending(
   return row?.cycle;
 }
 
-/** The operation that has redriven a letter. `id` is null if there is none. */
-export interface Redrive {
-  id: string | null;
-  isCanary: boolean;
-  isCanceled: boolean;
-  /** Milliseconds since it took the letter. */
-  age: number;
-  waitsFor: string | null;
-}
-
-export async function readRedrive(query: Query, messageId: string): Promise<Redrive> {
-  const [row] = await query<Redrive>(
-    `select o.id, o.max_dead_share is not null and o.state <> 'cancelled' as "isCanary", o.state = 'cancelled' as "isCanceled",
-            o.waits_for as "waitsFor", date_part('epoch', now() - a.at) * 1000 as age
-       from ingestion.messages m join ingestion.operations o on o.id = m.operation
-            join ingestion.acts a on a.operation = o.id and a.message_id = m.message_id where m.message_id = $1`,
-    [messageId],
-  );
-  return row ?? { id: null, isCanary: false, isCanceled: false, age: 0, waitsFor: null };
-}
-
-/** Shows why a redrive waits for a queue, or that it no longer does. `reason` must begin with `queue` and the name. */
-export async function noteHazard(query: Query, { id, waitsFor }: Redrive, queue: string, reason: string | undefined) {
-  if (reason === undefined ? !waitsFor?.startsWith(`queue ${queue} `) : reason === waitsFor) return;
-  await query('update ingestion.operations set waits_for = $2 where id = $1', [id, reason ?? null]);
-}
-
 /** Finds sent-back dead letters of the given kinds, either by our message ID or by the hashes of their AMQP message ID and body. */
 export async function readSentLetters(
   pool: Pool,

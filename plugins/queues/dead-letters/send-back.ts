@@ -1,7 +1,8 @@
 // The handler for `deadLettersOf` kinds. Its first step sends another program's dead letter back to that program's queue. If the message is
 // not dead-lettered again within a waiting period, the second step marks it as stored.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
-import { noteHazard, noteSending, readRedrive, type Redrive } from '../../../db/destination/dead-letters/sent-back.ts';
+import { createRedriveReader, noteHazard, type Redrive } from '../../../db/destination/dead-letters/redrives.ts';
+import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { withBriefLock } from '../../../db/destination/locks.ts';
 import { InvalidMessageError, TransientError, Unavailable } from '../../../messages/failure.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
@@ -49,6 +50,7 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
   const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
   const keepFor = watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
   const gateOf = rememberingAll((_queue: string) => createGate());
+  const readRedrive = createRedriveReader();
   const redrives = new Set<string | null>();
 
   async function begin({ query, messageId }: HandlerContext): Promise<{ redrive: Redrive; broker: Broker }> {
