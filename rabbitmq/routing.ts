@@ -41,13 +41,21 @@ export function deadLetterRouteOf(survey: Topology, queue: SurveyedQueue, addres
 function matchingBindings({ type, bindings }: SurveyedExchange, { keys, headers }: Address): Binding[] | 'unknown' {
   if (type === 'fanout') return bindings;
   if (type === 'direct') return bindings.filter(({ key }) => keys?.includes(key) ?? true);
-  if (type === 'topic') return bindings.filter(({ key }) => keys?.some((one) => matchesTopic(key, one)) ?? true);
+  if (type === 'topic') return bindings.filter((binding) => keys?.some((key) => matchesTopic(binding, key)) ?? true);
   if (type !== 'headers') return 'unknown';
   const results = bindings.map((binding) => headers === undefined || matchesHeaders(binding, headers));
   return results.includes(undefined) ? 'unknown' : bindings.filter((_, n) => results[n]);
 }
 
-export function matchesTopic(pattern: string, key: string): boolean {
+const literalWords = new WeakMap<Binding, string[]>();
+
+export function matchesTopic(binding: Binding, key: string): boolean {
+  const pattern = binding.key;
+  // Each letter is compared with all bindings of its exchange, which can be thousands, so first rule out most of them cheaply.
+  let literals = literalWords.get(binding);
+  if (!literals)
+    literalWords.set(binding, (literals = pattern.split('.').filter((part) => part !== '*' && part !== '#')));
+  if (!literals.every((word) => key.includes(word))) return false;
   if (!pattern.includes('*') && !pattern.includes('#')) return pattern === key;
   const words = key === '' ? [] : key.split('.');
   // For each way to match the pattern so far, how many of the key's words it consumes. In ascending order.

@@ -139,7 +139,7 @@ function inferKey(
   // Applications often dead-letter a message by republishing it with its original routing key. If this looks like such a case, send it back
   // with that key, so that it is routed correctly if it fails again.
   if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
-    const binding = [...ofParking, ...bindings].find(({ key }) => matchesTopic(key, routingKey));
+    const binding = [...ofParking, ...bindings].find((one) => matchesTopic(one, routingKey));
     if (binding || !queue) return { exchange: binding?.source, routingKey };
   }
   const [only, other] = ofParking.length > 0 ? ofParking : bindings;

@@ -129,7 +129,7 @@ function boundByKey(
   const sources = new Set(survey?.queues.get(queue)?.bindings.map(({ source }) => originalExchangeOf(source)));
   const matching = [...sources]
     .flatMap((name) => survey?.exchanges.get(name) ?? [])
-    .flatMap(({ type, bindings }) => bindings.filter(({ key }) => type === 'fanout' || matchesTopic(key, routingKey)))
+    .flatMap(({ type, bindings }) => bindings.filter((one) => type === 'fanout' || matchesTopic(one, routingKey)))
     // A queue that gets everything says nothing about a key.
     .filter(({ destination, key }) => destination === queue || (key !== '#' && destination !== readFrom));
   return matching.length > 0 ? matching.map(({ destination }) => destination) : undefined;
