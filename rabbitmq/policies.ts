@@ -163,25 +163,32 @@ const UNSUPPORTED: Partial<Record<string, RegExp>> = {
   quorum: new RegExp(`^(${OF_STREAMS}|${MIRRORING}|single-active-consumer)$`),
   stream: new RegExp(`^(${MIRRORING}|${OF_QUORUM_QUEUES}|expires|message-ttl|dead-letter-.*|max-length|overflow)$`),
 };
+/** Classic queues of RabbitMQ 3.10 accept `max-in-memory-length` and `max-in-memory-bytes`, but not `queue-leader-locator`. */
+const UNSUPPORTED_BEFORE_4: typeof UNSUPPORTED = {
+  ...UNSUPPORTED,
+  classic: new RegExp(`^(${OF_STREAMS}|delivery-limit|dead-letter-strategy|queue-leader-locator)$`),
+};
 
 /**
  * Merges the highest-priority matching policy with the highest-priority matching operator policy. For numeric settings, the lower value
  * wins. For all other settings, the operator policy wins. `type` is `exchange` or a type of queue. `applied` has the names of the policy
- * and the operator policy that the broker has reported for it. They lag, so they only decide what the rules leave open.
+ * and the operator policy that the broker has reported for it. They lag, so they only decide what the rules leave open. `major` is the broker's version.
  */
 export function settingsOf(
   type: string,
   name: string,
   policies: readonly Policy[],
   applied: readonly unknown[] = [],
+  major = 4,
 ): ReadonlyMap<string, Setting> {
+  const unsupported = (major < 4 ? UNSUPPORTED_BEFORE_4 : UNSUPPORTED)[type];
   const scopes = ['all', ...(type === 'exchange' ? ['exchanges'] : ['queues', `${type}_queues`, `${type}s`])];
   const isApplied = (policy: Policy) => applied[policy.isOperator ? 1 : 0] === policy.name;
   const matching = policies.filter(
     (policy) =>
       scopes.includes(policy['apply-to']) &&
       (compiled(policy)?.test(name) ?? isApplied(policy)) &&
-      (isApplied(policy) || !Object.keys(policy.definition).some((key) => UNSUPPORTED[type]?.test(key))),
+      (isApplied(policy) || !Object.keys(policy.definition).some((key) => unsupported?.test(key))),
   );
   const settings = new Map<string, Setting>();
   for (const isOperator of [false, true]) {

@@ -78,6 +78,8 @@ function matchesHeaders({ arguments: { 'x-match': mode, ...wanted } }: Binding, 
       if (!Object.hasOwn(headers, name)) return false;
       // The API shows a void value, which matches any other, as the text "undefined".
       const isComparable = typeof value === typeof headers[name] && typeof value !== 'object' && value !== 'undefined';
+      // The integer 1 does not match the float 1.0, but both reach us as the same number.
+      if (Number.isInteger(value) && value === headers[name]) return undefined;
       return isComparable ? value === headers[name] : undefined;
     });
   const decisive = String(mode).startsWith('any');

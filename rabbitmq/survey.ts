@@ -154,7 +154,7 @@ function exchangeOf(listed: Fields, { policies }: Listings): SurveyedExchange {
 
 function queueOf(listed: Fields, { major, policies, consumers }: Listings): SurveyedQueue {
   const [name, type] = [String(listed.name), String(listed.type)];
-  const settings = settingsOf(type, name, policies, [listed.policy, listed.operator_policy]);
+  const settings = settingsOf(type, name, policies, [listed.policy, listed.operator_policy], major);
   const valuesOf = (key: string) => [fieldsOf(listed.arguments)[`x-${key}`], settings.get(key)?.value];
   const numbersOf = (key: string) => valuesOf(key).filter((value) => typeof value === 'number');
   const lowest = (values: number[]) => (values.length > 0 ? Math.min(...values) : undefined);
