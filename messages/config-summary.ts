@@ -13,6 +13,8 @@ export interface KindSummary {
   lane: string;
   /** The options that all processes should agree on, each as JSON. */
   options: Record<string, string>;
+  /** Set for a kind from `deadLettersOf`, except by releases up to 1.6.0, which send its letters unchecked. */
+  checksHazards?: true;
 }
 
 export interface ConfigSummary {
@@ -66,7 +68,8 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
       hide: kind.hide?.toSorted() ?? [],
     };
     const texts = Object.entries(options).map(([option, value]) => [option, JSON.stringify(value)] as const);
-    return { name: kind.name, names: namesOf(kind), lane, options: Object.fromEntries(texts) };
+    const summary = { name: kind.name, names: namesOf(kind), lane, options: Object.fromEntries(texts) };
+    return kind.sendsBack ? { ...summary, checksHazards: true as const } : summary;
   });
   const audit = auditRetentionOf(kinds);
   return { kinds: summaries.sort((a, b) => (a.name < b.name ? -1 : 1)), audit: audit === Infinity ? null : audit };

@@ -41,13 +41,14 @@ export interface WebPart {
 }
 
 /**
- * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. A brief check skips the permissions, because
+ * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. `isGuess` is true unless the letter itself
+ * names that queue. A brief check skips the permissions, because
  * probing them leaves errors in the broker's log. Rejects if a server is unavailable.
  */
 export type RedriveChecker = (
   body: unknown,
   options: { isCanary?: boolean; isBrief?: boolean },
-) => Promise<{ refusal: string } | { queue: string; consumers: number | null; hazards: Hazard[] }>;
+) => Promise<{ refusal: string } | { queue: string; consumers: number | null; hazards: Hazard[]; isGuess: boolean }>;
 
 export interface QueueReport {
   state: 'readable' | 'missing' | 'unreachable' | 'unsupported';

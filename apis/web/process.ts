@@ -238,7 +238,16 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const showsFailures = login.reading !== 'login';
     const audience = { ...shared, showsFailures, isIdle, onAttempts: noteActivity, onConnection: monitor.onConnection };
     const listening = transport.follow(audience, tasks);
-    const desk = startWorker({ ...configuration, ...shared, lanes, locate, pool: operatorPool, transport, isIdle });
+    const desk = startWorker({
+      ...configuration,
+      ...shared,
+      env,
+      lanes,
+      locate,
+      pool: operatorPool,
+      transport,
+      isIdle,
+    });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
     const { sourceApis, verifyInterval } = configuration;
     const comparing = { ...shared, pool: verifyPool, readQueue: (queue: Name) => queues.readConfirmed(queue) };

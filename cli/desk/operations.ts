@@ -131,6 +131,8 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
       ...say('Or continue without the messages that died again:', `operations resume ${id} --wait`),
     ];
   if (state === 'paused') return say(`The ${kind} is paused. To continue:`, `operations resume ${id} --wait`);
+  if (state === 'cancelled' && operation.waits_for !== null)
+    return say(`The ${kind} was canceled. The letters that wait for their queue will be dead again within a minute.`);
   if (state === 'cancelled')
     return say(`The ${kind} was canceled. It left ${counted(messages.waiting, 'letter')} unchanged.`);
   if (messages.dead_again > 0)

@@ -145,7 +145,7 @@ describe('sending a letter to a queue', () => {
     ['drops what it cannot deliver', /^refuse.*at once/, send({ ...served, 'message-ttl': 0 }, 0)],
     [
       'would drop the letter at its own expiration',
-      /^go on.*drops messages after 5000 ms/,
+      /^go on.*would drop the letter after 5000 ms/,
       send(served, 0, { expiration: 5_000 }),
     ],
     ['has let the letter expire, and has no consumer', /^wait.*no consumer/, send(to('dlq'), 0, { death: 'expired' })],
@@ -168,11 +168,24 @@ describe('sending a letter to a queue', () => {
     ['retries a canary before its service parks it', send({ ...served, ...to('wait') }, 0, canary)],
   ])('that %s is safe', (_, hazards) => expect(hazards).toBe(''));
 
+  test('that dead-letters to two queues which we read has each letter twice', () => {
+    const survey = surveyLike({
+      queues: { q: { 'dead-letter-exchange': 'dlx' }, dlq: { ours: 1 }, all: { ours: 1 } },
+      exchanges: { dlx: 'fanout' },
+      bindings: [
+        ['dlx', '', 'dlq'],
+        ['dlx', '', 'all'],
+      ],
+    });
+    expect(said(sendingHazards({ survey }, LETTER))).toMatch(/^go on.*also dead-letters to all/);
+  });
+
   test('without a survey is slow, and needs a consumer unless the queue is known to dead-letter', () => {
-    const standing = (ready: number, more: Partial<Sending>) =>
-      said(standingHazards(sendingHazards({}, { ...LETTER, ...more }), { ready, consumers: 0 }).slice(1));
+    const standing = (ready: number, more: Partial<Sending>, own = ready) =>
+      said(standingHazards(sendingHazards({}, { ...LETTER, ...more }), { ready, own, consumers: 0 }).slice(1));
     expect(standing(9, { death: 'rejected' })).toBe('');
     expect(standing(10, { death: 'rejected' })).toMatch(/^wait.*may have a length limit/);
+    expect(standing(4, { death: 'rejected' }, 3)).toMatch(/^wait.*may have a length limit/);
     expect(standing(0, {})).toMatch(/^wait.*no consumer/);
   });
 });

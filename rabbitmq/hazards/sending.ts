@@ -25,6 +25,8 @@ export interface Sending extends Address {
 export interface SendingHazard extends Hazard {
   needsConsumer?: true;
   room?: number;
+  /** Replaces `room` while the queue has no consumer, and holds only our letters. */
+  ownRoom?: number;
   /** Set if the queue is so short that our consumers have to take turns. */
   isTight?: boolean;
   /** After this many milliseconds in the queue, the letter would vanish without a trace. */
@@ -35,12 +37,15 @@ export interface Depth {
   ready: number;
   /** A program that polls the queue counts as one. */
   consumers: number;
+  /** How many letters we have sent to the queue lately. */
+  own?: number;
 }
 
 /** Returns the hazards that apply to a queue of this depth. If the depth is unknown, conditions cannot be checked. */
 export const standingHazards = (hazards: readonly SendingHazard[], depth: Depth | undefined): SendingHazard[] =>
-  hazards.filter(({ needsConsumer, room }) => {
+  hazards.filter(({ needsConsumer, room, ownRoom = 0 }) => {
     if (needsConsumer) return depth?.consumers === 0;
+    if (depth?.consumers === 0 && depth.ready < ownRoom && depth.ready <= (depth.own ?? 0)) return false;
     return room === undefined || (depth !== undefined && depth.ready >= room);
   });
 
@@ -49,9 +54,9 @@ export function sendingHazards({ survey, error }: View, sending: Sending): Sendi
   const queue = survey?.queues.get(name);
   if (!survey || !queue)
     return [
-      unchecked(`the limits and bindings of queue ${name}`, error),
-      // If the broker has dead-lettered the letter once, it does so again when the queue drops it.
-      paced(`queue ${name} may have a length limit`, death ? 10 : 1),
+      unchecked(`the limits, TTL, bindings and unacknowledged messages of queue ${name}`, error),
+      // If the broker has dead-lettered the letter once, it does so again when the queue drops it, so our letters may push out each other.
+      { ...paced(`queue ${name} may have a length limit`, 1), ...(death && { ownRoom: 10 }) },
       ...(death === 'rejected' ? [] : [whileUnserved(name, 'may let the letter expire')]),
       ...(isImported ? [blindCanary(sending, 'return to a queue that we do not read')] : []),
     ];
@@ -62,6 +67,7 @@ export function sendingHazards({ survey, error }: View, sending: Sending): Sendi
     ...ofLength(queue, sending),
     ...ofTtl(queue, sending, fate),
     ...ofNextFailure(survey, queue, sending, fate),
+    ...ofCopies(survey, queue, sending),
   ];
 }
 
@@ -139,13 +145,19 @@ function ofTtl({ name, ttl, statistics }: SurveyedQueue, { expiration, death }: 
   if (ttl !== undefined || dropsAfter < Infinity || death === 'expired')
     hazards.push(whileUnserved(name, 'the letter would expire or be stuck there'));
   if (dropsAfter < Infinity) {
-    const text = `queue ${name} drops messages after ${dropsAfter} ms, so a letter only counts as stored once it has been taken`;
+    const text = `queue ${name} would drop the letter after ${dropsAfter} ms, so it only counts as stored once it has been delivered`;
     hazards.push({ ...hazard('go on', text, 'Give the queue a dead-letter exchange'), dropsAfter });
   }
   // Our letters also delay the messages behind them, so they may use only a share of the TTL.
   const limit = Math.min(ttl ?? Infinity, dropsAfter);
   const room = dropsAfter < SHORT_TTL ? 1 : Math.floor(((statistics?.rate ?? 0) * limit * SHARE) / 1_000);
-  if (limit < Infinity) hazards.push(paced(`queue ${name} lets messages expire after ${limit} ms`, Math.max(1, room)));
+  if (limit < Infinity)
+    hazards.push(
+      paced(
+        `queue ${name} lets ${limit === ttl ? 'messages' : 'the letter'} expire after ${limit} ms`,
+        Math.max(1, room),
+      ),
+    );
   return hazards;
 }
 
@@ -194,6 +206,16 @@ function ofNextFailure(survey: Survey, { name, deadLettering }: SurveyedQueue, s
   if ((death && fate === 'elsewhere') || (isImported && fate !== 'returns'))
     return [blindCanary(sending, 'go to a queue that we do not read')];
   return [];
+}
+
+function ofCopies(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
+  const route = deadLetterRouteOf(survey, queue, sending);
+  if (route === 'unknown' || !route.includes(sending.deadLetterQueue)) return [];
+  const others = route.filter(
+    (name) => name !== sending.deadLetterQueue && survey.queues.get(name)?.consumers?.some(isOurs),
+  );
+  const text = `queue ${queue.name} also dead-letters to ${listOf(others)}, so the desk has each of its letters twice`;
+  return others.length > 0 ? [hazard('go on', text, 'Redrive only one copy, and discard the other')] : [];
 }
 
 const blindCanary = ({ isCanary, name, deadLetterQueue }: Sending, what: string): Hazard =>

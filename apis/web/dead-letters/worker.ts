@@ -28,6 +28,7 @@ import { pause } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
+import { findUncheckedSend } from './forecast.ts';
 import { placementsOf } from './placements.ts';
 import type { DeskTransport } from '../transport/transport.ts';
 
@@ -41,10 +42,12 @@ const STEP = 1_000;
 const STEP_BYTES = 8 * 1024 * 1024;
 /** A rate-limited operation sends this many batches per second. */
 const BATCHES_PER_SECOND = 10;
+/** How often a redrive checks whether an older consumer has stopped, in milliseconds. */
+const UPGRADE_INTERVAL = 3_000;
 
 interface WorkerContext extends Pick<
   Services,
-  'kinds' | 'lanes' | 'pool' | 'maxAttempts' | 'attemptLogTtl' | 'metrics' | 'logger'
+  'kinds' | 'lanes' | 'pool' | 'maxAttempts' | 'attemptLogTtl' | 'metrics' | 'logger' | 'env'
 > {
   transport: DeskTransport;
   stop: AbortSignal;
@@ -127,6 +130,11 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       if (letters.length === 0) {
         await ifUnchanged((client) => finishOperation(client, id));
         return;
+      }
+      const unchecked = act === 'redrive' && (await findUncheckedSend(letters, { ...context, pool }));
+      if (unchecked) {
+        await lock.transaction((client) => noteWaiting(client, id, unchecked));
+        return await pause(UPGRADE_INTERVAL, stop);
       }
       await saveBefore(operation, letters, context);
       // An edit may change the source.

@@ -1,6 +1,7 @@
 // Defines every problem that the system can detect. The pages, the CLI and notifications only display the findings. To add a problem, add
 // its code to schema.ts. The compiler then requires a rule here, UI strings, and a test case.
 import { LOSSES } from '../../../db/destination/recovery/losses.ts';
+import { overlap } from '../../../messages/config-summary.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
 import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
@@ -319,7 +320,14 @@ export const RULES: Record<ProblemType, Rule> = {
   groups_held: rule({
     severity: 'warning',
     section: 'held',
-    find: (facts) => eachLane(facts, ({ name }) => ifAny(facts.scheduler?.get(name)?.heldGroups)),
+    find: (facts) =>
+      eachLane(
+        facts,
+        // The letters of a waiting redrive are held, too, but that problem says more.
+        ({ name, kinds }) =>
+          !facts.waitingRedrives?.some((one) => overlap(one.kinds, kinds)) &&
+          ifAny(facts.scheduler?.get(name)?.heldGroups),
+      ),
     summary: ({ lane, count }) => `Handlers hold ${counted(count, 'group')} of lane ${lane}`,
     absence: (stored, facts) => overInLane(stored, facts, () => facts.scheduler),
     over: ({ lane }) => `no group of lane ${lane} is held`,

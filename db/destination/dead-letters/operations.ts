@@ -120,8 +120,8 @@ export type WaitingRedrive = Pick<Operation, 'id' | 'kinds'> & { waitsFor: strin
 export const readWaitingRedrives = (pool: Pool): Promise<WaitingRedrive[]> =>
   rowsOf(
     pool,
-    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where starts_with(waits_for, 'queue ') and id in (
-       select operation from ${TOTALS_NOW} t where state = 'waiting' group by operation having sum(messages) > 0) order by ordered_at`,
+    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where starts_with(waits_for, 'queue ') and (state = 'running' or id in (
+       select operation from ${TOTALS_NOW} t where state = 'waiting' group by operation having sum(messages) > 0)) order by ordered_at`,
   );
 
 export type StateChange = 'pause' | 'resume' | 'cancel';
@@ -153,7 +153,14 @@ export function changeOperation(
       [id, to],
     );
     await writeAudit(client, { actor, action, detail: { operation: id } });
-    return { operation: { ...operation, state: to, waitsFor: null }, changed: true };
+    return {
+      operation: {
+        ...operation,
+        state: to,
+        waitsFor: action === 'cancel' && operation.underWay > 0 ? operation.waitsFor : null,
+      },
+      changed: true,
+    };
   });
 }
 

@@ -108,6 +108,8 @@ const frameworkReportOf = (headers: Headers, deadLetterQueue = ''): Report | und
 
 export const hasFrameworkError = (headers: Headers): boolean => frameworkReportOf(headers) !== undefined;
 
+export const isNamedByFramework = (headers: Headers): boolean => frameworkReportOf(headers)?.queue !== undefined;
+
 function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: DeathOptions): Report {
   const report = frameworkReportOf(headers, deadLetterQueue) ?? { message: joined(...exceptionOf(headers, body)) };
   const value = (errorHeader && headers[errorHeader]) ?? taskOf(body)?.options.traceback;
@@ -133,6 +135,9 @@ export function deadLetteringOf(headers: Headers, queue: string): 'rejected' | '
   const entry = entriesOf(headers).find((one) => one.queue === queue);
   return entry && (entry.reason === 'expired' ? 'expired' : 'rejected');
 }
+
+/** The queue from which the broker has last dead-lettered the message. */
+export const lastDeathIn = (headers: Headers): string | undefined => textOf(entriesOf(headers)[0]?.queue);
 
 /** The broker records whole seconds, so our own clock is more exact for a death within this many milliseconds. */
 const JUST_NOW = 2_000;

@@ -30,7 +30,7 @@ export function createGate() {
       for (;;) {
         const read = isPaced ? await readDepth() : undefined;
         const unseen = read ? ends.length - 1 - ends.findLastIndex((end) => end < read.at) : 0;
-        const depth = read && { ...read, ready: read.ready + unseen + sending };
+        const depth = read && { ...read, ready: read.ready + unseen + sending, own: ends.length + sending };
         const obstacle = obstacleIn(standingHazards(hazards, depth));
         if (obstacle && (obstacle.room === undefined || performance.now() > deadline)) return { waitsFor: obstacle };
         if (obstacle) await sleep(INTERVAL);

@@ -140,6 +140,18 @@ test.each([
   expect(await plan(headers, more, { options })).toMatchObject({ route: { queue: 'billing' } });
 });
 
+test('a parked letter does not return to a service in which it had failed before it was passed on', async () => {
+  const deaths = [
+    ...died('refunds.wait', 'expired')['x-death'],
+    ...died('refunds', 'rejected', 'refund', 'shop')['x-death'],
+  ];
+  expect(await plan({ 'x-death': deaths })).toEqual(refused('it has once failed in refunds'));
+  expect(await plan({ 'x-death': deaths, ...parked('invoice.eu') })).toMatchObject({ route: { queue: 'billing' } });
+  expect(await plan({ 'x-death': deaths, ...parked('refund') })).toMatchObject({ route: { queue: 'refunds' } });
+  const options = { returnTo: 'billing', errorHeader: 'error' };
+  expect(await plan({ 'x-death': deaths, error: 'no' }, {}, { options, view: {} })).toEqual(refused('has once failed'));
+});
+
 test('a letter that has waited in a delay queue goes where that queue has sent it, and never back into it', async () => {
   expect(await plan(died('refunds.wait', 'expired'), {}, { options: {} })).toMatchObject({
     route: { queue: 'refunds', routingKey: 'refund' },

@@ -6,7 +6,7 @@ import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import type { Depth } from '../../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
-import { deathOf, recordedRouteOf } from './death.ts';
+import { deadLetteringOf, deathOf, isNamedByFramework, lastDeathIn, recordedRouteOf } from './death.ts';
 import type { KeptLetter } from './kept.ts';
 import { isRedriveExchange, originalExchangeOf } from './redrive-exchange.ts';
 
@@ -27,6 +27,8 @@ export const isShortText = (value: unknown): value is string =>
 
 export const keysOf = ({ queue, routingKey = queue, cc = [] }: Route): string[] => [routingKey, ...cc];
 
+const CHOOSE = 'Make returnTo a function that chooses the queue for each letter';
+
 /** Throws what a function in `returnTo` throws. */
 export async function targetOf(
   letter: KeptLetter,
@@ -39,7 +41,10 @@ export async function targetOf(
     typeof returnTo === 'function' ? returnTo({ ...metadataOf(letter), diedIn: recorded.queue }) : undefined;
   // A function that passes on `diedIn` does not know more about that queue than we do.
   const chosen = answer === recorded.queue ? undefined : answer;
-  const origin = await pastDelayQueue(recorded, letter, broker);
+  const later = laterOrigin(recorded, letter, options, broker.survey);
+  if (later === 'unknown' && typeof returnTo === 'string' && returnTo !== recorded.queue)
+    return { refusal: `returnTo names ${returnTo}, but it has once failed in ${recorded.queue}. ${CHOOSE}` };
+  const origin = typeof later === 'object' ? later : await pastDelayQueue(recorded, letter, broker);
   const fixed = typeof returnTo === 'string' && !(await isCertain(origin, broker)) ? returnTo : undefined;
   const reached = reachedBy(origin, letter, broker.survey);
   const queue: unknown = chosen ?? fixed ?? origin.queue ?? (origin.delayedIn && (await onlyServed(reached, broker)));
@@ -53,11 +58,7 @@ export async function targetOf(
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
   const others = queue === fixed ? (reached ?? boundByKey(letter, queue, broker.survey)) : undefined;
   if (others && !others.some((other) => leadsTo(other, queue, broker.survey)))
-    return {
-      refusal:
-        `returnTo names ${queue}, but its route leads to ${listOf(others) || 'no queue'}. ` +
-        'Make returnTo a function that chooses the queue for each letter',
-    };
+    return { refusal: `returnTo names ${queue}, but its route leads to ${listOf(others) || 'no queue'}. ${CHOOSE}` };
 
   const { basis, routingKey, exchange, cc } = origin;
   if (queue === origin.queue) return { queue, basis, routingKey, exchange, cc };
@@ -75,6 +76,30 @@ function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader
   if (death.basis) return death;
   const found = deathOf(headers, { deadLetterQueue: queue, errorHeader });
   return found.queue === death.queue ? { ...found, ...death } : { ...death, basis: 'named' };
+}
+
+/**
+ * Services copy `x-death` to the messages that they pass on, so if a service has parked the letter, that header may be about an earlier one.
+ * Returns the route that the service has recorded if it leads elsewhere, or `unknown` if there is none to compare with.
+ */
+function laterOrigin(
+  { queue }: Origin,
+  letter: KeptLetter,
+  { errorHeader = '' }: SendingBack,
+  survey: Survey | undefined,
+) {
+  const { headers = {} } = letter;
+  if (queue === undefined || deadLetteringOf(headers, queue) !== 'rejected' || isNamedByFramework(headers))
+    return undefined;
+  const last = survey?.queues.get(lastDeathIn(headers) ?? '');
+  const route = survey && last ? deadLetterRouteOf(survey, last, {}) : 'unknown';
+  const isParked =
+    route === 'unknown' || route.length === 0 ? errorHeader in headers : !route.includes(letter.queue ?? '');
+  if (!isParked) return undefined;
+  const recorded = recordedRouteOf(headers);
+  const reached = recorded.queue === undefined ? reachedBy(recorded, letter, survey) : [recorded.queue];
+  if (!reached?.length) return 'unknown';
+  return reached.some((name) => leadsTo(name, queue, survey)) ? undefined : recorded;
 }
 
 const isServed = async (queue: string, { depthOf }: Surroundings): Promise<boolean> => {

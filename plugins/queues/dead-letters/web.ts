@@ -32,7 +32,7 @@ export const deadLettersPart: WebPart = {
         const depth = typeof found === 'object' ? found : undefined;
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
-        return { queue, consumers: depth?.consumers ?? null, hazards };
+        return { queue, consumers: depth?.consumers ?? null, hazards, isGuess: plan.route.basis !== 'named' };
       } catch (error) {
         if (error instanceof Unavailable) throw error;
         return { refusal: `returnTo failed: ${textOf(error)}` };

@@ -21,7 +21,9 @@ const MAX_AT_ONCE = 200;
 const NOTICE_DURATION = 12_000;
 
 /** Returns the controls available in the operation's current state. @param {Operation} operation @returns {Control[]} */
-export function controlsOf({ state }) {
+export function controlsOf({ state, waits_for: waitsFor }) {
+  // Its letters have been handed to the consumers, but still wait for another program's queue.
+  if (state === 'done' && waitsFor) return ['cancel'];
   if (state === 'cancelled' || state === 'done') return [];
   return [state === 'running' ? 'pause' : 'resume', 'cancel'];
 }
