@@ -42,6 +42,12 @@ export const isDerivedFrom = (name: string, exchange: string): boolean =>
 /** The part that a service adds to the name of an exchange. */
 const FOR_FAILURES = /^[\W_]*(retr|dl[xqe]|dead|err|fail|delay|wait|park|nack|requeue)[\w-]*[\W\d]*$/i;
 
+/** Guesses the exchange from which a name was derived: `events` for `events.dlx`. */
+export function stemOf(name: string): string | undefined {
+  const [, stem, suffix = ''] = /^(.+?)[._:-]((?:dead[._-])?[a-z]+)$/i.exec(name) ?? [];
+  return FOR_FAILURES.test(suffix) ? stem : undefined;
+}
+
 /** Lists the exchanges whose names a service may derive for its retries and failures. The broker itself uses the queue's dead-letter exchange. */
 export function siblingsOf({ exchanges, queues }: Survey, exchange: string, queue: string): string[] {
   const own = queues.get(queue)?.deadLettering?.exchange;

@@ -15,6 +15,7 @@ import {
   type RedriveExchange,
   redriveExchangeOf,
   siblingsOf,
+  stemOf,
 } from './redrive-exchange.ts';
 import { resetStamps } from './symfony.ts';
 import { isShortText, keysOf, type Refused, type Surroundings, targetOf } from './target.ts';
@@ -109,12 +110,15 @@ function waysOf(
   const exchange = exchangeOf(route);
   const keys = keysOf(route);
   const isAddressedByName = keys.length === 1 && keys[0] === queue;
+  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery.
+  const parked = parkedThrough(letter, queue);
+  // Without a survey, only that name hints at an exchange that the letter does not record.
+  const stem = survey || route.exchange !== undefined || isAddressedByName ? undefined : stemOf(parked);
+  if (stem) return [redriveExchangeOf(queue, stem, [parked]), redriveExchangeOf(queue, '')];
   if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
 
   const reached = survey?.exchanges.get(exchange)?.isInternal === false && routeOf(survey, exchange, { keys, headers });
   const isOriginal = Array.isArray(reached) && reached.length === 1 && reached[0] === queue;
-  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery.
-  const parked = parkedThrough(letter, queue);
   const needed = isDerivedFrom(parked, exchange) ? [parked] : [];
   const likely = survey ? siblingsOf(survey, exchange, queue) : [];
   return [
