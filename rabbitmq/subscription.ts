@@ -19,6 +19,8 @@ const MIN_PREFETCH = 3;
 const FAR_TOO_HIGH = 16;
 /** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
+/** How long a drain waits for deliveries that may be in transit, in milliseconds. */
+const SETTLE = 500;
 /** The tags of our consumers begin with this, which tells them from those of other programs. */
 export const CONSUMER_TAG = 'order-ingestion.';
 
@@ -70,6 +72,7 @@ export async function createSubscription(
   let isIncomplete = false;
   let ended: Error | undefined;
   let wake: (() => void) | undefined;
+  let onAdmitted: (() => void) | undefined;
 
   const end = (error: Error) => {
     ended ??= error;
@@ -134,6 +137,7 @@ export async function createSubscription(
     ready.messages += weightOf(delivery);
     ready.bytes += delivery.content.length;
     countBytes(delivery.content.length);
+    onAdmitted?.();
     wake?.();
   };
   /** A prefetch limit applies only to new consumers, so changing the limit requires replacing the consumer. */
@@ -167,6 +171,15 @@ export async function createSubscription(
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);
   };
+  /** A letter keeps its delivery count when RabbitMQ 4 dead-letters it, so a single requeue on cancel can drop it. */
+  const untilNothingInTransit = () =>
+    new Promise<void>((resolve) => {
+      onAdmitted = () => {
+        if (isAtLimit()) resolve();
+      };
+      onAdmitted();
+      setTimeout(resolve, SETTLE).unref();
+    });
   const adaptPrefetch = (weight: number, size: number): void => {
     averageBytes ??= size;
     averageBytes += (size - averageBytes) / 8;
@@ -295,6 +308,7 @@ export async function createSubscription(
     drain(): void {
       isDraining = true;
       Promise.resolve(changing)
+        .then(() => (startsNarrow ? untilNothingInTransit() : undefined))
         .then(() => channel.cancel(consumer.tag))
         .then(() => {
           isDrained = true;
