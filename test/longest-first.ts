@@ -13,6 +13,7 @@ export const LONGEST = [
   'test/package/init.',
   'consumer/scheduler/jobs.e2e.',
   'test/erasure.',
+  'plugins/queues/dead-letters/hazards.',
   'test/releases/upgrade.',
   'tables/schema/keys.',
   'consumer/quarantine/leases.',

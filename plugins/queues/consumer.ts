@@ -231,11 +231,8 @@ async function consumeQueue(
     });
     try {
       for await (const batch of inlet.read({ signal })) {
-        if (
-          lookout.learnsFrom(batch.messages()) &&
-          (await lookout.look(connection, outlook)).obstacle?.verdict === 'refuse'
-        )
-          break;
+        const mustLook = lookout.learnsFrom(batch.messages(), outlook.deliveryLimit);
+        if (mustLook && (await lookout.look(connection, outlook)).obstacle?.verdict === 'refuse') break;
         const [room] = await Promise.all([roomOfLane(), pass(batch)]);
         lookout.stored(batch.messages());
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();

@@ -115,7 +115,7 @@ export async function inspectQueue(
       : { ...found, consumers: Math.max(0, found.consumers - Number(use.isSubscribed ?? 0)) };
   const { type, isAutoDelete }: Probe =
     view.survey?.queues.get(name) ?? (binding ? { type: 'quorum' } : await probe(connection, name));
-  const reading = { ...use, name, type, isAutoDelete, consumers: counts?.consumers };
+  const reading = { ...use, name, type, isAutoDelete, major: connection.major, consumers: counts?.consumers };
   const hazards = [...readingHazards(view, reading), ...(binding ? bindingHazards(view, binding.exchange) : [])];
   return { type, counts, hazards, ...wayToRead(view, reading) };
 }

@@ -11,6 +11,7 @@ import { reasonOf } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { type Inspection, inspectQueue, type Probe, probeQueue, unlessRefused, useBy } from './inspect.ts';
 import type { ReadQueue } from './queue.ts';
+import { isLastDelivery } from './reader.ts';
 
 /** A stream can never be read, so it keeps a consumer from starting. */
 export class StreamError extends ConfigurationError {}
@@ -40,7 +41,7 @@ export interface Outlook extends Inspection {
 }
 
 export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, logger: Logger) {
-  const seen: { expiration?: true; priority?: true } = {};
+  const seen: { expiration?: true; priority?: true; lastDelivery?: true } = {};
   let firstPriority: unknown;
   const logged = new Set<string>();
   /** Every probe makes the broker log an error, so each connection probes once. */
@@ -117,8 +118,9 @@ export function createLookout({ kind, queue }: ReadQueue, surveyor: Surveyor, lo
       return { ...inspection, obstacle: obstacleIn(all), startsNarrow: deliveryLimit !== undefined || !!failure };
     },
     /** Returns true if the deliveries reveal something new, so that we have to look again before we store them. */
-    learnsFrom(deliveries: readonly Message[]): boolean {
+    learnsFrom(deliveries: readonly Message[], deliveryLimit: number | undefined): boolean {
       const before = Object.keys(seen).length;
+      if (deliveries.some((one) => isLastDelivery(one, deliveryLimit))) seen.lastDelivery = true;
       for (const { properties } of deliveries) {
         if (properties.expiration !== undefined) seen.expiration = true;
         firstPriority ??= properties.priority ?? 0;

@@ -26,12 +26,17 @@ export interface InletOptions {
   batchWait: number;
   /** See `Way`. */
   polls?: boolean;
+  deliveryLimit?: number | undefined;
   /** Take one message at a time until one arrives that is not a redelivery. */
   startsNarrow?: boolean;
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
   keepsOrder?: boolean;
   onOpen?: () => void;
 }
+
+/** Whether the broker would drop the message if it returned to its queue. */
+export const isLastDelivery = ({ properties }: Message, deliveryLimit = Infinity): boolean =>
+  Number(properties.headers?.['x-delivery-count'] ?? 0) >= deliveryLimit;
 
 interface Source {
   /** Resolves with an empty list once the signal is aborted, and nothing is left to yield. */
@@ -103,7 +108,7 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
         batch.push(message);
         bytes += message.content.length;
         isNarrow &&= message.fields.redelivered;
-        if (isNarrow || message.fields.messageCount === 0) break;
+        if (isNarrow || message.fields.messageCount === 0 || isLastDelivery(message, options.deliveryLimit)) break;
       } else if (batch.length > 0) break;
       else await pause(POLL_INTERVAL, signal);
     }

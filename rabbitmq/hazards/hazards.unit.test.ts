@@ -74,6 +74,23 @@ describe('reading a queue', () => {
     ['has lost the consumer that the survey lists', read({ consumers: 1 }, {}, { consumers: 0 })],
   ])('that %s is safe', (_, hazards) => expect(hazards).toBe(''));
 
+  test('whose letters may have no delivery left gets a warning, no preview, and is polled once we see such a letter', () => {
+    const [quorum, others] = [{ type: 'quorum' }, { w: { type: 'quorum', ...to('q') } }];
+    expect(read(quorum, others, { major: 4 })).toMatch(/^go on.*keep their delivery count/);
+    expect(read(quorum, others, { major: 4, purpose: 'dry run', mayReadQuorum: true })).toMatch(/^wait/);
+    expect(read(quorum, others, { major: 3 })).toBe('');
+    expect(read(quorum, { w: to('q') }, { major: 4 })).toBe('');
+    expect(read({ ...quorum, 'delivery-limit': -1 }, others, { major: 4 })).toBe('');
+    const reading = {
+      name: 'q',
+      ...quorum,
+      purpose: 'dead letters',
+      consumers: 0,
+      seen: { lastDelivery: true },
+    } as const;
+    expect(wayToRead({ survey: surveyLike({ queues: { q: quorum } }) }, reading)).toMatchObject({ polls: true });
+  });
+
   test('that a policy lets expire into its own dead-letter exchange is safe', () => {
     const survey = surveyLike({
       queues: { q: {}, 'other.dlq': {} },

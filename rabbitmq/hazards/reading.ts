@@ -9,6 +9,8 @@ export interface Reading {
   /** These two come from the survey, or else from a probe, which may not reveal the flag. */
   type: string;
   isAutoDelete?: boolean | undefined;
+  /** The broker's major version. */
+  major?: number;
   purpose: 'dead letters' | 'handler' | 'import' | 'dry run';
   /** The consumers that the queue has now, apart from this reader. Undefined if the broker refuses to count them. */
   consumers: number | undefined;
@@ -20,22 +22,23 @@ export interface Reading {
   /** Whether the kind gives its messages a priority. */
   hasPriority?: boolean;
   /** Properties of the deliveries so far. They reveal what no setting of the queue shows. */
-  seen?: { expiration?: boolean; priority?: boolean };
+  seen?: { expiration?: boolean; priority?: boolean; lastDelivery?: boolean };
 }
 
 /** How to read a queue without harming it. */
 export interface Way {
-  /** Use `basic.get`, because the end of a subscription could delete the queue. */
+  /** Use `basic.get`, because the end of a subscription could delete the queue, or return a message that is in transit. */
   polls: boolean;
   /** How often a message may return to the queue. Undefined if there is no limit. */
   deliveryLimit: number | undefined;
 }
 
-export function wayToRead({ survey }: View, { name, type, isAutoDelete, consumers }: Reading): Way {
+export function wayToRead({ survey }: View, { name, type, isAutoDelete, consumers, seen }: Reading): Way {
   const queue = survey?.queues.get(name);
+  const hasLastDeliveries = seen?.lastDelivery === true && queue?.hasSingleActiveConsumer === false && !consumers;
   return {
     // In doubt, we subscribe beside another consumer. An auto-delete queue ends with that one anyway, and polling would ignore a single active one.
-    polls: isAutoDelete ?? (type === 'classic' && !consumers),
+    polls: hasLastDeliveries || (isAutoDelete ?? (type === 'classic' && !consumers)),
     deliveryLimit: queue || type === 'classic' ? queue?.deliveryLimit : DEFAULT_DELIVERY_LIMIT,
   };
 }
@@ -53,6 +56,7 @@ export function readingHazards({ survey, error }: View, reading: Reading): Hazar
     reading.purpose === 'dry run' && ofDryRun(reading),
     ofConsumers(queue, reading),
     ofDeliveryLimit(queue, reading),
+    ofInheritedCounts(survey, reading),
     ofPriorities(queue, reading),
     reading.isAutoDelete &&
       hazard(
@@ -77,6 +81,11 @@ function ofType({ name, type, purpose }: Reading, queue: SurveyedQueue | undefin
   return undefined;
 }
 
+function deadLettersTo(survey: Survey, queue: SurveyedQueue, name: string): boolean {
+  const route = deadLetterRouteOf(survey, queue, {});
+  return route !== 'unknown' && route.includes(name);
+}
+
 /** A queue that holds its messages for at most this many milliseconds before it passes them on is not meant to keep them. */
 const LONGEST_DELAY = 3_600_000;
 
@@ -87,10 +96,7 @@ function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Read
   // A policy for all queues also gives a dead-letter queue the exchange that feeds it. The broker drops what goes around that cycle.
   if (deadLettering.routingKey === undefined && queue.bindings.some(({ source }) => source === deadLettering.exchange))
     return undefined;
-  const feeds = (other: SurveyedQueue) => {
-    const route = deadLetterRouteOf(survey, other, {});
-    return route !== 'unknown' && route.includes(name);
-  };
+  const feeds = (other: SurveyedQueue) => deadLettersTo(survey, other, name);
   const route = deadLetterRouteOf(survey, queue, {});
   // If we cannot follow the route, assume that messages return to where they came from.
   const next = (
@@ -152,6 +158,41 @@ function ofDeliveryLimit(queue: SurveyedQueue | undefined, { isOrdered }: Readin
     limit < LOWEST_ORDERED_LIMIT ? 'refuse' : 'go on',
     `queue ${queue.name} has a delivery limit of ${limit}, and an ordered kind returns messages to it at each pause or stop`,
     `Raise the limit to ${DEFAULT_DELIVERY_LIMIT}`,
+  );
+}
+
+/** The answers of `isFedByLimits`, which looks at every queue. */
+const fedByLimits = new WeakMap<SurveyedQueue, boolean>();
+
+function isFedByLimits(survey: Survey, queue: SurveyedQueue): boolean {
+  const { name, bindings } = queue;
+  // Only follow the routes that can end here, because a shared dead-letter exchange has thousands of bindings.
+  const leadsHere = ({ exchange, routingKey = name }: NonNullable<SurveyedQueue['deadLettering']>) =>
+    exchange === '' ? routingKey === name : bindings.some(({ source }) => source === exchange);
+  const isFed =
+    fedByLimits.get(queue) ??
+    [...survey.queues.values()].some(
+      (other) =>
+        other.deliveryLimit !== undefined &&
+        other.deadLettering &&
+        leadsHere(other.deadLettering) &&
+        deadLettersTo(survey, other, name),
+    );
+  fedByLimits.set(queue, isFed);
+  return isFed;
+}
+
+/** Since RabbitMQ 4, a message keeps its delivery count when it is dead-lettered. One that died at a limit may have no delivery left here. */
+function ofInheritedCounts(survey: Survey | undefined, reading: Reading): Hazard | undefined {
+  const { name, type, major = 0, purpose, mayReadQuorum, seen } = reading;
+  const queue = survey?.queues.get(name);
+  if (major < 4 || type !== 'quorum' || (queue && queue.deliveryLimit === undefined)) return undefined;
+  const isPreview = purpose === 'dry run' && mayReadQuorum === true;
+  if (!seen?.lastDelivery && !(survey && queue ? isFedByLimits(survey, queue) : isPreview)) return undefined;
+  return hazard(
+    isPreview ? 'wait' : 'go on',
+    `letters keep their delivery count in queue ${name}, so one that died at a delivery limit is dropped if it returns there, as after a crash`,
+    'Set "delivery-limit": -1 in a policy for that queue',
   );
 }
 

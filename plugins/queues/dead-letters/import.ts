@@ -127,7 +127,9 @@ async function readUntil(
   try {
     let taken = 0;
     const startsNarrow = deliveryLimit !== undefined;
-    for await (const batch of queueInlet(connection, queue, { ...BATCH, polls, startsNarrow }).read({ signal })) {
+    for await (const batch of queueInlet(connection, queue, { ...BATCH, polls, deliveryLimit, startsNarrow }).read({
+      signal,
+    })) {
       waitsSince = Infinity;
       taken += batch.size;
       await take(batch.messages(), batch.confirm);
