@@ -134,7 +134,8 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       const unchecked = act === 'redrive' && (await findUncheckedSend(letters, { ...context, pool }));
       if (unchecked) {
         await lock.transaction((client) => noteWaiting(client, id, unchecked));
-        return await pause(UPGRADE_INTERVAL, stop);
+        await pause(UPGRADE_INTERVAL, stop);
+        return;
       }
       await saveBefore(operation, letters, context);
       // An edit may change the source.

@@ -44,7 +44,7 @@ export async function targetOf(
   const later = laterOrigin(recorded, letter, options, broker.survey);
   if (later === 'unknown' && typeof returnTo === 'string' && returnTo !== recorded.queue)
     return { refusal: `returnTo names ${returnTo}, but it has once failed in ${recorded.queue}. ${CHOOSE}` };
-  const origin = typeof later === 'object' ? later : await pastDelayQueue(recorded, letter, broker);
+  const origin: Origin = typeof later === 'object' ? later : await pastDelayQueue(recorded, letter, broker);
   const fixed = typeof returnTo === 'string' && !(await isCertain(origin, broker)) ? returnTo : undefined;
   const reached = reachedBy(origin, letter, broker.survey);
   const queue: unknown = chosen ?? fixed ?? origin.queue ?? (origin.delayedIn && (await onlyServed(reached, broker)));
