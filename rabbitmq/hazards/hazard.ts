@@ -1,6 +1,6 @@
-/** What reading another program's queue, or sending to it, would do to that program. */
+/** A risk of reading another program's queue, or of sending to it. */
 export interface Hazard {
-  /** `go on` is only reported. `wait` ends by itself, and `refuse` needs an operator. */
+  /** `go on` is only reported. `wait` ends automatically, and `refuse` needs an operator. */
   verdict: 'go on' | 'wait' | 'refuse';
   /** Begins in lowercase, and has no period. */
   text: string;

@@ -174,7 +174,7 @@ describe('sending a letter to a queue', () => {
       /^refuse.*queue that we do not read/,
       send({ ...served, ...to('other') }, 0, canary),
     ],
-    ['would drop a letter that is no canary', /^go on.*count as stored/, send(served, 0, { death: 'rejected' })],
+    ['would drop a letter that is not a canary', /^go on.*count as stored/, send(served, 0, { death: 'rejected' })],
   ])('that %s', (_, expected, hazards) => expect(hazards).toMatch(expected));
 
   test.each([

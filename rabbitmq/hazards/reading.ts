@@ -1,4 +1,4 @@
-// What reading another program's queue would do. contributing/hazards.md lists every setting of a queue, including the harmless ones.
+// The hazards of reading another program's queue. contributing/hazards.md lists every setting of a queue, including the harmless ones.
 import { deadLetterRouteOf } from '../routing.ts';
 import { CONSUMER_TAG } from '../subscription.ts';
 import { DEFAULT_DELIVERY_LIMIT, type Survey, type SurveyedQueue, type View } from '../survey.ts';
@@ -211,7 +211,7 @@ function ofPriorities(queue: SurveyedQueue | undefined, reading: Reading): Hazar
 /** These exchanges give each message to only one of their queues. */
 const DIVIDING = ['x-consistent-hash', 'x-modulus-hash', 'x-random', 'x-local-random'];
 
-/** What it would do to bind our own queue to another program's exchange. */
+/** Returns the hazards of binding our own queue to another program's exchange. */
 export function bindingHazards({ survey }: View, name: string): Hazard[] {
   const { type = '', alternate } = survey?.exchanges.get(name) ?? {};
   if (DIVIDING.includes(type)) {

@@ -1,4 +1,4 @@
-// What would become of a dead letter that we send to another program's queue, and of the messages that are already there.
+// The hazards of sending a dead letter to another program's queue, both for the letter and for the messages that are already there.
 import { type Address, deadLetterRouteOf } from '../routing.ts';
 import type { Survey, SurveyedQueue, View } from '../survey.ts';
 import { type Hazard, hazard, listOf, unchecked } from './hazard.ts';

@@ -21,7 +21,7 @@ const QueueState = Type.Object({
   hazards: Type.Optional(
     Type.Array(
       Type.Object({ verdict: Type.Enum(['go on', 'wait', 'refuse']), text: Type.String(), remedy: Type.String() }),
-      { description: 'What reading the queue could do to another program, and what could not be checked.' },
+      { description: 'The risks of reading the queue, and the checks that could not run.' },
     ),
   ),
 });

@@ -33,12 +33,13 @@ export const DryRunAnswer = named('DryRunAnswer', {
   }),
   targets: Type.Optional(
     Type.Array(Type.Object({ ...Target, count: Type.Integer() }), {
-      description: 'The queues to which letters of other programs would go, the most frequent first.',
+      description: "The target queues of other programs' letters, the most frequent first.",
     }),
   ),
   hazards: Type.Optional(
     Type.Array(Type.Object({ ...Caveat, count: Type.Integer() }), {
-      description: 'What would delay or change those letters, and what could not be checked. The 20 most frequent.',
+      description:
+        'Reasons why those letters would wait or change, and checks that could not run. The 20 most frequent.',
     }),
   ),
   refusals: Type.Optional(

@@ -27,7 +27,7 @@ export const Forecast = Type.Partial(
     hazards: Type.Array(Type.Object(Caveat)),
     refusal: Type.String({ description: 'Why it would stay dead. The other fields are then absent.' }),
   }),
-  { description: "What a redrive would do with another program's dead letter. It does not check permissions." },
+  { description: "Predicts the redrive of another program's dead letter. It does not check permissions." },
 );
 export type Forecast = Static<typeof Forecast>;
 

@@ -207,7 +207,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   queue_left_alone: {
     topic: RABBITMQ,
     meaning: 'Another program consumes a queue that a kind names, so we do not read it.',
-    action: 'Stop that consumer, or name another queue. Reading continues by itself.',
+    action: 'Stop that consumer, or name another queue. Reading resumes automatically.',
     fields: ['`queue`', 'the remedy in `detail`'],
   },
   redrive_waiting: {

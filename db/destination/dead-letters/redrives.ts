@@ -1,4 +1,4 @@
-// What the handler that sends a letter back needs to know about its operation, and tells it.
+// Lets the handler that sends a letter back read its operation, and note why it waits.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Query } from '../../../messages/steps.ts';
 

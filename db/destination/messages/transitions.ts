@@ -102,7 +102,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
     ...copied(ERROR),
     attempt: 'm.attempt + 1',
     deaths: '0',
-    // Whatever the broker's clock says, the death follows the redrive, which would otherwise select the message again.
+    // The death must follow the redrive even if the broker's clock lags. Otherwise, that redrive would select the message again.
     died_at: `least(now(), greatest(coalesce(i.died_at, now()),
       (select o.until + interval '1 microsecond' from ingestion.operations o where o.id = m.operation)))`,
     title: 'i.title',

@@ -117,6 +117,6 @@ export interface ImportPreview {
   undecodable: number;
   /** The causes of the failures, each with the queue in which the messages died. The most frequent comes first. */
   causes: { cause: string; queue: string | undefined; count: number }[];
-  /** What reading the queue could do, what could not be checked, and why no messages were read. Each text has a remedy. */
+  /** The risks of reading the queue, the checks that could not run, and the reason if no messages were read. Each text has a remedy. */
   hazards?: string[];
 }

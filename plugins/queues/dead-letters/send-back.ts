@@ -25,7 +25,7 @@ import { resetStamps } from './symfony.ts';
 const SHARE_OF_TIMEOUT = 2 / 3;
 /** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
-/** A letter that has waited for its queue for this many milliseconds is dead again, so that an operator can decide anew. */
+/** A letter that has waited for its queue for this many milliseconds is dead again, so that an operator can decide again. */
 const LONGEST_WAIT = 24 * 3_600_000;
 /** How often to check whether a service has taken a letter, in milliseconds. The interval grows with the age of the redrive. */
 const FOLLOW = { shortest: 2_000, longest: 60_000 };

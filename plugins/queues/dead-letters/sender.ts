@@ -58,7 +58,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
   let sessions = open();
   let running = 0;
   let idle: NodeJS.Timeout | undefined;
-  /** What we learned before this time does not count. */
+  /** Cached answers from before this time are stale. */
   let validSince = -Infinity;
   /** The other program's exchanges that have refused or returned a letter, although the survey and our permissions allow them. */
   const avoided = new Set<string>();

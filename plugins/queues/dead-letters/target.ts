@@ -1,4 +1,4 @@
-// Decides to which queue a dead letter returns, or explains why we cannot tell.
+// Chooses the queue that a dead letter returns to, or explains why we cannot tell.
 import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
 import { metadataOf } from '../../../messages/received.ts';
