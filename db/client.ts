@@ -5,6 +5,7 @@ import textParsers from 'pg-types/lib/textParsers.js';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { faultOfAddress, STRAY_PERCENT } from '../runtime/url-login.ts';
+import { noteRefusedConnection } from './errors.ts';
 import { expiryOf } from './expiry.ts';
 import { adaptOlderDriver } from './older-driver.ts';
 import { usePasswordFunction } from './password.ts';
@@ -69,6 +70,7 @@ export class Client extends pg.Client {
       : super.connect().then(
           () => this,
           (error: unknown) => {
+            noteRefusedConnection(error);
             throw explain(error, `${this.host}:${this.port}`, this.#parameters);
           },
         );

@@ -17,6 +17,7 @@ const CODES = {
   deadlock_detected: '40P01',
   in_failed_sql_transaction: '25P02',
   insufficient_privilege: '42501',
+  internal_error: 'XX000',
   invalid_function_definition: '42P13',
   invalid_schema_name: '3F000',
   lock_not_available: '55P03',
@@ -146,9 +147,20 @@ export const refusalOf = (error: unknown): string | undefined =>
  */
 const TEMPORARY = /^(08|53|57|58|28|3D|40|25006|55P03)/;
 
+const refusedConnections = new WeakSet<Error>();
+
+/** Notes that an error has come instead of a connection, so that no statement can have caused it. */
+export function noteRefusedConnection(error: unknown): void {
+  if (isDatabaseError(error)) refusedConnections.add(error);
+}
+
+/** Supavisor and Neon's proxy report the loss of their server as an internal error. PostgreSQL's own errors always name a routine. */
+const isOfPooler = (error: pg.DatabaseError): boolean => isDatabaseError(error, 'internal_error') && !error.routine;
+
 /** Whether the error is transient, meaning a later retry may succeed with no change to the tables or values. */
 export function isTemporary(error: unknown): boolean {
-  if (isDatabaseError(error)) return TEMPORARY.test(error.code ?? '');
+  if (isDatabaseError(error))
+    return TEMPORARY.test(error.code ?? '') || refusedConnections.has(error) || isOfPooler(error);
   // node-postgres reports lost connections and timeouts as plain Errors. Our own errors have other names.
   return !isProgrammingError(error) && isError(error) && (error.name === 'Error' || error.name === 'AggregateError');
 }

@@ -28,6 +28,8 @@ test.each([
   ['a full disk', withCode('53100'), 'outage', true],
   ['a standby', withCode('25006'), 'outage', true],
   ['a lost connection', lost, 'outage', true],
+  ["a pooler's loss of its server", withCode('XX000'), 'outage', true],
+  ['an internal error of a statement', Object.assign(withCode('XX000'), { routine: 'ExecInitExpr' }), 'outage', false],
   ['a missing table', withCode('42P01'), 'outage', false],
   ['a bug', new TypeError('undefined is not a function'), 'bug', false],
   ['a value that we cannot encode', new RangeError('NaN is not a 64-bit integer'), 'bug', false],
