@@ -7,6 +7,8 @@ import { policiesFor, type Policy, readPolicies, settingsOf } from './policies.t
 export interface Survey {
   /** When the first request began, according to `performance.now()`. */
   takenAt: number;
+  /** The broker's major version. */
+  major: number;
   queues: ReadonlyMap<string, SurveyedQueue>;
   /** The default exchange is not included. */
   exchanges: ReadonlyMap<string, SurveyedExchange>;
@@ -142,7 +144,7 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
   }
   for (const { queue, consumer_tag: tag } of listings.consumers ?? [])
     queues.get(String(fieldsOf(queue).name))?.consumers?.push(String(tag));
-  return { queues, exchanges, policies: listings.policies };
+  return { major: listings.major, queues, exchanges, policies: listings.policies };
 }
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);

@@ -57,16 +57,20 @@ export interface QueueReport {
   state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
   backlog: number | null;
   hazards?: Hazard[];
+  /** Set if a pattern has matched the queue, which is then a separate source. */
+  match?: { name: string; source: string };
 }
+
+/** Rejects if the broker is unavailable. */
+export type QueueInspector = (
+  env: NodeJS.ProcessEnv,
+  readKnownSources: () => Promise<string[]>,
+) => Promise<QueueReport[]>;
 
 export interface ReceivingSource {
   source: string;
   by: 'webhook' | 'queue';
-  queue?: {
-    name: string;
-    /** Rejects if the broker is unavailable. */
-    inspect(env: NodeJS.ProcessEnv): Promise<QueueReport>;
-  };
+  queue?: { name: string; inspect: QueueInspector };
 }
 
 export interface RouteContext extends Pick<

@@ -44,7 +44,7 @@ async function setUp() {
 
 test('the books of a queue count each delivery, show a deleted message, and end when the source is retired', async () => {
   const { url, pool, deliver } = await setUp();
-  const queue = { name: 'billing', inspect: () => Promise.resolve({ state: 'readable', backlog: 7 } as const) };
+  const queue = { name: 'billing', inspect: () => Promise.resolve([{ state: 'readable', backlog: 7 } as const]) };
   const services = { pool, env: {}, logger: silent };
   const read = createReceivedReader(services, [{ source, by: 'queue', queue }]);
   const books = async () => (await read()).map(receivedBalanceOf);

@@ -24,7 +24,7 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { createSurveyors, inspectQueue, NO_COUNTS, unlessRefused, useBy } from './inspect.ts';
-import { matchesNothing, matchesOf, needsManagement } from './plan/matches.ts';
+import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -63,7 +63,7 @@ async function checkQueue(
   if (!connection) return;
   try {
     if (queue.patterns) {
-      reportMatches(report, read, await surveyors(queue, rabbitmq).read(), connection.major);
+      reportMatches(report, read, await surveyors(queue, rabbitmq).read());
       return;
     }
     const name = realName(connection, queue.name);
@@ -104,15 +104,15 @@ async function checkQueue(
   }
 }
 
-function reportMatches(report: Report, read: ReadQueue, { survey, error }: View, major: number): void {
+function reportMatches(report: Report, read: ReadQueue, { survey, error }: View): void {
   if (!survey) {
     report.problem('management', needsManagement(error));
     return;
   }
-  const { matches, unmatched } = matchesOf(read, survey, major);
+  const { matches, unmatched } = createMatcher(read)(survey);
   for (const pattern of unmatched) report.warning('queue', matchesNothing(pattern));
   for (const { queue, obstacle } of matches)
-    if (obstacle) report.warning('queue', `we leave ${queue} alone: ${obstacle}`);
+    if (obstacle) report.warning('queue', `we leave ${queue.name} alone: ${describeHazard(obstacle)}`);
   report.ok('queue', `we can take ${matches.filter(({ obstacle }) => !obstacle).length} dead-letter queues`);
 }
 

@@ -3,7 +3,7 @@
 import type { PartContext } from '../../consumer/plugin.ts';
 import { readReceivingSources } from '../../db/destination/totals.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
-import { describeHazard, isServed } from '../../rabbitmq/hazards/hazard.ts';
+import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
 import type { Survey, Surveyor } from '../../rabbitmq/survey.ts';
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
@@ -11,7 +11,7 @@ import { rememberingAll } from '../../runtime/remembering.ts';
 import { openLaneAccess } from './lane-access.ts';
 import { createLookout } from './lookout.ts';
 import { createPass } from './pass.ts';
-import { matchesNothing, matchesOf, needsManagement } from './plan/matches.ts';
+import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
 import { type ReadQueue, sourceOfQueue } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createRota } from './rota.ts';
@@ -20,8 +20,6 @@ import { createSteps } from './steps.ts';
 /** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
 const REST = 250;
 const LONGEST_VISIT = 500;
-/** After another program has read a queue, we leave it alone for this many milliseconds, because that program may only be restarting. */
-const COURTESY = 600_000;
 
 export async function consumeMatches(
   read: ReadQueue,
@@ -41,7 +39,7 @@ export async function consumeMatches(
   );
   const rota = createRota();
   const said = new Map<string, string>();
-  const servedAt = new Map<string, number>();
+  const match = createMatcher(read);
   let known: Set<string> | undefined;
   let planned: Survey | undefined;
 
@@ -53,25 +51,20 @@ export async function consumeMatches(
   }
 
   /** Without a current survey, we keep the queues that we have. */
-  async function replan(major: number): Promise<void> {
+  async function replan(): Promise<void> {
     const { survey, error } = await unlessAborted(surveyor.read(), stop);
     if (error === undefined) steps.succeeds('checking it');
     else steps.fails('checking it', new Error(needsManagement(error)));
     if (!survey || survey === planned) return;
-    const sources = (known ??= new Set(await unlessAborted(readReceivingSources(pool), stop)));
-    const isAccepted = (name: string) => sources.has(sourceOfQueue(name));
-    const { matches, unmatched } = matchesOf(read, survey, major, { isAccepted });
+    known ??= new Set(await unlessAborted(readReceivingSources(pool), stop));
+    const { matches, unmatched } = match(survey, known);
     for (const pattern of many.patterns ?? [])
       sayOnce(`pattern ${pattern}`, unmatched.includes(pattern) ? matchesNothing(pattern) : undefined);
-    const free = matches.filter(({ queue, obstacle }) => {
-      if (isServed(survey.queues.get(queue))) servedAt.set(queue, performance.now());
-      const isCourtesy = performance.now() - (servedAt.get(queue) ?? -Infinity) < COURTESY;
-      const why = obstacle ?? (isCourtesy ? 'another program has read it in the last ten minutes' : undefined);
-      sayOnce(`plan ${queue}`, why && `leaving queue ${queue} alone: ${why}`);
-      return why === undefined;
+    const free = matches.flatMap(({ queue: { name }, obstacle }) => {
+      sayOnce(`plan ${name}`, obstacle && `leaving queue ${name} alone: ${describeHazard(obstacle)}`);
+      return obstacle ? [] : name;
     });
-    for (const { queue } of free) sources.add(sourceOfQueue(queue));
-    if (rota.set(free.map(({ queue }) => queue))) logger.info({ queues: free.length }, 'reading dead-letter queues');
+    if (rota.set(free)) logger.info({ queues: free.length }, 'reading dead-letter queues');
     planned = survey;
   }
 
@@ -118,7 +111,7 @@ export async function consumeMatches(
       while (!stop.aborted) {
         let hasStored = false;
         if (await isOpen()) {
-          await replan(connection.major);
+          await replan();
           for (const name of await rota.findFilled(connection, planned)) {
             if (!(await isOpen())) break;
             const visiting = visit(connection, name).catch((error: unknown) => {

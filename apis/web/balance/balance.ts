@@ -19,7 +19,7 @@ import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';
 import { readSources, sentBy, type SourceAnswer, type StoppedTable } from './source-apis.ts';
-import { judgeBalance, judgeSource } from './verdict.ts';
+import { judgeBalance, judgeSource, waitsFor } from './verdict.ts';
 
 /** How long the balance is cached, in milliseconds. Computing it queries every server. */
 const SHARED_FOR = 500;
@@ -216,7 +216,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   const held = reads.lanes?.flatMap(({ name: lane, service }) => (service === null ? [] : { lane, service })) ?? [];
   const quiet =
     sources.every(({ running }) => running !== true) &&
-    received.every((one) => one.waiting === 0 && one.queues.every(({ backlog }) => !backlog)) &&
+    received.every((one) => one.waiting === 0 && one.queues.every((queue) => !queue.backlog && !waitsFor(queue))) &&
     waiting === 0 &&
     // Scheduled messages normally don't keep the system from being quiet. They do while a lane is held, as they may be waiting for an unavailable table.
     (held.length === 0 || resting.every(({ scheduled }) => scheduled === 0)) &&

@@ -203,6 +203,26 @@ test.each<[string, BalanceReads, boolean | null, keyof typeof EXIT, RegExp]>([
     /1 received messages are unaccounted/,
   ],
   ['a surplus message', queueBooks({ dead: 3 }, 'readable', 0), false, 'wrong', /1 more messages than were received/],
+  [
+    'a hazard that keeps us from reading it',
+    queueBooks(
+      {
+        queues: [
+          {
+            name: 'billing',
+            state: 'readable',
+            backlog: 0,
+            hazards: [{ verdict: 'wait', text: 'another program reads it', remedy: 'Stop it' }],
+          },
+        ],
+      },
+      'readable',
+      0,
+    ),
+    null,
+    'inProgress',
+    /another program reads it/,
+  ],
   ['a missing queue', queueBooks({}, 'missing', null), false, 'wrong', /queue billing does not exist/],
   ['an unreachable broker', queueBooks({}, 'unreachable', null), null, 'failed', /broker of queue billing/],
 ])('the books of a queue with %s', (_, reads, balanced, exit, text) => {

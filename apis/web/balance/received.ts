@@ -1,13 +1,12 @@
 // The balance for webhooks and external queues. Each message is counted in the same transaction that stores it, so these counts are always
 // exact, even under load.
 import Type, { type Static } from 'typebox';
-import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
+import { readReceivedBalance, readReceivingSources, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
-import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { onScrape, type WebMetrics } from '../metrics.ts';
-import type { ReceivingSource } from '../plugin.ts';
+import type { QueueReport, ReceivingSource } from '../plugin.ts';
 import { named, nullable } from '../schemas.ts';
 import type { Services } from '../services.ts';
 
@@ -73,6 +72,7 @@ export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
 
 /** Timeout for querying a queue's broker, including connection time, in milliseconds. */
 const BROKER_TIMEOUT = 5_000;
+const UNREACHABLE: QueueReport = { state: 'unreachable', backlog: null };
 
 /**
  * Creates a balance reader for the configured sources and any other source that has received messages, such as an imported queue. The
@@ -82,34 +82,32 @@ export function createReceivedReader(
   { pool, env, logger }: Pick<Services, 'pool' | 'env' | 'logger'>,
   configured: readonly ReceivingSource[],
 ): () => Promise<ReceivedSource[]> {
-  const readers = configured.flatMap(({ source, queue }) =>
-    queue && env ? { source, read: queueReader(queue, env, logger) } : [],
-  );
-  const names = configured.map(({ source }) => source);
+  const readers = configured.flatMap(({ source, queue }) => {
+    if (!queue || !env) return [];
+    const { name } = queue;
+    const inspect = () =>
+      queue
+        .inspect(env, () => readReceivingSources(pool))
+        .catch((err: unknown) => {
+          logger.debug({ err, queue: name }, 'a queue is unreachable');
+          return undefined;
+        });
+    // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
+    return { own: { name, source }, read: shareReading(inspect, () => 0) };
+  });
+  const names = configured.flatMap(({ source, queue }) => (queue && env ? [] : source));
   return async () => {
+    const queues = new Map<string, QueueState[]>();
     // Read the queues first. Otherwise a message consumed between the two reads would be missing from both counts.
-    const states = await Promise.all(readers.map(({ read }) => read()));
-    return (await readReceivedBalance(pool, names)).map((counts) => ({
-      ...counts,
-      queues: states.filter((_, n) => readers[n]?.source === counts.source),
-    }));
-  };
-}
-
-function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.ProcessEnv, logger: Logger) {
-  const { name } = queue;
-  // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
-  const read = shareReading(
-    () =>
-      queue.inspect(env).catch((err: unknown) => {
-        logger.debug({ err, queue: name }, 'a queue is unreachable');
-        return undefined;
+    await Promise.all(
+      readers.map(async ({ own, read }) => {
+        const reports = (await inTime(read(), responseTimeout(BROKER_TIMEOUT))) ?? [UNREACHABLE];
+        for (const { match: { name, source } = own, ...report } of reports)
+          queues.set(source, [...(queues.get(source) ?? []), { name, ...report }]);
       }),
-    () => 0,
-  );
-  return async (): Promise<QueueState> => {
-    const report = await inTime(read(), responseTimeout(BROKER_TIMEOUT));
-    return { name, state: 'unreachable', backlog: null, ...report };
+    );
+    const books = await readReceivedBalance(pool, [...names, ...queues.keys()]);
+    return books.map((counts) => ({ ...counts, queues: queues.get(counts.source) ?? [] }));
   };
 }
 

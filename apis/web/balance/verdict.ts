@@ -1,10 +1,12 @@
 // Turns the balance's counts into a status and an explanation, which the desk, the CLI and the list of problems show.
-import { describeHazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import { describeHazard, type Hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 
 type Source = Balance['sources'][number];
+
+export const waitsFor = ({ hazards }: { hazards?: Hazard[] }) => hazards?.find(({ verdict }) => verdict === 'wait');
 
 const faultsOfQueues = ({ received }: Source) =>
   (received?.queues ?? []).flatMap(({ name, state, hazards }) => {
@@ -69,7 +71,10 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
   }
   const reasons = [
     ...sources.map(({ source, running }) => running && `a run of ${source} is publishing rows`),
-    ...read.map(({ name, backlog }) => backlog && `${backlog} messages in queue ${name}, which consumers read`),
+    ...read.map(
+      ({ name, backlog, ...queue }) =>
+        waitsFor(queue)?.text ?? (backlog && `${backlog} messages in queue ${name}, which consumers read`),
+    ),
     queues.primary_queue === null && 'the web process cannot reach the broker',
     queues.primary_queue && `${queues.primary_queue} messages in the queues`,
     queues.in_hand === null && 'the management API does not report unacknowledged messages',

@@ -43,8 +43,8 @@ function openBroker({ reads, sendsBack }: AnyKind, env: NodeJS.ProcessEnv) {
     }
   };
   async function readTargets(): Promise<string[]> {
-    const { view, major } = await sender.begin();
-    return view.survey ? targetsIn(view.survey, major) : [];
+    const { view } = await sender.begin();
+    return view.survey ? targetsIn(view.survey) : [];
   }
   return { check, readTargets };
 }

@@ -1,19 +1,36 @@
 // Applies the patterns of a kind to the plan.
-import type { Survey } from '../../../rabbitmq/survey.ts';
-import { matchesPattern, type ReadQueue } from '../queue.ts';
-import { type Circumstances, type DeadLetterQueue, planOf } from './plan.ts';
+import { type Hazard, hazard, isServed, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import { matchesPattern, type ReadQueue, sourceOfQueue } from '../queue.ts';
+import { hazardsOf, queuesIn } from './plan.ts';
 
-export function matchesOf(
-  { kind, queue: { patterns = [] }, readerOf, retriesOf }: ReadQueue,
-  survey: Survey,
-  major: number,
-  { isAccepted, ...known }: Circumstances = {},
-): { matches: DeadLetterQueue[]; unmatched: string[] } {
-  const isKnown = (name: string) => patterns.includes(name) || isAccepted?.(name) === true;
-  const found = planOf(survey, major, { ...known, retriesOf, isAccepted: isKnown }).dead_letter_queues;
-  return {
-    matches: found.filter(({ queue }) => readerOf(queue)?.name === kind.name),
-    unmatched: patterns.filter((pattern) => !found.some(({ queue }) => matchesPattern(pattern, queue))),
+/** After another program has read a queue, we leave it alone for this many milliseconds, because that program may only be restarting. */
+const COURTESY = 600_000;
+
+interface Matches {
+  matches: { queue: SurveyedQueue; hazards: Hazard[]; obstacle: Hazard | undefined }[];
+  unmatched: string[];
+}
+
+/** Returns a function for successive surveys. It adds each queue that we may read to `sources`, the sources that we have accepted before. */
+export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retriesOf }: ReadQueue) {
+  const servedAt = new Map<string, number>();
+  return (survey: Survey, sources = new Set<string>()): Matches => {
+    const { fed } = queuesIn(survey);
+    const isAccepted = (name: string) => patterns.includes(name) || sources.has(sourceOfQueue(name));
+    const matches = fed.flatMap(({ queue, from }) => {
+      const { name } = queue;
+      if (readerOf(name)?.name !== kind.name) return [];
+      const hazards = hazardsOf(survey, queue, from, { retriesOf, isAccepted });
+      if (isServed(queue)) servedAt.set(name, survey.takenAt);
+      else if (survey.takenAt - (servedAt.get(name) ?? -Infinity) < COURTESY)
+        hazards.push(hazard('wait', `another program has read queue ${name}`, 'We take it ten minutes after that'));
+      const obstacle = obstacleIn(hazards);
+      if (!obstacle) sources.add(sourceOfQueue(name));
+      return { queue, hazards, obstacle };
+    });
+    const unmatched = patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
+    return { matches, unmatched };
   };
 }
 

@@ -43,8 +43,8 @@ export interface Circumstances {
   isAccepted?: (queue: string) => boolean;
 }
 
-/** `major` is the broker's version. */
-export function planOf(survey: Survey, major: number, circumstances: Circumstances = {}): Plan {
+/** Lists the queues that are not ours, and which of them get dead letters from which others. */
+export function queuesIn(survey: Survey) {
   const isOwn = ownQueuesIn(survey);
   const queues = [...survey.queues.values()]
     .filter(({ name }) => !isOwn(name))
@@ -54,6 +54,11 @@ export function planOf(survey: Survey, major: number, circumstances: Circumstanc
     const from = [...feeders].filter((one) => one !== queue && !isOwn(one.name) && !isDelayFor(one, queue));
     return from.length > 0 ? { queue, from: from.map(({ name }) => name).sort() } : [];
   });
+  return { queues, fed };
+}
+
+export function planOf(survey: Survey, circumstances: Circumstances = {}): Plan {
+  const { queues, fed } = queuesIn(survey);
   const targets = new Set(fed.map(({ queue }) => queue));
   const losing = queues.flatMap((queue) => {
     const why =
@@ -62,7 +67,7 @@ export function planOf(survey: Survey, major: number, circumstances: Circumstanc
   });
   return {
     dead_letter_queues: fed.map(({ queue, from }) => {
-      const hazards = hazardsOf(survey, queue, from, major, circumstances);
+      const hazards = hazardsOf(survey, queue, from, circumstances);
       const obstacle = obstacleIn(hazards);
       return {
         ...{ queue: queue.name, from, messages: queue.statistics?.ready ?? null },
@@ -79,11 +84,10 @@ export function planOf(survey: Survey, major: number, circumstances: Circumstanc
 }
 
 /** The queues that an operator can send a letter to, which are not ours and hold no dead letters. */
-export function targetsIn(survey: Survey, major: number): string[] {
-  const isOwn = ownQueuesIn(survey);
-  const dead = new Set(planOf(survey, major).dead_letter_queues.map(({ queue }) => queue));
-  const open = [...survey.queues.values()].filter(({ name, isExclusive }) => !isExclusive && !isOwn(name));
-  return open.flatMap(({ name }) => (dead.has(name) ? [] : name)).sort();
+export function targetsIn(survey: Survey): string[] {
+  const { queues, fed } = queuesIn(survey);
+  const dead = new Set(fed.map(({ queue }) => queue));
+  return queues.flatMap((queue) => (queue.isExclusive || dead.has(queue) ? [] : queue.name));
 }
 
 const OWN_NAME =
@@ -105,11 +109,10 @@ const isDelayFor = (feeder: SurveyedQueue, queue: SurveyedQueue): boolean =>
   !isServed(feeder) &&
   [feeder.ttl !== undefined, isServed(queue), queue.deadLettering !== undefined].filter(Boolean).length >= 2;
 
-function hazardsOf(
+export function hazardsOf(
   survey: Survey,
   queue: SurveyedQueue,
   from: readonly string[],
-  major: number,
   known: Circumstances,
 ): Hazard[] {
   const { name, type, isAutoDelete, consumers } = queue;
@@ -120,7 +123,15 @@ function hazardsOf(
       hazard('refuse', `our user may not read queue ${name}`, 'Allow it with rabbitmqctl set_permissions'),
     ...readingHazards(
       { survey },
-      { name, type, isAutoDelete, major, retriesOf, purpose: 'dead letters', consumers: consumers?.length },
+      {
+        name,
+        type,
+        isAutoDelete,
+        major: survey.major,
+        retriesOf,
+        purpose: 'dead letters',
+        consumers: consumers?.length,
+      },
     ),
     consumers?.some(isOurs) &&
       hazard('wait', `another of our consumers reads queue ${name}`, 'Let only one installation read it'),

@@ -5,7 +5,7 @@ import { planOf } from './plan.ts';
 
 const to = (queue: string) => ({ 'dead-letter-exchange': '', 'dead-letter-routing-key': queue });
 const DLX = { 'dead-letter-exchange': 'dlx', consumers: 1 };
-const plan = (described: Described) => planOf(surveyLike(described), 4);
+const plan = (described: Described) => planOf(surveyLike(described));
 const fed = (described: Described) =>
   Object.fromEntries(plan(described).dead_letter_queues.map(({ queue, from }) => [queue, from]));
 
@@ -79,7 +79,7 @@ test('a queue loses messages unless each of its keys reaches a queue', () => {
 test('a queue that may belong to a stopped service is only taken once it is accepted', () => {
   const survey = surveyLike({ queues: { delay: { ...to('work'), 'message-ttl': 5_000 }, work: {} } });
   const obstacleIf = (isAccepted: boolean) =>
-    planOf(survey, 4, { isAccepted: () => isAccepted }).dead_letter_queues[0]?.obstacle;
+    planOf(survey, { isAccepted: () => isAccepted }).dead_letter_queues[0]?.obstacle;
   expect([obstacleIf(false), obstacleIf(true)]).toEqual([expect.stringContaining('stopped service'), null]);
 });
 
@@ -90,7 +90,7 @@ test('retries that would multiply are an obstacle', () => {
       ['dlx', '', 'y'],
     ];
     const survey = surveyLike({ queues: { a: DLX, x: {}, y: { ...other } }, exchanges: { dlx: 'fanout' }, bindings });
-    return planOf(survey, 4, { retriesOf: () => true }).dead_letter_queues[0]?.obstacle;
+    return planOf(survey, { retriesOf: () => true }).dead_letter_queues[0]?.obstacle;
   };
   expect(obstaclesOf({})).toContain('queue a dead-letters to x, y');
   expect(obstaclesOf({ ...to('a'), 'message-ttl': 5_000 })).toContain('gets its rejected messages back through y');

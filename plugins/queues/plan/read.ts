@@ -42,8 +42,8 @@ export async function withSurvey<T>(
 export const readPlan = (env: NodeJS.ProcessEnv, known: Circumstances = {}): Promise<Plan & { virtual_host: string }> =>
   withSurvey(env, async (survey, connection, vhost) => {
     const forbidden = new Set<string>();
-    for (const { queue, obstacle } of planOf(survey, connection.major, known).dead_letter_queues)
+    for (const { queue, obstacle } of planOf(survey, known).dead_letter_queues)
       if (obstacle === null && (await findMissingToRead(connection, queue)).length > 0) forbidden.add(queue);
-    const plan = planOf(survey, connection.major, { ...known, isForbidden: (queue) => forbidden.has(queue) });
+    const plan = planOf(survey, { ...known, isForbidden: (queue) => forbidden.has(queue) });
     return { virtual_host: vhost, ...plan };
   });
