@@ -76,6 +76,16 @@ describe('a login', () => {
     expect(again.json()).toMatchObject({ statusCode: 401, message: 'The name or the password is wrong.' });
   });
 
+  test('only counts toward the limit if it fails, and concurrent guesses cannot exceed it', async () => {
+    const desk = await createDesk({ loginsPerMinute: 3 });
+    const attempt = async (password: string) =>
+      (await desk.app.inject({ method: 'POST', url: '/v0/login', body: { name: 'olga', password } })).statusCode;
+    expect(await attempt('wrong')).toBe(401);
+    for (let n = 0; n < 4; n += 1) expect(await attempt(USERS.operator.password)).toBe(200);
+    const guesses = await Promise.all(['a', 'b', 'c', 'd', 'e'].map(attempt));
+    expect(guesses.sort()).toEqual([401, 401, 429, 429, 429]);
+  });
+
   test('is limited to a number of attempts per minute for each name and address', async () => {
     const desk = await createDesk({ loginsPerMinute: 3 });
     const attempt = (name: string, remoteAddress: string, password = 'wrong, wrong') =>

@@ -1,8 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import rateLimit from '@fastify/rate-limit';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { Value } from 'typebox/value';
 import {
   addUser,
   endSession,
@@ -27,6 +25,7 @@ import { createGuard, type Guard, type LoginOptions } from './guard.ts';
 import type { Passwords } from './passwords.ts';
 import { createRefusals, type Refusals } from './refusals.ts';
 import { createSessions, type Sessions } from './sessions.ts';
+import { createLoginLimit } from './login-limit.ts';
 import { createTokenAuthenticator } from './tokens.ts';
 
 declare module 'fastify' {
@@ -118,28 +117,10 @@ const endOfToken = ({ sessionTtl }: LoginOptions, renewableUntil: Date): Date =>
 export const TOO_MANY = {
   429: 'Too many attempts from this address or with this name. Try again after `Retry-After` seconds.',
 };
-/** How many addresses and usernames the rate limiter tracks before it evicts the oldest. */
-const RATE_LIMIT_CACHE = 20_000;
 
 async function registerLoginRoute(app: HttpServer, services: RouteServices): Promise<SignUp> {
   const { pool, passwords, login, refusals, sessions } = services;
-
-  // Rate-limit login attempts by address and by username. The limits apply per process.
-  await app.register(rateLimit, { global: false, cache: RATE_LIMIT_CACHE });
-  const window = { max: login.loginsPerMinute, timeWindow: '1 minute' };
-  const nameOf = ({ body }: FastifyRequest) => (Value.Check(Credentials, body) ? body.name.toLowerCase() : '');
-  const limits = [app.createRateLimit(window), app.createRateLimit({ ...window, keyGenerator: nameOf })];
-  const checkLimits = async (request: FastifyRequest, reply: FastifyReply): Promise<void> => {
-    void reply.header('cache-control', 'no-store');
-    for (const limit of limits) {
-      const state = await limit(request);
-      if (state.isAllowed || !state.isExceeded) continue;
-      const wait = Math.max(1, state.ttlInSeconds);
-      void reply.header('retry-after', String(wait));
-      const refusal = new ApiError(429, 'TOO_MANY_LOGINS', `Too many attempts. Try again in ${wait} s.`);
-      throw refusals.refuse(request, refusal, '', 'login_refused');
-    }
-  };
+  const limited = await createLoginLimit(app, login.loginsPerMinute, refusals);
 
   /** Opens a session. Resolves with undefined if the password has since changed or the user has been disabled. */
   const open = async ({ name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>, address: string) => {
@@ -171,22 +152,22 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     body: Credentials,
     response: { 200: Session, ...errorAnswers({ ...TOO_MANY, 401: 'The name or the password is wrong.' }) },
   };
-  app.post('/v0/login', { config: { isOpen: true }, schema: loginSchema }, async (request, reply) => {
-    await checkLimits(request, reply);
-    const { name, password } = request.body;
-    const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
-    // Check the password even for an unknown user, so that timing does not reveal which names exist.
-    const isRight = await passwords.matches(password, user?.passwordHash);
-    const session = user && isRight ? await onDestination(() => logIn(user, request.ip)) : undefined;
-    if (session === undefined) {
-      const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
-      throw refusals.refuse(request, refusal, user?.name, 'login_refused');
-    }
-    request.log.info({ user: session.name, address: request.ip }, 'logged in at the desk');
-    return session;
-  });
-  return async (request, reply, { name, password }) => {
-    await checkLimits(request, reply);
+  app.post('/v0/login', { config: { isOpen: true }, schema: loginSchema }, (request, reply) =>
+    limited(request, reply, async () => {
+      const { name, password } = request.body;
+      const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
+      // Check the password even for an unknown user, so that timing does not reveal which names exist.
+      const isRight = await passwords.matches(password, user?.passwordHash);
+      const session = user && isRight ? await onDestination(() => logIn(user, request.ip)) : undefined;
+      if (session === undefined) {
+        const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
+        throw refusals.refuse(request, refusal, user?.name, 'login_refused');
+      }
+      request.log.info({ user: session.name, address: request.ip }, 'logged in at the desk');
+      return session;
+    }),
+  );
+  const signUp: SignUp = async (request, _, { name, password }) => {
     const user = { name, role: 'customer' as const, passwordHash: await passwords.hash(password) };
     const session = await onDestination(async () =>
       (await inTransaction(pool, (client) => addUser(client, user))) ? open(user, request.ip) : undefined,
@@ -194,6 +175,7 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     if (session === undefined) throw new ApiError(409, 'NAME_TAKEN', `The name ${name} is taken. Choose another one.`);
     return session;
   };
+  return (request, reply, account) => limited(request, reply, () => signUp(request, reply, account), true);
 }
 
 function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, sessions }: RouteServices): void {
