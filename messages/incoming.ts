@@ -102,7 +102,7 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
   const described = 'error' in payload ? { ...metadata, error: payload.error } : metadata;
   // Never ignore an untyped message, because the kind might need it. It becomes a dead letter instead.
   const isIgnored = !dead && metadata.type !== undefined && kind.handles?.(described) === false;
-  const body = isIgnored ? undefined : bodyOf(messageId, incoming);
+  const body = isIgnored ? undefined : envelopeOf(messageId, incoming);
   const isTooLarge = body !== undefined && body.length > MAX_KEPT_BYTES;
   const death = dead ?? (isTooLarge ? invalid(tooLarge(incoming.bytes.length)) : undefined);
   // Computing a title may run the kind's schema, so for large payloads it is deferred to the first attempt.
@@ -154,7 +154,7 @@ const invalid = (message: string): Omit<Dead, 'title'> => ({
   error: { kind: 'invalid_message', message },
 });
 
-function bodyOf(id: string, incoming: Incoming): Buffer {
+export function envelopeOf(id: string, incoming: Incoming): Buffer {
   const { kind, source, payload, bytes, keepsBytes, metadata } = incoming;
   const { json, error } = jsonOf(payload);
   const isKept = keepsBytes === true || error !== undefined;

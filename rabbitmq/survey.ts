@@ -219,22 +219,30 @@ export interface View {
 }
 
 export interface Surveyor {
-  /** Reuses a recent survey, unless it began before `since`, a value of `performance.now()`. */
-  read: (since?: number) => Promise<View>;
+  /** Reuses a survey for `reuseFor` milliseconds, unless it began before `since`, a value of `performance.now()`. */
+  read: (since?: number, reuseFor?: number) => Promise<View>;
   last: () => View;
 }
 
-/** A survey is reused for `shortest` milliseconds, or for longer if it was slow, so that it takes at most 5% of the broker's time. */
-export function createSurveyor(management: Management, shortest: number): Surveyor {
+/** A slow survey is reused for longer, so that it takes at most 5% of the broker's time. */
+export function createSurveyor(management: Management): Surveyor {
   let last: View = { error: 'it has not answered yet' };
-  async function read(): Promise<View> {
+  let times = { began: -Infinity, ended: -Infinity };
+  async function take(): Promise<View> {
+    const began = performance.now();
     try {
       last = { survey: await takeSurvey(management) };
     } catch (error) {
       if (!(error instanceof ManagementError)) throw error;
       last = { survey: last.survey, error: error.message };
     }
+    times = { began, ended: performance.now() };
     return last;
   }
-  return { read: shareReading(read, (took) => Math.max(shortest, 20 * took)), last: () => last };
+  const shared = shareReading(take, (took) => 20 * took);
+  return {
+    read: async (since = -Infinity, reuseFor = 10_000) =>
+      times.began >= since && performance.now() < times.ended + reuseFor ? last : shared(since),
+    last: () => last,
+  };
 }

@@ -3,6 +3,7 @@ import type { Pool } from '../../db/pool.ts';
 import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { PageAdditions } from '../pages/markup.ts';
@@ -37,10 +38,8 @@ export interface WebPart {
   sourceListing?: SourceListing;
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
-  /** Returns undefined if the plugin does not redrive this kind. */
-  redriveChecker?(kind: AnyKind, env: NodeJS.ProcessEnv): RedriveChecker | undefined;
-  /** Returns undefined if the plugin does not edit this kind. */
-  letterEditor?(kind: AnyKind, env: NodeJS.ProcessEnv): LetterEditor | undefined;
+  /** Returns undefined unless the plugin sends the letters of this kind back to another program. */
+  foreignLetters?(kind: AnyKind, env: NodeJS.ProcessEnv): (LetterEditor & { check: RedriveChecker }) | undefined;
 }
 
 /**
@@ -86,6 +85,13 @@ export interface RouteContext extends Pick<
 
 export const webPartsOf = (kinds: Kinds): Promise<WebPart[]> =>
   Promise.all(pluginsOf(kinds).flatMap(({ web }) => web?.() ?? []));
+
+/** Returns a function that finds a kind's `foreignLetters` by its name, and remembers them. */
+export const foreignLettersIn = (kinds: Kinds, env: NodeJS.ProcessEnv | undefined) =>
+  rememberingAll(async (name: string) => {
+    const kind = kinds.get(name);
+    return kind && env && (await webPartsOf(kinds)).map((part) => part.foreignLetters?.(kind, env)).find(Boolean);
+  });
 
 export const receivingSourcesOf = async (kinds: Kinds): Promise<ReceivingSource[]> =>
   (await webPartsOf(kinds)).flatMap((part) => part.sources?.(kinds) ?? []);

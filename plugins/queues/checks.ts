@@ -23,7 +23,7 @@ import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
-import { createSurveyors, inspectQueue, NO_COUNTS, unlessRefused, useBy } from './inspect.ts';
+import { inspectQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
 import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
@@ -31,21 +31,20 @@ import { connectTo } from './reader.ts';
 /** The test publish timeout, in milliseconds. During a resource alarm, the broker stops responding to connections that publish. */
 const PUBLISH_TIMEOUT = 3_000;
 
-export const checksOfQueues: PluginChecks = (env, kinds) => {
-  const surveyors = createSurveyors();
-  return queuesOf(kinds).map((one) => ({
+export const checksOfQueues: PluginChecks = (env, kinds) =>
+  queuesOf(kinds).map((one, _, all) => ({
     subject: one.queue.source,
     needs: ['RABBITMQ_URL'],
-    run: (report) => checkQueue(report, one, env, kinds, surveyors),
+    run: (report) => checkQueue(report, one, env, kinds, all),
   }));
-};
 
+/** The checks of one `run` share their surveys. */
 async function checkQueue(
   report: Report,
   read: ReadQueue,
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
-  surveyors: ReturnType<typeof createSurveyors>,
+  run: object,
 ): Promise<void> {
   const { queue, kind } = read;
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
@@ -63,7 +62,7 @@ async function checkQueue(
   if (!connection) return;
   try {
     if (queue.patterns) {
-      reportMatches(report, read, await surveyors(queue, rabbitmq).read());
+      reportMatches(report, read, await surveyorOf(run, queue, rabbitmq).read());
       return;
     }
     const name = realName(connection, queue.name);
@@ -85,7 +84,7 @@ async function checkQueue(
           'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
       );
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
-    const view = await surveyors(queue, rabbitmq).read();
+    const view = await surveyorOf(run, queue, rabbitmq).read();
     // For an ordered kind, at most one of our consumers subscribes.
     const own = view.survey ? undefined : await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name));
     const use = { ...useBy(read), ownConsumers: own && needsSendOrder(kind) ? 1 : own };

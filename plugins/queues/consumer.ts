@@ -11,7 +11,7 @@ import { realName } from '../../rabbitmq/topology.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
-import { createSurveyors } from './inspect.ts';
+import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { createLookout, type Outlook } from './lookout.ts';
 import { consumeMatches } from './many.ts';
@@ -50,13 +50,12 @@ export const consumeQueues: ConsumerPart = async (context) => {
     if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
   report();
-  const surveyors = createSurveyors();
   await Promise.all(
     served.map((one) =>
       (one.queue.patterns ? consumeMatches : consumeQueue)(
         one,
         context,
-        surveyors(one.queue, configuration.rabbitmq),
+        surveyorOf(configuration.rabbitmq, one.queue, configuration.rabbitmq),
         (problem) => {
           const { source } = one.queue;
           failing.set({ source }, problem === undefined ? 0 : 1);

@@ -20,17 +20,14 @@ export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSetting
   return managementOf(url, isOurBroker ? management.addresses.join(',') : '');
 }
 
-/** How long readers and the web process reuse a survey, in milliseconds. */
-const SURVEY_INTERVAL = 10_000;
+const surveyorsByOwner = new WeakMap<object, Map<string | undefined, Surveyor>>();
 
-/** Returns a function that gives all queues with the same URL one surveyor. */
-export function createSurveyors(): (queue: ForeignQueue, rabbitmq: BrokerSettings) => Surveyor {
-  const surveyors = new Map<string | undefined, Surveyor>();
-  return (queue, rabbitmq) => {
-    const surveyor = surveyors.get(queue.url) ?? createSurveyor(managementOfQueue(queue, rabbitmq), SURVEY_INTERVAL);
-    surveyors.set(queue.url, surveyor);
-    return surveyor;
-  };
+/** Returns the one surveyor that a process has for the queue's broker. `owner` is an object that all parts of the process share. */
+export function surveyorOf(owner: object, queue: ForeignQueue, rabbitmq: BrokerSettings): Surveyor {
+  const surveyors = surveyorsByOwner.get(owner) ?? new Map<string | undefined, Surveyor>();
+  const surveyor = surveyors.get(queue.url) ?? createSurveyor(managementOfQueue(queue, rabbitmq));
+  surveyorsByOwner.set(owner, surveyors.set(queue.url, surveyor));
+  return surveyor;
 }
 
 /** RabbitMQ 4.2.6 and 4.3.0 require the `configure` permission for a passive declare, and no version allows it for an exclusive queue. */

@@ -8,7 +8,7 @@ import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
-import { createSurveyors, inspectQueue, type Probe, probeQueue, useBy } from './inspect.ts';
+import { inspectQueue, type Probe, probeQueue, surveyorOf, useBy } from './inspect.ts';
 import { createMatcher } from './plan/matches.ts';
 import { queuesOf, type ReadQueue, sourceOfQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
@@ -20,13 +20,12 @@ const PROBE_INTERVAL = 60_000;
 
 export const queuesPart: WebPart = {
   sources(kinds) {
-    const surveyors = createSurveyors();
     return queuesOf(kinds).map((one) => ({
       source: one.queue.source,
       by: 'queue',
       queue: {
         name: realName({ prefix: '' }, one.queue.name),
-        inspect: (one.queue.patterns ? inspectorOfMatches : inspectorOf)(one, surveyors),
+        inspect: (one.queue.patterns ? inspectorOfMatches : inspectorOf)(one),
       },
     }));
   },
@@ -41,7 +40,7 @@ const reportOf = (backlog: number | undefined, hazards: Hazard[]): QueueReport =
     : { state: backlog === undefined ? 'unreachable' : 'readable', backlog: backlog ?? null, hazards };
 
 /** The counts come from the survey, so they lag, but cost no request for each queue. The patterns get a report only if that fails. */
-function inspectorOfMatches(read: ReadQueue, surveyors: ReturnType<typeof createSurveyors>): QueueInspector {
+function inspectorOfMatches(read: ReadQueue): QueueInspector {
   const match = createMatcher(read);
   let known: Set<string> | undefined;
   let last: { survey: Survey; reports: QueueReport[] } | undefined;
@@ -56,7 +55,9 @@ function inspectorOfMatches(read: ReadQueue, surveyors: ReturnType<typeof create
   }
   const failed = (why: Hazard): QueueReport => ({ state: 'unreachable', backlog: null, hazards: [why] });
   return async (env, readKnownSources) => {
-    const { survey, error } = await viewOf(surveyors(read.queue, brokerOf(readConfiguration(rabbitmqSettings, env))));
+    const { survey, error } = await viewOf(
+      surveyorOf(env, read.queue, brokerOf(readConfiguration(rabbitmqSettings, env))),
+    );
     known ??= new Set(await readKnownSources());
     if (survey && survey !== last?.survey) last = { survey, reports: reportsOf(survey) };
     const failures = error === undefined ? [] : [failed({ ...unchecked('the patterns', error), verdict: 'refuse' })];
@@ -64,7 +65,7 @@ function inspectorOfMatches(read: ReadQueue, surveyors: ReturnType<typeof create
   };
 }
 
-function inspectorOf(read: ReadQueue, surveyors: ReturnType<typeof createSurveyors>): QueueInspector {
+function inspectorOf(read: ReadQueue): QueueInspector {
   const { queue } = read;
   let probed: { found: Probe; until: number } | undefined;
   async function probe(connection: BrokerConnection, name: string): Promise<Probe> {
@@ -78,7 +79,7 @@ function inspectorOf(read: ReadQueue, surveyors: ReturnType<typeof createSurveyo
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
     const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
     try {
-      const view = await viewOf(surveyors(queue, rabbitmq));
+      const view = await viewOf(surveyorOf(env, queue, rabbitmq));
       const { counts, hazards } = await inspectQueue(connection, queue, view, useBy(read), probe);
       return [reportOf(counts?.ready, hazards)];
     } catch (error) {

@@ -9,7 +9,7 @@ import { maskOfMessage } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
-import { type RedriveChecker, webPartsOf } from '../plugin.ts';
+import { foreignLettersIn, type RedriveChecker } from '../plugin.ts';
 import { nullable } from '../schemas.ts';
 
 export const Target = {
@@ -33,18 +33,14 @@ export type Forecast = Static<typeof Forecast>;
 
 /** The function that this returns resolves with undefined for the kinds of this program. It rejects if a broker is unavailable. */
 export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefined) {
-  const checkers = new Map<string, Promise<RedriveChecker | undefined>>();
+  const lettersOf = foreignLettersIn(kinds, env);
   return async (
     letter: KeptMessage,
     options: Parameters<RedriveChecker>[1],
   ): Promise<(Forecast & { isGuess?: boolean }) | undefined> => {
-    const kind = kinds.get(letter.kind);
-    if (!kind?.sendsBack || !env) return undefined;
-    const load = async () => (await webPartsOf(kinds)).map((part) => part.redriveChecker?.(kind, env)).find(Boolean);
-    const loading = checkers.get(kind.name) ?? load();
-    checkers.set(kind.name, loading);
-    const body = letter.body();
-    const found = await (await loading)?.(body && parsedOfKept(letter.messageId, body), options);
+    const letters = await lettersOf(letter.kind);
+    const body = letters && letter.body();
+    const found = await letters?.check(body && parsedOfKept(letter.messageId, body), options);
     if (!found) return undefined;
     const mask = maskOfMessage(letter, kinds) ?? String;
     if ('refusal' in found) return { refusal: mask(found.refusal) };

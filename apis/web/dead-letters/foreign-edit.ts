@@ -4,10 +4,9 @@ import { isBodyError, parsedOfKept } from '../../../messages/body.ts';
 import { maskOfMessage } from '../../../messages/content.ts';
 import { Unavailable } from '../../../messages/failure.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
-import { rememberingAll } from '../../../runtime/remembering.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { webPartsOf } from '../plugin.ts';
+import { foreignLettersIn } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { MessageParams } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -26,10 +25,7 @@ export function registerForeignEdit(
   app: HttpServer,
   { kinds, deskPool: pool, guard, env }: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>,
 ) {
-  const editorOf = rememberingAll(async (name: string) => {
-    const kind = kinds.get(name);
-    return kind && env && (await webPartsOf(kinds)).map((part) => part.letterEditor?.(kind, env)).find(Boolean);
-  });
+  const editorOf = foreignLettersIn(kinds, env);
 
   async function withEditor<T>(
     letter: KeptMessage | undefined,

@@ -61,6 +61,33 @@ for (const { title, broker } of eachBroker()) {
       expect(JSON.stringify(await system.get('/v0/audit'))).toContain('"action":"edit"');
     });
 
+    test('a draft offers no queue and no header that the edit would refuse', async () => {
+      const system = await start();
+      const { channel } = system;
+      await channel.assertQueue('service');
+      await channel.consume('service', () => undefined);
+      await channel.assertQueue('delay', {
+        messageTtl: 1_000,
+        deadLetterExchange: '',
+        deadLetterRoutingKey: 'service',
+      });
+      await channel.assertQueue('log', { arguments: { 'x-queue-type': 'stream' } });
+      const typed = {
+        at: { '!': 'timestamp', value: 5 },
+        price: { '!': 'decimal', value: { places: 2, digits: 150 } },
+      };
+      const { path, edit } = await system.kill('a', '{}', { headers: { ...typed, isNew: true } });
+      const draft = await eventually(async () => {
+        const found = await system.get(`${path}/draft`);
+        expect(found.queues).toContain('mail');
+        for (const queue of ['delay', 'log']) expect(found.queues).not.toContain(queue);
+        return found;
+      });
+      expect(Object.keys(draft.headers as object).filter((name) => !name.startsWith('x-'))).toEqual(['isNew']);
+      await edit({ headers: draft.headers });
+      expect((await system.take('billing')).properties.headers).toMatchObject(typed);
+    });
+
     test('an edit that would do harm is refused with the reason', async () => {
       const system = await start();
       const plain = await system.kill('plain', '{}', { headers: { level: 1, nested: { a: 1 } } });

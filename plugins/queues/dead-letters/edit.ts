@@ -5,7 +5,7 @@ import type { LetterChanges, LetterDraft } from '../../../apis/web/dead-letters/
 import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../../messages/body.ts';
 import type { QueueDelivery } from '../../../messages/from.ts';
 import { HIDDEN, hideInBody, restoreHidden } from '../../../messages/hide.ts';
-import { decodeJson, receivedMessageOf } from '../../../messages/incoming.ts';
+import { decodeJson, envelopeOf } from '../../../messages/incoming.ts';
 import { writeJson } from '../../../messages/json.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 import { metadataOf, receivedOf } from '../../../messages/received.ts';
@@ -33,8 +33,9 @@ const NUMBERS: Partial<Record<string, [size: number, write: (bytes: Buffer, text
 };
 
 const wireName = (name: string): string => Buffer.from(name).toString('latin1');
+const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
 
-function letterIn(envelope: unknown): KeptLetter {
+export function letterIn(envelope: unknown): KeptLetter {
   const letter = keptLetterOf(envelope);
   if (!letter) throw new BodyError('it was not read from a queue');
   return letter;
@@ -64,12 +65,16 @@ const isFree = ({ sendsBack }: AnyKind, name: string): boolean =>
 
 /** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
 export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
-  const { bytes } = letterIn(envelope);
+  const { bytes, rawProperties } = letterIn(envelope);
+  const wires = new Map(splitProperties(Buffer.from(rawProperties, 'base64')).headers);
+  const isEditable = (name: string, type = typeOf(wires.get(wireName(name)))) => 'St'.includes(type) || type in NUMBERS;
   const shown = kind.hide ? hideInBody(kind.hide, envelope) : envelope;
   const refusal = whyBodyStays(kind, envelope) ?? null;
   const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : Buffer.from(bytes, 'base64').toString());
   const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>
-    isFree(kind, name) && typeof value !== 'object' ? [[name, String(value as string | number | boolean)]] : [],
+    isFree(kind, name) && isEditable(name) && typeof value !== 'object'
+      ? [[name, String(value as string | number | boolean)]]
+      : [],
   );
   return { text: refusal === null ? textOf() : null, refusal, headers: Object.fromEntries(headers) };
 }
@@ -94,7 +99,7 @@ function bytesOf(kind: AnyKind, envelope: unknown, text: string): Buffer {
 
 /** A header keeps its wire type, because services in typed languages depend on it. */
 function valueOf(name: string, text: string, before: Buffer | undefined): { wire: Buffer; shown: unknown } {
-  const type = before?.toString('latin1', 0, 1) ?? 'S';
+  const type = typeOf(before);
   if (type === 'S' || type === 'V') return { wire: headerValueOf(text), shown: text };
   if (type === 't' && /^(true|false)$/.test(text))
     return { wire: Buffer.from([0x74, Number(text === 'true')]), shown: text === 'true' };
@@ -122,7 +127,7 @@ export function applyChanges(
   { messageId, source }: { messageId: string; source: string },
   envelope: unknown,
   changes: LetterChanges,
-): Buffer | undefined {
+): Buffer {
   const letter = letterIn(envelope);
   const { text, queue = letter.sendTo } = changes;
   const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : bytesOf(kind, envelope, text);
@@ -151,5 +156,5 @@ export function applyChanges(
   };
   const decoded = decodeDelivery(bytes, metadata as QueueDelivery, kind).payload;
   const payload = 'error' in decoded ? { data: undefined } : decoded;
-  return receivedMessageOf({ kind, source, id: messageId, payload, bytes, keepsBytes: true, metadata }).body();
+  return envelopeOf(messageId, { kind, source, payload, bytes, keepsBytes: true, metadata });
 }

@@ -44,7 +44,7 @@ export async function withQueue<T>(
     );
   const connection = await connectTo(foreign, rabbitmq, 'import-queue');
   try {
-    const view = await createSurveyor(managementOfQueue(foreign, rabbitmq), 0).read();
+    const view = await createSurveyor(managementOfQueue(foreign, rabbitmq)).read();
     const inspection = await inspectQueue(connection, foreign, view, {
       purpose,
       mayReadQuorum: options.readQuorum,

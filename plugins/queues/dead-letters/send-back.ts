@@ -14,6 +14,7 @@ import { twoRetriers } from '../../../rabbitmq/hazards/retries.ts';
 import { SHORT_TTL, standingHazards } from '../../../rabbitmq/hazards/sending.ts';
 import { realName } from '../../../rabbitmq/topology.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
+import { surveyorOf } from '../inspect.ts';
 import { deadLetterQueueOf, queuesOf } from '../queue.ts';
 import { createBreaker } from './breaker.ts';
 import { resetRetries } from './dramatiq.ts';
@@ -57,7 +58,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
   const { queue: own, retriesOf } = reads;
   const readFrom = (letter: KeptLetter) => deadLetterQueueOf(own, rabbitmq, letter.queue);
   const timeout = Math.ceil(handlerTimeout * SHARE_OF_TIMEOUT);
-  const sender = createSender(own, rabbitmq, timeout);
+  const sender = createSender(own, rabbitmq, surveyorOf(rabbitmq, own, rabbitmq), timeout);
   const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
   const keepFor = watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
   const gateOf = rememberingAll((_queue: string) => createGate());

@@ -7,11 +7,11 @@ import { type Hazard, hazard } from '../../../rabbitmq/hazards/hazard.ts';
 import { findMissingToRoute, findMissingToWrite } from '../../../rabbitmq/permissions.ts';
 import { joinProperties, splitProperties } from '../../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../../rabbitmq/reconnect.ts';
-import { createSurveyor, STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
+import { STATISTICS_LAG, type Survey, type Surveyor } from '../../../rabbitmq/survey.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { isError } from '../../../runtime/errors.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
-import { managementOfQueue, unlessRefused } from '../inspect.ts';
+import { unlessRefused } from '../inspect.ts';
 import type { ForeignQueue } from '../queue.ts';
 import { connectTo } from '../reader.ts';
 import type { TimedDepth } from './gate.ts';
@@ -53,15 +53,14 @@ const SURVEY_INTERVAL = 2_000;
 const COUNT_INTERVAL = 1_000;
 
 /** `timeout` is in milliseconds. */
-export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, timeout: number) {
+export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surveyor: Surveyor, timeout: number) {
   const open = () =>
     reconnecting(async () => sessionOf(await connectTo(queue, rabbitmq, `sending back ${queue.source}`)));
-  const surveyor = createSurveyor(managementOfQueue(queue, rabbitmq), SURVEY_INTERVAL);
   let sessions = open();
   let running = 0;
   let idle: NodeJS.Timeout | undefined;
   /** Cached answers from before this time are stale. */
-  let validSince = -Infinity;
+  let validSince = performance.now();
   /** The other program's exchanges that have refused or returned a letter, although the survey and our permissions allow them. */
   const avoided = new Set<string>();
   const close = () => {
@@ -103,7 +102,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
       const deadline = performance.now() + timeout;
       const { major, found } = await request(deadline, async (_, { connection }) => ({
         major: connection.major,
-        found: await surveyor.read(validSince),
+        found: await surveyor.read(validSince, SURVEY_INTERVAL),
       }));
       // An old survey would be wrong about consumers and bindings, and we are more cautious without one.
       const view = found.error === undefined ? found : { error: found.error };

@@ -84,7 +84,8 @@ export function planOf(survey: Survey, circumstances: Circumstances = {}): Plan 
 }
 
 /** The queues that an operator can send a letter to, which are not ours and hold no dead letters. */
-export function targetsIn(survey: Survey): string[] {
+export function targetsIn(survey: Survey | undefined): string[] {
+  if (!survey) return [];
   const { queues, fed } = queuesIn(survey);
   const dead = new Set(fed.map(({ queue }) => queue));
   return queues.flatMap((queue) => (queue.isExclusive || dead.has(queue) ? [] : queue.name));
