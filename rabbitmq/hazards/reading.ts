@@ -113,7 +113,7 @@ function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Read
   return hazard(
     'refuse',
     `queue ${name} is a delay queue: its messages expire into ${listOf(services.map((one) => one.name))}, and reading it would end these retries`,
-    'Name the queue in which messages stay after their last retry, or remove the TTL from this one',
+    'Read only the queue in which messages stay after their last retry, or remove the TTL from this one',
   );
 }
 

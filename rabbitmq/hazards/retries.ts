@@ -33,7 +33,7 @@ export function multiplication(
     return hazard(
       'refuse',
       `queue ${queue.name} already gets its rejected messages back through ${loop.name}, so retries from ${deadLetterQueue} would multiply`,
-      `Remove retries, or unbind ${loop.name} from the dead-letter exchange`,
+      `Turn off our retries, or unbind ${loop.name} from the dead-letter exchange`,
     );
   // We never read beside another program, and cannot see the config of another installation.
   const retriers = others.filter((one) => !isServed(one) && (retriesOf(one.name) ?? one.consumers?.some(isOurs)));

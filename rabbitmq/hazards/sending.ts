@@ -92,7 +92,7 @@ const whileUnserved = (name: string, why: string): SendingHazard => ({
 
 function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: SurveyedQueue): SendingHazard[] {
   if (type === 'stream')
-    return [hazard('refuse', `queue ${name} is a stream, so all its readers would get the letter`, SET_RETURN_TO)];
+    return [hazard('refuse', `queue ${name} is a stream, so all its readers would get the letter`, CHOOSE_QUEUE)];
   if (isDown) return [queueDown(name)];
   if (isAutoDelete || isExclusive || (type !== 'classic' && type !== 'quorum'))
     return [whileUnserved(name, 'is temporary'), paced(`queue ${name} is deleted when its consumer leaves`, 1)];
@@ -101,7 +101,7 @@ function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: Surv
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
 
-const SET_RETURN_TO = 'Set returnTo in deadLettersOf to the queue of the service';
+export const CHOOSE_QUEUE = 'Edit the letter to choose the queue of its service. With a config, returnTo can choose it';
 
 /** A letter that goes through a delay queue would reach the next queue unchecked. */
 function ofDelay(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
@@ -112,7 +112,7 @@ function ofDelay(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard
       ? []
       : route.filter((name) => name !== sending.deadLetterQueue && isServed(survey.queues.get(name)));
   if (served.length === 0) return [];
-  return [hazard('refuse', `queue ${queue.name} is a delay queue for ${listOf(served)}`, SET_RETURN_TO)];
+  return [hazard('refuse', `queue ${queue.name} is a delay queue for ${listOf(served)}`, CHOOSE_QUEUE)];
 }
 
 /** We fill at most this share of a limited queue. The rest is for the new messages of its service. */

@@ -201,7 +201,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     meaning:
       'An [existing queue](../rabbitmq/queues.md) that a kind reads is missing or unreachable, or a [hazard](../rabbitmq/hazards.md) forbids reading it.',
     action:
-      "Apply the remedy that the problem names, or check the queue's name and URL in the config. The web process needs the same access to the queue as the consumers.",
+      "Apply the remedy that the problem names, or check the queue's name and the broker's URL. The web process needs the same access to the queue as the consumers.",
     fields: ['`queue`', '`state`, and the hazard in `detail`'],
   },
   queue_left_alone: {

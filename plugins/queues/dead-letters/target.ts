@@ -3,7 +3,7 @@ import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
 import { metadataOf } from '../../../messages/received.ts';
 import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
-import type { Depth } from '../../../rabbitmq/hazards/sending.ts';
+import { CHOOSE_QUEUE, type Depth } from '../../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
 import { deadLetteringOf, deathOf, isNamedByFramework, lastDeathIn, recordedRouteOf } from './death.ts';
@@ -55,7 +55,7 @@ export async function targetOf(
   const queue: unknown = chosen ?? fixed ?? origin.queue ?? (origin.delayedIn && (await onlyServed(reached, broker)));
 
   const hint = reached?.length ? `, but its route leads to ${listOf(reached)}` : '';
-  const refuse = (why: string) => ({ refusal: `${why}. Set returnTo in deadLettersOf` });
+  const refuse = (why: string) => ({ refusal: `${why}. ${CHOOSE_QUEUE}` });
   if (queue === undefined && origin.delayedIn !== undefined)
     return refuse(`it expired in ${origin.delayedIn}, which has no consumer and may be a delay queue${hint}`);
   if (queue === undefined) return refuse(`its headers do not name the queue in which it died${hint}`);
