@@ -1,5 +1,13 @@
 import { ignoreManagementError, type Management } from '../rabbitmq/management.ts';
-import { findConflicts, nameOf, type Policy, readPolicies, settingsOf, UNCHECKED } from '../rabbitmq/policies.ts';
+import {
+  findConflicts,
+  nameOf,
+  type Policy,
+  readPolicies,
+  policiesFor,
+  settingsOf,
+  UNCHECKED,
+} from '../rabbitmq/policies.ts';
 import { ORDERS_EXCHANGE, realName, type Topology } from '../rabbitmq/topology.ts';
 import type { Report } from './finding.ts';
 
@@ -37,8 +45,8 @@ async function checkFederation(
   const orders = realName({ prefix }, ORDERS_EXCHANGE);
   const lanes = bindings.filter(({ exchange }) => exchange === orders).map(({ queue }) => queue);
   const federated = [
-    settingsOf('exchange', orders, policies),
-    ...lanes.map((queue) => settingsOf('quorum', queue, policies)),
+    settingsOf(policiesFor('exchange', orders, policies)),
+    ...lanes.map((queue) => settingsOf(policiesFor('quorum', queue, policies))),
   ].flatMap((settings) => settings.get('federation-upstream') ?? settings.get('federation-upstream-set') ?? []);
   const [first] = federated;
   if (first === undefined) return;

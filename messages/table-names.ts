@@ -1,4 +1,5 @@
 // Parses source table names in the config. They use SQL syntax, and `*` outside double quotes is a wildcard.
+import { fits } from '../runtime/wildcards.ts';
 
 /** The unquoted schema and table names, each split at its wildcards. */
 type Parts = [schema: string[], table: string[]];
@@ -35,10 +36,6 @@ export function identityOf(name: string): string {
 
 /** Counts the non-wildcard characters. If several patterns match a table, the highest count wins. */
 export const specificityOf = (pattern: string): number => partsOf(pattern).flat().join('').length;
-
-const escaped = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&');
-const fits = (pattern: string[], name: string): boolean =>
-  new RegExp(`^${pattern.map(escaped).join('.*')}$`, 's').test(name);
 
 export function matches(pattern: string, name: string): boolean {
   const given = partsOf(name);

@@ -53,10 +53,13 @@ export function createPolicyCheck(management: Management): (topology: Topology, 
 export function findConflicts({ exchanges, queues, bindings }: Topology, policies: readonly Policy[]): Conflict[] {
   const effects = [
     ...queues.flatMap((queue) =>
-      effectsOn(queue, settingsOf('quorum', queue.name, policies)).map((effect) => ({ ...effect, name: queue.name })),
+      effectsOn(queue, settingsOf(policiesFor('quorum', queue.name, policies))).map((effect) => ({
+        ...effect,
+        name: queue.name,
+      })),
     ),
     ...exchanges.flatMap(({ name }) => {
-      const setting = settingsOf('exchange', name, policies).get('alternate-exchange');
+      const setting = settingsOf(policiesFor('exchange', name, policies)).get('alternate-exchange');
       const isBoundByKind = bindings.some(
         ({ exchange, routingKey }) => exchange === name && routingKey.startsWith(orderedKey('')),
       );
@@ -200,9 +203,9 @@ export function policiesFor(
 }
 
 /** Merges the result of `policiesFor`. For numeric settings, the lower value wins. For all other settings, the operator policy wins. */
-export function settingsOf(...args: Parameters<typeof policiesFor>): ReadonlyMap<string, Setting> {
+export function settingsOf(applying: readonly Policy[]): ReadonlyMap<string, Setting> {
   const settings = new Map<string, Setting>();
-  for (const policy of policiesFor(...args))
+  for (const policy of applying)
     for (const [key, value] of Object.entries(policy.definition)) {
       const setting = { key, value, policy };
       const known = settings.get(key);

@@ -151,15 +151,17 @@ const textOf = (value: unknown): string | undefined => (typeof value === 'string
 
 function exchangeOf(listed: Fields, { policies }: Listings): SurveyedExchange {
   const name = String(listed.name);
-  const byPolicy = settingsOf('exchange', name, policies, [listed.policy]).get('alternate-exchange')?.value;
+  const byPolicy = settingsOf(policiesFor('exchange', name, policies, [listed.policy])).get(
+    'alternate-exchange',
+  )?.value;
   const alternate = textOf(fieldsOf(listed.arguments)['alternate-exchange'] ?? byPolicy);
   return { name, type: String(listed.type), isInternal: listed.internal === true, alternate, bindings: [] };
 }
 
 function queueOf(listed: Fields, { major, policies, consumers }: Listings): SurveyedQueue {
   const [name, type] = [String(listed.name), String(listed.type)];
-  const applied = [listed.policy, listed.operator_policy];
-  const settings = settingsOf(type, name, policies, applied, major);
+  const applying = policiesFor(type, name, policies, [listed.policy, listed.operator_policy], major);
+  const settings = settingsOf(applying);
   const valuesOf = (key: string) => [fieldsOf(listed.arguments)[`x-${key}`], settings.get(key)?.value];
   const numbersOf = (key: string) => valuesOf(key).filter((value) => typeof value === 'number');
   const lowest = (values: number[]) => (values.length > 0 ? Math.min(...values) : undefined);
@@ -191,7 +193,7 @@ function queueOf(listed: Fields, { major, policies, consumers }: Listings): Surv
     deliveryLimit: type === 'quorum' ? deliveryLimit : undefined,
     deadLettering:
       exchange === undefined ? undefined : { exchange, routingKey: argumentFirst('dead-letter-routing-key') },
-    policy: policiesFor(type, name, policies, applied, major).find(({ isOperator }) => !isOperator),
+    policy: applying.find(({ isOperator }) => !isOperator),
     bindings: [],
     consumers: consumers && [],
     statistics: consumers && statisticsOf(listed),

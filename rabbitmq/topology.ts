@@ -259,3 +259,13 @@ export function consumerTopology(
 }
 
 const waitQueue = (delay: number): OwnName => ownName(`wait_${delay}`);
+/** The queue that we bind to another program's exchange for a kind. */
+export const boundQueue = (kind: string): OwnName => ownName(`from_${kind}`);
+
+/** Whether one of our queues can have this name, after its prefix. */
+export function isOwnQueue(name: string): boolean {
+  const rest = name.slice(name.indexOf('_') + 1);
+  const fixed = [PRIMARY_QUEUE, quarantineQueue(PRIMARY_LANE), DEAD_LETTER_QUEUE, ATTEMPT_LOG_QUEUE, KAFKA_QUEUE];
+  const named = [laneQueue, intakeQueue, quarantineQueue, boundQueue].map((queueOf) => queueOf(rest));
+  return [...fixed, ...named, waitQueue(Number(rest))].some(({ unprefixed }) => unprefixed === name);
+}

@@ -147,16 +147,10 @@ async function consumeQueue(
       onOpen,
     });
     try {
-      for await (const batch of inlet.read({ signal })) {
-        const mustLook = lookout.learnsFrom(batch.messages(), outlook.deliveryLimit);
-        if (mustLook && (await lookout.look(connection, outlook)).obstacle?.verdict === 'refuse') break;
+      await lookout.read(connection, outlook, inlet.read({ signal }), async (batch) => {
         const [room] = await Promise.all([roomOfLane(), pass(batch, { source, queueName })]);
-        lookout.stored(batch.messages());
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
-      }
-    } catch (error) {
-      lookout.failed(connection.lastError() ?? error);
-      throw error;
+      });
     } finally {
       enough.abort();
       release();

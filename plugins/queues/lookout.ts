@@ -2,7 +2,7 @@
 import type { Message } from 'amqplib';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
-import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
+import { bindingHazards, type Way } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import type { Surveyor } from '../../rabbitmq/survey.ts';
 import { realName } from '../../rabbitmq/topology.ts';
@@ -90,54 +90,71 @@ export function createLookout(read: ReadQueue, surveyor: Surveyor, logger: Logge
     }
   }
 
+  /** Rejects with the broker's error, or with a `StreamError`. `reader` says how we are reading the queue, if we are. */
+  async function look(connection: BrokerConnection, reader?: Pick<Outlook, 'polls'>): Promise<Outlook> {
+    const use = { ...useBy(read), seen, isSubscribed: reader?.polls === false };
+    // A queue that does not exist needs no survey.
+    if (inspected !== connection) await readQueue(connection, queue.name).catch(unlessRefused);
+    const view = await viewFor(connection);
+    const inspection = await inspectQueue(connection, queue, view, use, probe);
+    inspected = connection;
+    const { type, counts, hazards, deliveryLimit } = inspection;
+    if (type === 'stream') throw new StreamError(hazards.map(describeHazard).join());
+    logOnce(hazards);
+    if (!reader) ready = counts?.ready;
+    const listed = !view.error && view.survey?.queues.get(realName(connection, queue.name))?.consumers;
+    const isUnlisted = !reader && kind.sendsBack && listed && (counts?.consumers ?? 0) > listed.length;
+    const all = [
+      // The sole reader of an ordered kind knows better whether the other consumer is one of an earlier release.
+      ...hazards.filter(({ topic }) => topic !== 'consumers' || !use.isOrdered),
+      ...(reader ? [] : ofFailures(deliveryLimit)),
+      ...(isUnlisted ? [hazard('wait', 'it has a new consumer', 'The next survey says whose it is')] : []),
+    ];
+    return { ...inspection, obstacle: obstacleIn(all), startsNarrow: deliveryLimit !== undefined || !!failure };
+  }
+
+  /** Returns true if the deliveries reveal something new, so that we have to look again before we store them. */
+  function learnsFrom(deliveries: readonly Message[], deliveryLimit: number | undefined): boolean {
+    const before = Object.keys(seen).length;
+    if (deliveries.some((one) => isLastDelivery(one, deliveryLimit))) seen.lastDelivery = true;
+    for (const { properties } of deliveries) {
+      if (properties.expiration !== undefined) seen.expiration = true;
+      firstPriority ??= properties.priority ?? 0;
+      if ((properties.priority ?? 0) !== firstPriority) seen.priority = true;
+    }
+    return Object.keys(seen).length > before;
+  }
+
   return {
     /** Rejects if we must not bind our queue to the exchange. */
     async checkBinding(exchange: string): Promise<void> {
       const obstacle = obstacleIn(bindingHazards(await surveyor.read(), exchange));
       if (obstacle) throw new Error(describeHazard(obstacle));
     },
-    /** Rejects with the broker's error, or with a `StreamError`. `reader` says how we are reading the queue, if we are. */
-    async look(connection: BrokerConnection, reader?: Pick<Outlook, 'polls'>): Promise<Outlook> {
-      const use = { ...useBy(read), seen, isSubscribed: reader?.polls === false };
-      // A queue that does not exist needs no survey.
-      if (inspected !== connection) await readQueue(connection, queue.name).catch(unlessRefused);
-      const view = await viewFor(connection);
-      const inspection = await inspectQueue(connection, queue, view, use, probe);
-      inspected = connection;
-      const { type, counts, hazards, deliveryLimit } = inspection;
-      if (type === 'stream') throw new StreamError(hazards.map(describeHazard).join());
-      logOnce(hazards);
-      if (!reader) ready = counts?.ready;
-      const listed = !view.error && view.survey?.queues.get(realName(connection, queue.name))?.consumers;
-      const isUnlisted = !reader && kind.sendsBack && listed && (counts?.consumers ?? 0) > listed.length;
-      const all = [
-        // The sole reader of an ordered kind knows better whether the other consumer is one of an earlier release.
-        ...hazards.filter(({ topic }) => topic !== 'consumers' || !use.isOrdered),
-        ...(reader ? [] : ofFailures(deliveryLimit)),
-        ...(isUnlisted ? [hazard('wait', 'it has a new consumer', 'The next survey says whose it is')] : []),
-      ];
-      return { ...inspection, obstacle: obstacleIn(all), startsNarrow: deliveryLimit !== undefined || !!failure };
-    },
-    /** Returns true if the deliveries reveal something new, so that we have to look again before we store them. */
-    learnsFrom(deliveries: readonly Message[], deliveryLimit: number | undefined): boolean {
-      const before = Object.keys(seen).length;
-      if (deliveries.some((one) => isLastDelivery(one, deliveryLimit))) seen.lastDelivery = true;
-      for (const { properties } of deliveries) {
-        if (properties.expiration !== undefined) seen.expiration = true;
-        firstPriority ??= properties.priority ?? 0;
-        if ((properties.priority ?? 0) !== firstPriority) seen.priority = true;
+    look,
+    /** Stores the batches until they end, or reveal a hazard that forbids reading. */
+    async read<Batch extends { messages(): readonly Message[] }>(
+      connection: BrokerConnection,
+      way: Way,
+      batches: AsyncIterable<Batch>,
+      store: (batch: Batch) => Promise<void>,
+    ): Promise<void> {
+      try {
+        for await (const batch of batches) {
+          const mustLook = learnsFrom(batch.messages(), way.deliveryLimit);
+          if (mustLook && (await look(connection, way)).obstacle?.verdict === 'refuse') break;
+          await store(batch);
+          // Redeliveries prove nothing, because the message that fails may have returned behind them.
+          if (batch.messages().some(({ fields }) => !fields.redelivered)) failure = undefined;
+        }
+      } catch (error) {
+        const cause = connection.lastError() ?? error;
+        // A refusal by the broker, or a failure at an empty queue, is not that of a message.
+        const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
+        if (![403, 404, 405].includes(replyCodeOf(cause) ?? 0))
+          failure = { count, at: performance.now(), reason: reasonOf(cause), deepest: 0 };
+        throw error;
       }
-      return Object.keys(seen).length > before;
-    },
-    /** Redeliveries prove nothing, because the message that fails may have returned behind them. */
-    stored(deliveries: readonly Message[]): void {
-      if (deliveries.some(({ fields }) => !fields.redelivered)) failure = undefined;
-    },
-    /** Call this if reading has failed. A refusal by the broker, or a failure at an empty queue, is not that of a message. */
-    failed(error: unknown): void {
-      if ([403, 404, 405].includes(replyCodeOf(error) ?? 0)) return;
-      const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
-      failure = { count, at: performance.now(), reason: reasonOf(error), deepest: 0 };
     },
   };
 }

@@ -82,19 +82,12 @@ export async function consumeMatches(
     const { signal, release } = follow(stop, enough.signal);
     let hasStored = false;
     try {
-      for await (const batch of queueInlet(connection, name, { ...outlook, polls, batchSize, batchWait }).read({
-        signal,
-      })) {
-        const mustLook = lookout.learnsFrom(batch.messages(), outlook.deliveryLimit);
-        if (mustLook && (await lookout.look(connection, { polls })).obstacle?.verdict === 'refuse') break;
+      const way = { ...outlook, polls, batchSize, batchWait };
+      await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
         await pass(batch, { source: sourceOfQueue(name), queueName: name });
-        lookout.stored(batch.messages());
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
-      }
-    } catch (error) {
-      lookout.failed(connection.lastError() ?? error);
-      throw error;
+      });
     } finally {
       clearTimeout(timer);
       release();

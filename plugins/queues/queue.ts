@@ -5,16 +5,17 @@ import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
 import type { RetriesOf } from '../../rabbitmq/hazards/retries.ts';
 import {
+  boundQueue,
   consumerTopology,
   intakeTopology,
   kafkaRelayTopology,
   type Name,
-  ownName,
   quorumQueue,
   realName,
   type Topology,
 } from '../../rabbitmq/topology.ts';
 import { ConfigurationError, faultOfUrl, splitUrls } from '../../runtime/configuration.ts';
+import { fits } from '../../runtime/wildcards.ts';
 import type { Decoding } from './decode.ts';
 import type { StoreDeliveries } from './store.ts';
 
@@ -52,14 +53,7 @@ export type ReadQueue = QueueReading & {
   retriesOf: RetriesOf;
 };
 
-export function matchesPattern(pattern: string, name: string): boolean {
-  const [first = '', ...parts] = pattern.split('*');
-  const last = parts.pop();
-  if (last === undefined) return name === first;
-  let at = first.length;
-  for (const part of parts) at = name.includes(part, at) ? name.indexOf(part, at) + part.length : Infinity;
-  return name.startsWith(first) && name.endsWith(last) && at + last.length <= name.length;
-}
+export const matchesPattern = (pattern: string, name: string): boolean => fits(pattern.split('*'), name);
 
 export function queuesOf(kinds: Kinds): ReadQueue[] {
   const all = [...kinds.values()].flatMap((kind) => (kind.reads ? { ...kind.reads, kind } : []));
@@ -123,8 +117,8 @@ export function foreignQueueOf(options: object, kindName: string, firstName = ki
     throw refuse(
       "exchange needs routingKey: a key or a list of keys. Use '#' for all of a topic exchange, and '' for a fanout",
     );
-  const name = `from_${firstName}`;
-  return { source: sourceOfQueue(source ?? name), name: ownName(name), url, binding: { exchange, routingKeys } };
+  const name = boundQueue(firstName);
+  return { source: sourceOfQueue(source ?? name.unprefixed), name, url, binding: { exchange, routingKeys } };
 }
 
 /** Returns the queue and bindings to declare. Empty if we read an existing queue. Never includes the exchange. */

@@ -82,12 +82,13 @@ async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
 
   const sought = candidates.map(({ hashes, death }) => ({ ...hashes, queueHash: queueHashOf(kind, death.queue) }));
   const found = await options.retry(() => readLookalikes((text, values) => rowsOf(pool, text, [...values]), sought));
+  const lookalikes = new Map(candidates.map((letter): [Unknown | undefined, Lookalike[]] => [letter, []]));
+  for (const one of found) if (namesOf(kind).includes(one.kind)) lookalikes.get(candidates[one.nth])?.push(one);
   const ancestors: string[] = [];
   const identities = new Set<string>();
   function pastOf(letter: Unknown): Past {
     const { marked, mark, hashes, delivery } = letter;
-    const nth = candidates.indexOf(letter);
-    const alike: Lookalike[] = found.filter((one) => one.nth === nth && namesOf(kind).includes(one.kind));
+    const alike = lookalikes.get(letter) ?? [];
     const identity = JSON.stringify([hashes.id, hashes.body, letter.death.queue]);
     const isTwin = identities.has(identity) || alike.some(({ hasTwin }) => hasTwin);
     identities.add(identity);

@@ -13,6 +13,7 @@ import { readingHazards } from '../../../rabbitmq/hazards/reading.ts';
 import type { RetriesOf } from '../../../rabbitmq/hazards/retries.ts';
 import { MARKER } from '../../../rabbitmq/markers.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import { isOwnQueue } from '../../../rabbitmq/topology.ts';
 import { type Fix, fixFor } from './policies.ts';
 
 export interface DeadLetterQueue {
@@ -91,15 +92,12 @@ export function targetsIn(survey: Survey | undefined): string[] {
   return queues.flatMap((queue) => (queue.isExclusive || dead.has(queue) ? [] : queue.name));
 }
 
-const OWN_NAME =
-  /^((lane|intake|quarantine|from)_.+|wait_\d+|primary_queue|quarantine|dlq_queue|attempt_log|kafka_events)$/s;
-
 /** Each installation marks its virtual host with an exchange that has its prefix. */
 function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
   const prefixes = [...exchanges.keys()].flatMap((name) =>
     name.endsWith(MARKER) ? name.slice(0, -MARKER.length) : [],
   );
-  return (name) => prefixes.some((prefix) => name.startsWith(prefix) && OWN_NAME.test(name.slice(prefix.length)));
+  return (name) => prefixes.some((prefix) => name.startsWith(prefix) && isOwnQueue(name.slice(prefix.length)));
 }
 
 /**
