@@ -1,6 +1,7 @@
 // During a deploy or after a rollback, a message may have been begun by a version of its kind with other steps. A consumer that lacks one of
 // them leaves the message to others, and spends no attempt.
 import { type Declined, excludeOlderConsumers, noteDeclined } from '../db/destination/steps/declined.ts';
+import { hasBuiltInHandler } from '../messages/around.ts';
 import type { Message } from '../messages/message.ts';
 import { unknownSteps } from '../messages/saved-steps.ts';
 import type { Needs } from './context.ts';
@@ -17,10 +18,10 @@ export function declineOtherSteps(context: Context): Extension {
   const mayWarn = createWarningLimit();
   let areOlderExcluded = false;
 
-  /** The steps that send a dead letter back are ours, and the same in every release. */
+  /** Built-in steps are the same in every release. */
   function hasUserSteps({ kind: name }: Message): boolean {
     const kind = kinds.get(name);
-    return kind?.steps !== undefined && !kind.sendsBack;
+    return kind?.steps !== undefined && !hasBuiltInHandler(kind);
   }
 
   function warn({ message: { kind, messageId }, steps }: Declined): void {

@@ -31,11 +31,15 @@ declare module 'fastify' {
   }
 }
 
+/** Returns the metrics of another service in the same process, as text. */
+export type MoreMetrics = () => Promise<string> | undefined;
+
 /** Builds the server that all APIs share: request validation, uniform errors, `/health`, `/metrics` and `/docs`. */
 export async function createHttpServer(options: {
   logger: Logger;
   api: ApiDescription;
   registry: Registry;
+  moreMetrics?: MoreMetrics;
   /** Resolves with the reason why the process is not ready, or undefined if it is. Must not reject. */
   notReady: () => Promise<string | undefined>;
   /** Like `notReady`, but reports stopped components in an otherwise healthy process. Must not reject. */
@@ -105,7 +109,7 @@ export async function createHttpServer(options: {
   });
   await registerDocumentation(app, options.api);
   registerHealth(app, options.notReady, options.stoppedParts);
-  registerMetrics(app, options.registry);
+  registerMetrics(app, options.registry, options.moreMetrics);
   documentRoutes(app);
   return app;
 }
@@ -209,7 +213,7 @@ function registerHealth(app: FastifyInstance, notReady: Why, stoppedParts?: Why)
   });
 }
 
-export function registerMetrics(app: FastifyInstance, registry: Registry): void {
+export function registerMetrics(app: FastifyInstance, registry: Registry, more?: MoreMetrics): void {
   const duration = createMeters(registry).histogram(
     'http_request_duration_seconds',
     'Time from a request to the end of its response.',
@@ -229,6 +233,6 @@ export function registerMetrics(app: FastifyInstance, registry: Registry): void 
     response: { 200: { description: 'Prometheus text format.', content: { 'text/plain': { schema: Type.String() } } } },
   };
   app.get('/metrics', { schema }, async (_request, reply) =>
-    reply.header('content-type', registry.contentType).send(await registry.metrics()),
+    reply.header('content-type', registry.contentType).send((await registry.metrics()) + ((await more?.()) ?? '')),
   );
 }

@@ -2,7 +2,7 @@ import type { Registry } from 'prom-client';
 import { hasBroker, type Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf, pluginsOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
-import { createHttpServer } from '../http/http-server.ts';
+import { createHttpServer, type MoreMetrics } from '../http/http-server.ts';
 import { registerIntake } from './accept.ts';
 import { registerBalance } from './balance/balance.ts';
 import { registerUnaccounted } from './balance/unaccounted.ts';
@@ -39,6 +39,7 @@ export async function createApp(
     FeedServices &
     LoginServices & {
       registry: Registry;
+      moreMetrics?: MoreMetrics;
       health: Health;
       notReady: () => string | undefined;
       locate?: () => Promise<unknown> | undefined;

@@ -127,9 +127,6 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const tracing = await openTracing('storefront', env, host);
     const registry = createMetricsRegistry({}, host);
     const metrics = createWebMetrics(registry, kinds);
-    const scrape = registry.metrics.bind(registry);
-    if (config.consumer)
-      registry.metrics = async () => `${await scrape()}\n${(await config.consumer?.()?.metrics()) ?? ''}`;
     const passwords = createPasswords();
     // Without a password login, there is no need to persist a signing secret.
     const signingSecret = outside
@@ -201,6 +198,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       record: transport.record,
       tickets,
       registry,
+      moreMetrics: () => config.consumer?.()?.metrics(),
       tracing,
       passwords,
       login: { ...login, signingSecret },
