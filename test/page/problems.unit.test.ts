@@ -245,7 +245,7 @@ test('a held group does not silence late messages, which may belong to other gro
   expect(notifiedOf({}, state).map(({ event }) => event)).toEqual(['groups_held.open', 'late.open']);
 });
 
-test('the terminal reports missing rows to which a web process of release 1.3.0 adds no verdict', async () => {
+test('the terminal reports missing rows although a web process of release 1.3.0 adds no verdict', async () => {
   const { code, text } = await status({}, { ...balanceWith({ missing: 3 }), verdict: undefined });
   expect([code, text]).toEqual([1, expect.stringMatching(/3 rows are unaccounted for.*SOMETHING IS WRONG/s)]);
 });

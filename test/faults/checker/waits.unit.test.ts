@@ -82,7 +82,7 @@ test.each<[string, string, Changes]>([
   expect(faultsOf(changes)).toEqual([kind]);
 });
 
-test('the checker only accepts another message in the place of a replaced one with the same key', () => {
+test('the checker accepts a replacement only if it has the same key', () => {
   const faultsWith = (first: Partial<SentMessage>) =>
     faultsOf({
       sent: [

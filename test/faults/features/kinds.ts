@@ -30,14 +30,14 @@ export interface Job {
   failures: number;
   /** Milliseconds that the handler takes. */
   takes: number;
-  /** What happens until the test allows the message to succeed, or edits it. */
+  /** The message behaves like this until the test allows it to succeed, or edits it. */
   untilAllowed?: 'waits' | 'crashes' | 'fails' | 'is invalid' | 'is invalid in store';
   /** Its first run reports an unavailable service, or holds its group for a day. */
   holds?: 'briefly' | 'for a day';
   /** Its handler succeeds as soon as its signal aborts, which must commit nothing. */
   awaitsAbort?: boolean;
   failsInStoreDead?: boolean;
-  /** By default, it has a key of its own. */
+  /** By default, it has a unique key. */
   debounceKey?: string | null;
   uniqueKey?: string;
   priority?: number;

@@ -21,7 +21,7 @@ export const byPublisher = (way: Way) => way === 'publisher' || way === 'sendIn'
 const isParent = (_: Way, { waits = false }: KindPlan) => waits;
 const ABORTED: FateRule = { end: 'discarded', job: { awaitsAbort: true }, needs: (_, { timeout }) => timeout };
 
-/** What can happen to a message. `senders.ts` and `operator.ts` carry it out. */
+/** The actions on a message, which `senders.ts` and `operator.ts` carry out. */
 export const FATES = {
   stored: { end: 'stored' },
   'sent twice': { end: 'stored', needs: (way) => way !== 'outbox' && way !== 'follow-up' },
