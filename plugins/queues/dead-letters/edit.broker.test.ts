@@ -3,6 +3,7 @@ import type { ConfirmChannel } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import { deadLettersOf } from '../../../index.ts';
 import { rawPropertiesOf, splitProperties } from '../../../rabbitmq/raw-properties.ts';
+import { eventually } from '../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../test/harness/vhosts.ts';
 import { systemFor } from '../hazards.fixture.ts';
 import type { DeadLettersOptions } from './options.ts';
