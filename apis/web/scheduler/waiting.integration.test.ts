@@ -188,6 +188,14 @@ test('shows what waits behind a dead letter, runs the letter first after a redri
   expect([await run('stored'), await run('stored')]).toEqual([[a2], [a3]]);
 });
 
+test('a letter of an unordered lane can change its group before the scheduler has noticed its death', async () => {
+  const { accept, run, edit, sql } = await setUp();
+  const [letter] = await accept(['a']);
+  await run('dead');
+  await sql('update ingestion.lanes set ordered = false');
+  expect((await edit(letter, 'b')).statusCode).toBe(202);
+});
+
 test('a letter without a place joins the end of the group that its body names, and one that blocks cannot change its group', async () => {
   const { accept, run, act, edit, finish, sql, positionOf } = await setUp();
   const [blocking, next] = await accept(['a', 'a']);

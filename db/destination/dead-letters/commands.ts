@@ -137,8 +137,9 @@ async function refusalOf(
   if (letter.state !== TAKES.edit) return { refused: 'state', state: letter.state, cycle: letter.cycle };
   if (letter.cycle !== cycle) return { refused: 'cycle', state: letter.state, cycle: letter.cycle };
   if (otherId !== undefined && rows.length > 1) return { refused: 'copy', of: otherId };
-  // A dead letter that holds a position in its group cannot move to another group.
-  const inOtherGroup = `select from ingestion.line where message_id = $1 and group_key not in ('', $2)`;
+  // A dead letter that holds a position in an ordered group cannot move to another group. In other lanes, its entry is about to be removed.
+  const inOtherGroup = `select from ingestion.line e join ingestion.lanes l on l.name = e.lane
+                         where message_id = $1 and e.group_key not in ('', $2) and l.ordered`;
   if (await hasRow(client, inOtherGroup, [messageId, group])) return { refused: 'group' };
   const names = Object.keys(row.identity);
   if (names.length === 0) return undefined;

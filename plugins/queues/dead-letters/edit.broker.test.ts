@@ -51,7 +51,7 @@ for (const { title, broker } of eachBroker()) {
       expect(level).toEqual(Buffer.from('6c1000000000000003', 'hex'));
       await system.untilLetters('', [{ state: 'dead', cycle: 1 }]);
 
-      await edit({ text: '{"amount": 11}', queue: 'mail' }, 1);
+      expect(await edit({ text: '{"amount": 11}', queue: 'mail' }, 1)).toMatchObject({ kind: 'edit' });
       expect((await system.reject('mail')).content.toString()).toBe('{"amount": 11}');
       await system.untilLetters('', [{ state: 'dead', cycle: 2 }]);
       const original = expect.stringMatching(/"tenant": "a"[^]*\{"amount": "ten"\}$/) as string;
