@@ -262,11 +262,13 @@ async function askForMajority(node: Node): Promise<Answer> {
 
 /** Runs `use` on a temporary channel, because any error closes the channel. Rejects with either a broker error (with a reply code) or a `BrokerUnavailableError`. */
 export async function onChannel<T>(
-  { model }: Pick<BrokerConnection, 'model'>,
+  { model, lastError }: Pick<BrokerConnection, 'model'> & Partial<Pick<BrokerConnection, 'lastError'>>,
   use: (channel: Channel) => Promise<T>,
 ): Promise<T> {
+  // If the connection breaks, the driver only says that the channel has ended.
+  const unavailable = (error: unknown) => asUnavailable(lastError?.() ?? error);
   const channel = await model.createChannel().catch((error: unknown) => {
-    throw asUnavailable(error);
+    throw unavailable(error);
   });
   let failure: Error | undefined;
   // Without a listener, the channel's `error` event would crash the process.
@@ -274,7 +276,7 @@ export async function onChannel<T>(
   try {
     return await use(channel);
   } catch (error) {
-    throw replyCodeOf(error) === undefined ? (failure ?? asUnavailable(error)) : error;
+    throw replyCodeOf(error) === undefined ? (failure ?? unavailable(error)) : error;
   } finally {
     await closeQuietly(channel);
   }

@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -12,7 +13,7 @@ import {
   publishByHand,
   withChannel,
 } from '../test/harness/vhosts.ts';
-import { openConnection, type BrokerConnection, userOf } from './connection.ts';
+import { onChannel, openConnection, type BrokerConnection, userOf } from './connection.ts';
 import { adviseOnTimeout } from './consumer-timeout.ts';
 import { declareTopology, offersDelayedExchange } from './declare.ts';
 import { managementOf } from './management.ts';
@@ -73,6 +74,19 @@ for (const { title, broker } of eachBroker()) {
     afterEach(async () => {
       await connection.close();
       await vhost.delete();
+    });
+
+    test('a request that loses its connection says why', async () => {
+      const { stream } = connection.model.connection as unknown as { stream: Duplex };
+      const asking = onChannel(connection, (channel) => {
+        const reply = channel.checkExchange('amq.fanout');
+        stream.destroy(new Error('the cable was cut'));
+        return reply;
+      });
+      await expect(asking).rejects.toMatchObject({
+        code: 'BROKER_UNAVAILABLE',
+        message: expect.stringContaining('the cable was cut') as string,
+      });
     });
 
     test('the topology can be declared again without warnings', async () => {
