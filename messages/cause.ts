@@ -202,6 +202,3 @@ export const causeKey = (reason: string, errorKind: string, errorMessage: string
 const latestHashOf = rememberingLast(hashOf);
 /** Like `causeOf`, but fast if the same error repeats. */
 export const latestCauseOf = rememberingLast(causeOf);
-
-/** The error of a letter that we have returned to another program's dead-letter queue. Stored letters are recognized by this text. */
-export const GIVEN_BACK = 'it was given back to its dead-letter queue';

@@ -1,6 +1,6 @@
 // The `sent_letters` table tracks dead letters that were sent back to other programs, so we can recognize them if they die again.
 import type { Arrived, Dead, KeptMessage } from '../../../messages/message.ts';
-import { causeKey, GIVEN_BACK } from '../../../messages/cause.ts';
+import { causeKey } from '../../../messages/cause.ts';
 import type { LetterRetry } from '../../../messages/incoming.ts';
 import type { Query } from '../../../messages/steps.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
@@ -100,39 +100,38 @@ export async function withdrawNote(query: Query, messageId: string, cycle: numbe
   await query(text, [messageId, cycle]);
 }
 
-/** We no longer have such a letter, so it is new to us if we read it again. */
-const IS_GIVEN_BACK = `(m.state = 'discarded' and m.error_message = '${GIVEN_BACK}')`;
+/** We no longer have a letter that we have given back, so it is new to us if we read it again. */
+const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
-export async function findGivenBack(pool: Pool, messageIds: readonly string[]): Promise<Set<string>> {
-  const text = `select message_id from ingestion.messages m where message_id = any ($1::uuid[]) and ${IS_GIVEN_BACK}`;
-  return new Set((await rowsOf<[string]>(pool, { rowMode: 'array', text, values: [messageIds] })).flat());
-}
-
-/** Finds sent-back dead letters of the given kinds, either by our message ID or by the hashes of their AMQP message ID and body. */
-export async function readSentLetters(
+/**
+ * Finds sent-back dead letters of the given kinds, either by the IDs in `marked` or by the hashes of their AMQP message ID and body.
+ * `givenBack` has those of `ownIds` that we have given back.
+ */
+export async function readKnownLetters(
   pool: Pool,
   kinds: readonly string[],
-  messageIds: readonly string[],
-  alike: readonly LetterHashes[],
-): Promise<SentLetter[]> {
-  const rows = await rowsOf<[string, number, string, string | null, string, Buffer, boolean]>(pool, {
+  { marked, alike, ownIds }: { marked: readonly string[]; alike: readonly LetterHashes[]; ownIds: readonly string[] },
+): Promise<{ sent: SentLetter[]; givenBack: Set<string> }> {
+  const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean]>(pool, {
     rowMode: 'array',
     text: `
       select message_id, s.cycle, s.body_hash, s.id_hash, s.death_hash, s.route, m.operation is not null
         from (select * from ingestion.sent_letters where message_id = any ($2::uuid[])
               union select s.* from unnest($3::uuid[], $4::uuid[]) as i (id_hash, body_hash)
                                     join ingestion.sent_letters s using (id_hash, body_hash)) s
-        join ingestion.messages m using (message_id)
-       where m.kind = any ($1::text[]) and ${IS_GIVEN_BACK} is not true order by message_id`,
-    values: [kinds, messageIds, alike.map(({ id }) => id ?? null), alike.map(({ body }) => body)],
+        join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) and not ${IS_GIVEN_BACK}
+       union all
+      select message_id, null, null, null, null, null, null from ingestion.messages m where message_id = any ($5::uuid[]) and ${IS_GIVEN_BACK}
+       order by message_id`,
+    values: [kinds, marked, alike.map(({ id }) => id ?? null), alike.map(({ body }) => body), ownIds],
   });
-  return rows.map(([messageId, cycle, body, id, death, route, isOfOperator]) => ({
-    messageId,
-    isOfOperator,
-    cycle,
-    hashes: { body, id: id ?? undefined, death },
-    route: routeIn(route),
-  }));
+  const known = { sent: new Array<SentLetter>(), givenBack: new Set<string>() };
+  for (const [messageId, cycle, body, id, death, route, isOfOperator] of rows) {
+    const hashes = { body, id: id ?? undefined, death };
+    if (route) known.sent.push({ messageId, isOfOperator, cycle, hashes, route: routeIn(route) });
+    else known.givenBack.add(messageId);
+  }
+  return known;
 }
 
 const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';

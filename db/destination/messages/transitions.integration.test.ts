@@ -64,6 +64,7 @@ const NEW_CYCLE = {
 };
 const GIVEN_BACK = {
   ...{ ...REVISED, ...NOTIFIED, state: 'discarded', error_kind: 'transient', error_stack: null },
+  freed_at: 'now',
   error_message: 'it was given back to its dead-letter queue',
   cause_key: uuidOf(causeKey('attempts_exhausted', 'transient', 'it was given back to its dead-letter queue')),
 };

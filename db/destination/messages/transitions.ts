@@ -1,7 +1,7 @@
 // Defines every update to an existing message, except settling an attempt (`settle.ts`) and the scheduler's SQL functions. The `messages`
 // table is the source of truth for message state. Any update based on an earlier read is a compare-and-swap, so duplicates, retries and
 // stale writes are no-ops. `change.ts` applies these transitions.
-import { causeKey, GIVEN_BACK } from '../../../messages/cause.ts';
+import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { LetterRetry } from '../../../messages/incoming.ts';
@@ -122,7 +122,9 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
   body: ({ arrived }) => arrived,
 };
 
-/** Ends a letter that we have returned to its dead-letter queue. A redrive that had not sent it yet has no error. */
+const GIVEN_BACK = 'it was given back to its dead-letter queue';
+
+/** Ends a letter that we have returned to its dead-letter queue, and frees its key. A redrive that had not sent it yet has no error. */
 export const giveBack: Transition<Message> = {
   from: ['dead', 'waiting'],
   to: 'discarded',
@@ -134,6 +136,7 @@ export const giveBack: Transition<Message> = {
     error_message: `'${GIVEN_BACK}'`,
     error_stack: 'null',
     cause_key: `'${causeKey('attempts_exhausted', 'transient', GIVEN_BACK)}'`,
+    freed_at: 'now()',
   },
 };
 

@@ -2,10 +2,9 @@
 import type { Message } from 'amqplib';
 import { type Lookalike, readLookalikes } from '../../../db/destination/dead-letters/retried.ts';
 import {
-  findGivenBack,
   type NextDeath,
   noteFirstDeaths,
-  readSentLetters,
+  readKnownLetters,
   settleDeaths,
 } from '../../../db/destination/dead-letters/sent-back.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
@@ -34,7 +33,6 @@ export async function storeLetters(
   options: StoreOptions,
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
-  await renewKeys(letters, options);
   const unknown: Unknown[] = [];
   const duplicates: ReceivedMessage[] = [];
   const retried: string[] = [];
@@ -56,17 +54,6 @@ export async function storeLetters(
     received: receipts.filter(({ status }) => status === 'new').length,
     deadAgain: letters.length - receipts.length,
   };
-}
-
-/** A letter that we have given back would count as a duplicate of its old row, so it gets another key. */
-async function renewKeys(letters: readonly Letter[], { kind, pool, retry }: StoreOptions): Promise<void> {
-  const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
-  for (let open = letters.filter(({ incoming }) => incoming.key); open.length > 0;) {
-    const ids = open.map(idsOf);
-    const givenBack = await retry(() => findGivenBack(pool, ids.flat()));
-    open = open.filter((_, n) => ids[n]?.some((id) => givenBack.has(id)));
-    for (const { incoming } of open) incoming.key = `${incoming.key ?? ''}+`;
-  }
 }
 
 /**
@@ -124,7 +111,16 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   const round: Round = { unknown: [], duplicates: [], open: [], retried: [] };
   const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
-  const sent = marked.length + alike.length > 0 ? await readSentLetters(pool, namesOf(kind), marked, alike) : [];
+  if (marked.length + alike.length === 0) return { ...round, unknown: [...letters] };
+  const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
+  const ownIds = letters.flatMap(idsOf);
+  const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, ownIds });
+  if (givenBack.size > 0) {
+    // Such a letter would count as a duplicate of its old row, so it gets another key.
+    for (const one of letters)
+      if (idsOf(one).some((id) => givenBack.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
+    return { ...round, open: [...letters] };
+  }
   if (sent.length === 0) return { ...round, unknown: [...letters] };
 
   const ownIdOf = ({ incoming: { key } }: Letter) => key && idOfReceived(kind.name, key);
