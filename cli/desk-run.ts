@@ -8,7 +8,7 @@ import { consumerService } from '../consumer/process.ts';
 import { requireDatabase } from '../doctor/before-start.ts';
 import { defineConfig } from '../index.ts';
 import { adaptKinds } from '../plugins/preset/adapt.ts';
-import { giveLettersBack, matchesNothing, matchesPattern, readPlan, type Return } from '../plugins/preset/desk.ts';
+import { findUnmatched, giveLettersBack, matchesNothing, type Return } from '../plugins/preset/desk.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
 import { runProcess } from '../runtime/lifecycle.ts';
@@ -26,10 +26,8 @@ function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
 /** Runs a consumer and a web process in this process, until it is stopped. */
 export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<void> {
   const config = defineConfig(definitionOf(flags, given));
-  const { dead_letter_queues: found } = await readPlan(given);
-  for (const pattern of flags.take ?? [])
-    if (pattern !== '*' && !found.some(({ queue }) => matchesPattern(pattern, queue)))
-      throw new ConfigurationError(`--take: ${plain(matchesNothing(pattern))}`);
+  const unmatched = (await findUnmatched(given, flags.take ?? [])).find((pattern) => pattern !== '*');
+  if (unmatched !== undefined) throw new ConfigurationError(`--take: ${plain(matchesNothing(unmatched))}`);
   const own = environmentOf(config, given);
   const url = await databaseIn(own);
   // The web process serves the consumer's health, too.
@@ -56,10 +54,10 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
 }
 
 const totalOf = (returns: readonly Return[]) => returns.reduce((sum, { letters }) => sum + letters, 0);
-const lineOf = ({ queue, letters, refusal }: Return) =>
-  plain(
-    `${number(letters).padStart(9)}  ${queue}${refusal === undefined ? '' : `: these stay here, because ${refusal}`}`,
-  );
+function lineOf({ queue, letters, refusal, warning }: Return): string {
+  const remark = refusal === undefined ? warning : `these stay here, because ${refusal}`;
+  return plain(`${number(letters).padStart(9)}  ${queue}${remark === undefined ? '' : `: ${remark}`}`);
+}
 
 /** Resolves with the exit code. */
 export async function giveBack(env: NodeJS.ProcessEnv, isConfirmed: boolean): Promise<number> {

@@ -27,6 +27,14 @@ async function desk(settings: NodeJS.ProcessEnv, ...args: string[]) {
   return (await run(process.execPath, [...(await nodeProgram('desk')), ...args], { env })).stdout;
 }
 
+async function startDesk(settings: NodeJS.ProcessEnv, args: string[]) {
+  const env = { ...withoutSettings(process.env), ...settings };
+  const server = await startServer({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env });
+  onTestFinished(() => server.kill());
+  await server.ready();
+  return server;
+}
+
 test('the printed policies stop the losses, keep the existing limits, and treat names as text', async () => {
   const vhost = await openVhost();
   const connection = await connect(vhost.url);
@@ -103,14 +111,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
     DESTINATION_DATABASE_URL: database.url,
   };
   const args = ['--take', '*.dlq', '--retry', '50ms,1h', '--hide', 'tenant'];
-  async function start() {
-    const settings = { ...withoutSettings(process.env), ...env };
-    const server = await startServer({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env: settings });
-    onTestFinished(() => server.kill());
-    await server.ready();
-    return server;
-  }
-  const running = await start();
+  const running = await startDesk(env, args);
   const [, token] = /#token=(\S+)/.exec(running.lastLines()) ?? [];
   const get = (path: string, headers = {}) => fetch(running.url + path, { headers });
   expect((await get('/v0/dead-letters')).status).toBe(401);
@@ -140,7 +141,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   // Letters that we read again are new to us, however often they were given back.
   args.splice(2);
   for (let round = 0; round < 2; round += 1) {
-    const again = await start();
+    const again = await startDesk(env, args);
     await eventually(async () => expect((await states()).filter((state) => state === 'dead')).toHaveLength(4));
     await again.stop();
     expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 4');
@@ -166,6 +167,48 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   expect(others.find((one) => one && one.messageId === 'hopeless')).toMatchObject({
     headers: { tenant: 'ü', 'x-death': [{ queue: 'later', reason: 'rejected' }] },
   });
+});
+
+test('letters return in the order of their queue, but not to a queue that would drop them', async () => {
+  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
+  onTestFinished(database.drop);
+  const connection = await connect(vhost.url);
+  onTestFinished(() => connection.close());
+  const channel = await connection.createConfirmChannel();
+  for (const [queue, messageTtl] of Object.entries({ week: 7 * 86_400_000, hour: 3_600_000 })) {
+    await channel.assertQueue(`${queue}.dlq`, { messageTtl });
+    await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: `${queue}.dlq` });
+  }
+  // They have the names of the binding that checks the health of our own connections.
+  await channel.assertExchange('orders', 'direct');
+  await channel.assertQueue('primary_queue');
+  // A letter that is larger than those before it takes another channel.
+  const bodies = Array.from({ length: 250 }, (_, n) => `${n}`.padEnd(n % 7 === 0 ? 400 * n : 3));
+  for (const body of bodies) channel.sendToQueue('week.dlq', Buffer.from(body), { messageId: body.trim() });
+  channel.sendToQueue('hour.dlq', Buffer.from('short-lived'));
+  await channel.waitForConfirms();
+
+  const env = {
+    RABBITMQ_URL: vhost.url,
+    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
+    DESTINATION_DATABASE_URL: database.url,
+  };
+  const running = await startDesk(env, ['--take', '*']);
+  const dead = () => queryOnce(database.url, `select from ingestion.jobs where state = 'dead'`);
+  await eventually(async () => expect(await dead()).toHaveLength(251));
+  await running.stop();
+
+  await expect(desk(env, '--give-back', '--yes')).rejects.toMatchObject({
+    stdout: expect.stringMatching(
+      /week.dlq: .*after 7 days.*Given back: 250\n +1 +hour.dlq: these stay here/s,
+    ) as string,
+  });
+  expect(await dead()).toHaveLength(1);
+  const returned: string[] = [];
+  for (let one; (one = await channel.get('week.dlq'));) returned.push(one.content.toString());
+  expect(returned.map((body) => body.trim())).toEqual(bodies.map((body) => body.trim()));
+  expect(await channel.get('hour.dlq')).toBe(false);
+  expect(await callManagement(broker.managementUrl, `/exchanges/${vhost.name}/orders/bindings/source`)).toEqual([]);
 });
 
 test('the printed config treats patterns as text', async () => {

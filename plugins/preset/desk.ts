@@ -3,5 +3,4 @@ export { giveLettersBack, type Return } from '../queues/dead-letters/give-back.t
 export { matchesNothing } from '../queues/plan/matches.ts';
 export type { Plan } from '../queues/plan/plan.ts';
 export type { Fix } from '../queues/plan/policies.ts';
-export { readPlan } from '../queues/plan/read.ts';
-export { matchesPattern } from '../queues/queue.ts';
+export { findUnmatched, readPlan } from '../queues/plan/read.ts';

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Described, surveyLike } from '../survey.fixture.ts';
 import type { Hazard } from './hazard.ts';
 import { bindingHazards, type Reading, readingHazards, wayToRead } from './reading.ts';
+import { returningHazards } from './returning.ts';
 import { type Sending, sendingHazards, standingHazards } from './sending.ts';
 
 type Queue = Described['queues'][string];
@@ -205,4 +206,25 @@ describe('sending a letter to a queue', () => {
     expect(standing(4, { death: 'rejected' }, 3)).toMatch(/^wait.*may have a length limit/);
     expect(standing(0, {})).toMatch(/^wait.*no consumer/);
   });
+});
+
+describe('giving letters back', () => {
+  const give = (queues: Described['queues']) =>
+    said(returningHazards(surveyLike({ queues }), { name: 'q', letters: 3, bytes: 30, ready: 2 }));
+
+  test.each([
+    ['has room', /^$/, { 'max-length': 5, 'max-length-bytes': 30, listed: { auto_delete: true } }],
+    ['is too short', /^refuse.*length limit/, { 'max-length': 4 }],
+    ['is too small', /^refuse.*length limit/, { 'max-length-bytes': 29 }],
+    ['soon drops its messages', /^refuse.*expire after 1 minute$/, { 'message-ttl': 60_000 }],
+    ['soon drops what its consumer leaves', /^go on.*expire/, { 'message-ttl': 60_000, consumers: 1 }],
+    ['keeps its messages for a week', /^go on.*expire after 7 days$/, { 'message-ttl': 7 * DAY }],
+    ['is soon deleted', /^refuse.*is deleted/, { expires: 60_000 }],
+    ['is deleted after a day', /^go on.*is deleted/, { expires: DAY }],
+    ['has become a delay queue', /^refuse.*delay queue/, { 'message-ttl': DAY, ...to('w') }],
+    ['has become a stream', /^refuse.*stream/, { type: 'stream' }],
+    ['is down', /^wait.*is down/, { listed: { state: 'down' } }],
+  ])('to a queue that %s', (_, expected, q) => expect(give({ q, w: to('q') })).toMatch(expected));
+
+  test('to a queue that is gone', () => expect(give({})).toMatch(/^refuse.*no longer exists/));
 });

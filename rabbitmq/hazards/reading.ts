@@ -88,7 +88,7 @@ function deadLettersTo(survey: Survey, queue: SurveyedQueue, name: string): bool
 }
 
 /** A queue that holds its messages for at most this many milliseconds before it passes them on is not meant to keep them. */
-const LONGEST_DELAY = 3_600_000;
+export const LONGEST_DELAY = 3_600_000;
 
 /** Many services retry through a queue named `.dlq`, whose messages expire back into the queue that they came from. */
 function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Reading): Hazard | undefined {

@@ -31,11 +31,11 @@ const namesOf = (columns: object) => Object.keys(columns).join(', ');
  * Builds the INSERT for new messages. The input rows need the given columns plus the placement columns, and must be sorted by message ID to avoid deadlocks.
  * A follow-up commits with its parent, so it must not look older than the end of that parent, which may have the same unique key.
  */
-const insertOf = (columns: object, rows: string, isDead = 'false', diedAt = 'now()') => `
+const insertOf = (columns: object, rows: string, { isDead = 'false', diedAt = 'now()', seenAt = 'now()' } = {}) => `
   insert into ingestion.messages (${namesOf(columns)}, priority, debounce, lane, group_key, state, due_at, died_at, first_seen_at)
   select ${namesOf(columns)}, priority, debounce, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
          case when not ${isDead} then due_at end, case when ${isDead} then ${diedAt} end,
-         case when debounce is null then now() else statement_timestamp() end
+         case when debounce is null then ${seenAt} else statement_timestamp() end
     from (select ${PLACED_VALUES}, * from ${rows}) placed (new_lane, new_group, due_at)
       on conflict (message_id) do nothing returning message_id as id`;
 
@@ -89,6 +89,8 @@ interface Received {
   message: ReceivedMessage;
   messageId: string;
   isCandidate: boolean;
+  /** How many messages come after it in the statement. */
+  later: number;
 }
 
 const RECEIVED: Columns<Received> = {
@@ -114,16 +116,23 @@ function statementOf(isPlaced: boolean) {
     ignored: ['int4', ({ message }) => Number(message.isIgnored)],
     ignored_type: ['text', ({ message }) => message.ignoredType],
     died_at: ['timestamptz', ({ message }) => message.dead?.at?.getTime()],
+    // The dead letters of a batch are a microsecond apart, so that we can give them back in the order of their queue.
+    earlier: ['int4', ({ message, later }) => (message.dead ? later : 0)],
     traceparent: ['text', ({ message }) => message.traceparent],
     body: ['bytea', ({ message, isCandidate }) => (isCandidate ? message.body() : undefined)],
     ...(isPlaced && columnsVia(({ message }: Received) => message, PLACEMENT)),
   });
   const placement = Object.entries(PLACEMENT).map(([name, [type]]) => (isPlaced ? name : `null::${type} as ${name}`));
   const isNew = '(message_id in (table inserted)) is true';
+  const start = {
+    isDead: '(reason is not null)',
+    diedAt: 'least(died_at, now())',
+    seenAt: `now() - earlier * interval '1 microsecond'`,
+  };
   // Keep the bodies out of the first CTE, because PostgreSQL materializes it and would copy them.
   const text = `
-    with given as (select ${namesOf(columns)}, ignored, ignored_type, died_at, ${placement.join(', ')} from ${bulk.unnest()}),
-    inserted as (${insertOf(columns, 'given where message_id is not null order by message_id', '(reason is not null)', 'least(died_at, now())')}),
+    with given as (select ${namesOf(columns)}, ignored, ignored_type, died_at, earlier, ${placement.join(', ')} from ${bulk.unnest()}),
+    inserted as (${insertOf(columns, 'given where message_id is not null order by message_id', start)}),
     bodies as (
       insert into ingestion.message_bodies (message_id, traceparent, body, is_received)
       select message_id, traceparent, body, request_hash is null from ${bulk.unnest()} where ${isNew} on conflict (message_id) do nothing

@@ -61,11 +61,17 @@ async function insert(
 ): Promise<Receipt[]> {
   const known = await readKnown(pool, messages);
   const seen = new Set<string>();
-  const given = messages.map((message) => {
+  const given = messages.map((message, n) => {
     const messageId = [message.messageId, ...message.formerIds].find((id) => known.has(id)) ?? message.messageId;
     const isFirst = !message.isIgnored && !seen.has(messageId);
     if (isFirst) seen.add(messageId);
-    return { message, messageId, isFirst, isCandidate: isFirst && !known.has(messageId) };
+    return {
+      message,
+      messageId,
+      isFirst,
+      isCandidate: isFirst && !known.has(messageId),
+      later: messages.length - n - 1,
+    };
   });
   const query = receiveStatement(given);
   const rows = beforeCommit

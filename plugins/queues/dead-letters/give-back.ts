@@ -11,22 +11,25 @@ import { parsedOfKept } from '../../../messages/body.ts';
 import { isRunning } from '../../../messages/config-summary.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { describeHazard, type Hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import { type Returning, returningHazards } from '../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
 import { headerValueOf, joinProperties, splitProperties } from '../../../rabbitmq/raw-properties.ts';
-import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import type { Survey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { withSurvey } from '../plan/read.ts';
+import { sourceOfQueue } from '../queue.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { isDeliveryCount } from './letter.ts';
-import { createPublisher } from './publish.ts';
+import { createPublisher, type Publication, type Publisher } from './publish.ts';
 
-/** `refusal` says why the letters of this queue stay with us. */
+/** `refusal` says why the letters of this queue stay with us, and `warning` how the queue may lose them later. */
 export interface Return {
   queue: string;
   letters: number;
-  bytes: number;
   refusal?: string | undefined;
+  warning?: string | undefined;
 }
 
 const AT_ONCE = 100;
@@ -49,32 +52,31 @@ export async function giveLettersBack(
         'This database has no letters, because we have never used it. Check DESTINATION_DATABASE_URL',
       );
     await requireNoConsumer(pool, kind);
-    const planned = await countLetters(pool, kind);
-    await withSurvey(env, async (survey, connection) => {
-      for (const one of planned.values()) one.refusal = await refusalOf(one, survey, connection);
-    });
-    if (!(await confirm([...planned.values()]))) return undefined;
-    await requireNoConsumer(pool, kind);
-    const queues = [...planned.values()].flatMap(({ queue, refusal }) => (refusal === undefined ? queue : []));
-    if (queues.length > 0)
-      await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kind, queues: queues.length } });
-    await withSurvey(env, async (_, connection) => {
-      const publish = createPublisher(connection);
-      for await (const batch of lettersOf(pool, kind)) {
-        const outcomes = await Promise.all(
-          batch.map(async ({ row, letter }) => {
-            const own = planned.get(letter.queue ?? '');
-            if (!own || own.refusal !== undefined) return [];
-            const refusal = await send(publish, letter, own.queue);
-            own.refusal ??= refusal;
-            return refusal === undefined ? row : [];
-          }),
-        );
-        await change(pool, giveBack, outcomes.flat());
+    return await withSurvey(env, async (survey, connection) => {
+      const planned = [];
+      for (const [queue, { ids, bytes }] of await listLetters(pool, kind, survey)) {
+        const hazards = await hazardsOf({ name: queue, letters: ids.length, bytes }, survey, connection);
+        const [refusal, warning] = [obstacleIn(hazards), hazards[0]].map((one) => one && describeHazard(one));
+        planned.push({ queue, ids, letters: ids.length, refusal, warning });
       }
+      if (!(await confirm(planned))) return undefined;
+      await requireNoConsumer(pool, kind);
+      const queues = planned.filter(({ refusal }) => refusal === undefined);
+      if (queues.length > 0)
+        await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kind, queues: queues.length } });
+      const publisher = createPublisher(connection);
+      for (const one of queues)
+        for await (const batch of lettersOf(pool, kind, one.ids)) {
+          const refusals = await sendInOrder(publisher, batch, one.queue);
+          // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
+          await requireNoConsumer(pool, kind);
+          const sent = batch.flatMap(({ row }, n) => (refusals[n] === undefined ? row : []));
+          one.letters -= (await change(pool, giveBack, sent)).length;
+          one.refusal = refusals.find(Boolean);
+          if (one.refusal !== undefined) break;
+        }
+      return planned.filter(({ letters }) => letters > 0);
     });
-    const left = [...(await countLetters(pool, kind)).values()];
-    return left.map((one) => ({ ...one, refusal: planned.get(one.queue)?.refusal }));
   } finally {
     await pool.end();
   }
@@ -88,67 +90,106 @@ async function requireNoConsumer(pool: Pool, kind: string): Promise<void> {
     );
 }
 
-/** A letter with progress has been sent to its service. An erased one has no body. */
-async function* lettersOf(pool: Pool, kind: string): AsyncGenerator<{ row: KeptMessage; letter: KeptLetter }[]> {
-  const condition = `m.kind = $1 and (m.state = 'dead' or m.state = 'waiting' and b.progress is null)`;
-  const oldestFirst = `select message_id from ingestion.messages m join ingestion.message_bodies b using (message_id)
-                        where ${condition} order by m.first_seen_at, m.died_at, m.changed_at, message_id`;
-  const ids = (await rowsOf<[string]>(pool, { rowMode: 'array', text: oldestFirst, values: [kind] })).flat();
-  const page = `where m.message_id = any ($2::uuid[]) and ${condition} order by array_position($2, m.message_id)`;
+/** A letter with progress has been sent to its service. */
+const IS_OURS = `m.kind = $1 and (m.state = 'dead' or m.state = 'waiting' and b.progress is null)`;
+
+/** Returns the IDs of each queue's letters, in the order in which we have read them. Only a queue with a limit on bytes gets their size. */
+async function listLetters(pool: Pool, kind: string, { queues }: Survey) {
+  const rows = await rowsOf<{ id: string; source: string; isOfOperator: boolean }>(
+    pool,
+    `select message_id as id, m.source, m.operation is not null as "isOfOperator"
+       from ingestion.messages m join ingestion.message_bodies b using (message_id) where ${IS_OURS} order by m.first_seen_at, message_id`,
+    [kind],
+  );
+  const unlimited = [...queues.values()].filter(({ maxBytes }) => maxBytes === undefined);
+  const named = new Map(unlimited.map(({ name }) => [sourceOfQueue(name), name]));
+  // The source saves us from reading the body, unless an operator may have sent the letter to a service with another dead-letter queue.
+  const unclear = rows.flatMap(({ id, source, isOfOperator }) => (isOfOperator || !named.has(source) ? id : []));
+  const read = new Map<string, { queue?: string | undefined; size: number }>();
+  for await (const batch of lettersOf(pool, kind, unclear))
+    for (const { row, letter } of batch) {
+      const size = Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
+      read.set(row.messageId, { queue: letter.queue, size });
+    }
+  const listed = new Map<string, { ids: string[]; bytes: number }>();
+  for (const { id, source } of rows) {
+    const { queue = named.get(source) ?? source, size = 0 } = read.get(id) ?? {};
+    const own = listed.get(queue) ?? { ids: [], bytes: 0 };
+    own.ids.push(id);
+    own.bytes += size;
+    listed.set(queue, own);
+  }
+  return listed;
+}
+
+type Batch = { row: KeptMessage; letter: KeptLetter }[];
+
+/** Keeps the order of the IDs. A large letter ends its batch. */
+async function* lettersOf(pool: Pool, kind: string, ids: readonly string[]): AsyncGenerator<Batch> {
+  const page = `where m.message_id = any ($2::uuid[]) and ${IS_OURS} order by array_position($2, m.message_id)`;
   for (let start = 0; start < ids.length; start += AT_ONCE) {
     const values = [kind, ids.slice(start, start + AT_ONCE)];
-    const rows = await withClient(pool, (client) => selectMessages(client, page, values));
-    const read = async (row: KeptMessage) => {
+    const batch: Batch = [];
+    for (const row of await withClient(pool, (client) => selectMessages(client, page, values))) {
       const body = (await withLargeBody(pool, row)).body();
       const letter = body && keptLetterOf(parsedOfKept(row.messageId, body));
-      return letter ? [{ row, letter }] : [];
-    };
-    yield (await Promise.all(rows.filter(({ largeBytes }) => largeBytes === undefined).map(read))).flat();
-    for (const row of rows) if (row.largeBytes !== undefined) yield read(row);
+      if (letter) batch.push({ row, letter });
+      if (row.largeBytes !== undefined) yield batch.splice(0);
+    }
+    yield batch;
   }
 }
 
-async function countLetters(pool: Pool, kind: string): Promise<Map<string, Return>> {
-  const counts = new Map<string, Return>();
-  for await (const batch of lettersOf(pool, kind))
-    for (const { letter } of batch) {
-      const { queue = '' } = letter;
-      const { letters = 0, bytes = 0 } = counts.get(queue) ?? {};
-      const size = Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
-      counts.set(queue, { queue, letters: letters + 1, bytes: bytes + size });
-    }
-  return counts;
-}
-
-async function refusalOf({ queue: name, letters, bytes }: Return, survey: Survey, connection: BrokerConnection) {
-  const queue: SurveyedQueue | undefined = survey.queues.get(name);
-  if (!queue) return 'it no longer exists. Declare it again';
-  const { maxLength = Infinity, maxBytes = Infinity, statistics } = queue;
-  if (Math.min(maxLength, maxBytes) === Infinity) return undefined;
-  const { ready = 0 } = await readQueue(connection, name).catch((error: unknown) => {
+async function hazardsOf(
+  letters: Omit<Returning, 'ready'>,
+  survey: Survey,
+  connection: BrokerConnection,
+): Promise<Hazard[]> {
+  const { maxLength, statistics } = survey.queues.get(letters.name) ?? {};
+  const counting = maxLength === undefined ? undefined : readQueue(connection, letters.name);
+  const counts = await counting?.catch((error: unknown) => {
     if (replyCodeOf(error) === undefined) throw error;
-    return { ready: statistics?.ready };
+    return undefined;
   });
-  const fits = ready + letters <= maxLength && (statistics?.readyBytes ?? 0) + bytes <= maxBytes;
-  return fits ? undefined : 'they would exceed its length limit. Raise the limit, or discard some letters';
+  return returningHazards(survey, { ...letters, ready: (counts ?? statistics)?.ready ?? 0 });
 }
 
-/** Resolves with the reason if the broker has not taken the letter. */
-async function send(publish: ReturnType<typeof createPublisher>, letter: KeptLetter, queue: string) {
+/** Resolves with a reason for each letter that the broker has not taken. Only messages on the same channel keep their order. */
+async function sendInOrder({ publish, isAlone }: Publisher, batch: Batch, queue: string) {
+  const sends: Promise<string | undefined>[] = [];
+  for (const { letter } of batch) {
+    const [message, withoutUser] = publicationsOf(letter, queue);
+    const mayOvertake = isAlone(message);
+    if (mayOvertake) await Promise.all(sends);
+    sends.push(send(publish, message, withoutUser));
+    if (mayOvertake) await Promise.all(sends);
+  }
+  return Promise.all(sends);
+}
+
+/** The second one is for a letter whose `user_id` we may not use. */
+function publicationsOf(letter: KeptLetter, queue: string): [Publication, Publication | undefined] {
   const { userId, headers = [], ...properties } = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   // The default exchange would send copies to the queues that `CC` names.
   const kept = headers.flatMap(([name, value]): [string, Buffer][] =>
     isDeliveryCount(name) || name === 'BCC' ? [] : [[name === 'CC' ? 'x-original-CC' : name, value]],
   );
-  const publishWith = (more: object) =>
-    publish({
-      ...{ exchange: '', routingKey: queue, body: Buffer.from(letter.bytes, 'base64') },
-      sort: JSON.stringify([queue, 'userId' in more && userId]),
-      properties: joinProperties({ ...properties, ...(kept.length > 0 && { headers: kept }), ...more }),
-    });
-  let outcome = await publishWith(userId ? { userId } : {});
-  if (userId && typeof outcome === 'object' && outcome.refusal.includes('user_id property'))
-    outcome = await publishWith({ headers: [...kept, ['x-original-user-id', headerValueOf(userId)]] });
+  const body = Buffer.from(letter.bytes, 'base64');
+  const having = (more: object) => ({
+    ...{ exchange: '', routingKey: queue, body },
+    sort: JSON.stringify([queue, 'userId' in more && userId]),
+    properties: joinProperties({ ...properties, ...(kept.length > 0 && { headers: kept }), ...more }),
+  });
+  return [
+    having(userId ? { userId } : {}),
+    userId && having({ headers: [...kept, ['x-original-user-id', headerValueOf(userId)]] }),
+  ];
+}
+
+async function send(publish: Publisher['publish'], message: Publication, withoutUser: Publication | undefined) {
+  let outcome = await publish(message);
+  if (withoutUser && typeof outcome === 'object' && outcome.refusal.includes('user_id property'))
+    outcome = await publish(withoutUser);
   if (typeof outcome === 'object') return outcome.refusal;
   return {
     confirmed: undefined,

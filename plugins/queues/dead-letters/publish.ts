@@ -7,7 +7,7 @@ import { isError } from '../../../runtime/errors.ts';
 import { LETTER_HEADER } from './letter.ts';
 
 /** `mark` is the value of `LETTER_HEADER`. Messages with the same `sort` need the same permissions. */
-type Publication = Parameters<typeof publishRaw>[1] & { mark?: string; sort?: string };
+export type Publication = Parameters<typeof publishRaw>[1] & { mark?: string; sort?: string };
 
 /** `rejected` is a negative confirmation, as from a full queue. `returned` means that the message reached no queue. */
 export type Outcome = 'confirmed' | 'rejected' | 'returned' | { refusal: string };
@@ -23,9 +23,9 @@ const MAX_ALONE = 50;
 
 /**
  * Some refusals close the channel without identifying the message. So a message gets a separate channel, unless the broker has already
- * taken one of its sort that was as large. The returned function rejects if the outcome is unknown.
+ * taken one of its sort that was as large. `publish` rejects if the outcome is unknown. A message that `isAlone` can overtake others.
  */
-export function createPublisher(connection: BrokerConnection): (message: Publication) => Promise<Outcome> {
+export function createPublisher(connection: BrokerConnection) {
   const idle = new Set<Line>();
   const inTurn = pLimit(MAX_ALONE);
   const largest = new Map<string | undefined, number>();
@@ -41,8 +41,11 @@ export function createPublisher(connection: BrokerConnection): (message: Publica
     return outcome;
   }
 
-  return async (message) => {
-    if (!mayShare || message.body.length > (largest.get(message.sort) ?? -1)) return inTurn(() => alone(message));
+  const isAlone = ({ body, sort }: Pick<Publication, 'body' | 'sort'>) =>
+    !mayShare || body.length > (largest.get(sort) ?? -1);
+
+  async function publish(message: Publication): Promise<Outcome> {
+    if (isAlone(message)) return inTurn(() => alone(message));
     const line = await (shared ??= openLine(connection));
     const outcome = line.isOpen ? await line.send(message) : undefined;
     if (line.isOpen && outcome) return outcome;
@@ -50,9 +53,11 @@ export function createPublisher(connection: BrokerConnection): (message: Publica
     if (outcome === undefined) return inTurn(() => alone(message));
     if (typeof outcome === 'string') return outcome;
     throw new Error(`it has closed a channel with several letters in flight, because ${outcome.refusal}`);
-  };
+  }
+  return { publish, isAlone };
 }
 
+export type Publisher = ReturnType<typeof createPublisher>;
 type Line = Awaited<ReturnType<typeof openLine>>;
 
 /** Opens a channel. If the broker closes it, all messages in flight get that refusal. */

@@ -16,7 +16,7 @@ import type { ForeignQueue } from '../queue.ts';
 import { connectTo } from '../reader.ts';
 import type { TimedDepth } from './gate.ts';
 import { type Changes, propertiesFor } from './properties.ts';
-import { createPublisher, refusalOf } from './publish.ts';
+import { createPublisher, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from './redrive-exchange.ts';
 import type { Lookups, Plan, Through } from './route.ts';
 import { missingQueue, type Refused } from './target.ts';
@@ -40,7 +40,7 @@ export interface Broker extends Lookups {
 
 interface Session {
   connection: BrokerConnection;
-  publish: ReturnType<typeof createPublisher>;
+  publish: Publisher['publish'];
   /** Resolves when the broker accepts messages. */
   isOpen: Promise<unknown>;
   cache?: ReturnType<typeof cacheOf>;
@@ -121,7 +121,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surv
 }
 
 function sessionOf(connection: BrokerConnection): Session {
-  const publish = createPublisher(connection);
+  const { publish } = createPublisher(connection);
   // During a resource alarm, the broker accepts a connection's first message but does not confirm it, and only then reports the alarm. Make
   // that message an empty probe, because an unconfirmed dead letter would be sent twice.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };

@@ -29,10 +29,12 @@ export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retrie
       if (!obstacle) sources.add(sourceOfQueue(name));
       return { queue, hazards, obstacle };
     });
-    const unmatched = patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
-    return { matches, unmatched };
+    return { matches, unmatched: unmatchedIn(fed, patterns) };
   };
 }
+
+export const unmatchedIn = (fed: readonly { queue: SurveyedQueue }[], patterns: readonly string[]): string[] =>
+  patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
 
 export const matchesNothing = (pattern: string): string =>
   `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them`;

@@ -7,20 +7,24 @@ import { findMissingToRead } from '../../../rabbitmq/permissions.ts';
 import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
-import { type Circumstances, type Plan, planOf } from './plan.ts';
+import { unmatchedIn } from './matches.ts';
+import { type Circumstances, type Plan, planOf, queuesIn } from './plan.ts';
 
 /** Rejects with a `ConfigurationError` if the broker or its management API cannot be used. */
 export async function withSurvey<T>(
   env: NodeJS.ProcessEnv,
-  use: (survey: Survey, connection: BrokerConnection, vhost: string) => Promise<T>,
+  use: (survey: Survey, connection: BrokerConnection, vhost: string) => T | Promise<T>,
 ): Promise<T> {
   if (!env.RABBITMQ_URL)
     throw new ConfigurationError('Set RABBITMQ_URL, as in amqp://user:password@localhost:5672/staging');
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   const target = targetOf(env, 'RABBITMQ_URL', splitUrls(rabbitmq.url)[0] ?? '', 5672);
-  const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'desk' }).catch((error: unknown) => {
-    throw new ConfigurationError(`RabbitMQ cannot be used: ${explainConnectionError(error, target)}`);
-  });
+  // The health check of our own connections binds a queue, and the plan must change nothing.
+  const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'desk', isForeign: true }).catch(
+    (error: unknown) => {
+      throw new ConfigurationError(`RabbitMQ cannot be used: ${explainConnectionError(error, target)}`);
+    },
+  );
   try {
     const { management } = rabbitmq.replication;
     const survey = await takeSurvey(management).catch((error: unknown) => {
@@ -47,3 +51,6 @@ export const readPlan = (env: NodeJS.ProcessEnv, known: Circumstances = {}): Pro
     const plan = planOf(survey, { ...known, isForbidden: (queue) => forbidden.has(queue) });
     return { virtual_host: vhost, ...plan };
   });
+
+export const findUnmatched = (env: NodeJS.ProcessEnv, patterns: readonly string[]): Promise<string[]> =>
+  withSurvey(env, (survey) => unmatchedIn(queuesIn(survey).fed, patterns));
