@@ -22,16 +22,17 @@ test('each queue that a pattern matches has its backlog and its hazards in the b
   });
   const channel = await connection.createConfirmChannel();
   const to = (queue: string) => ({ deadLetterExchange: '', deadLetterRoutingKey: queue });
-  for (const name of ['full', 'read', 'delay', 'other']) {
+  for (const name of ['full', 'read', 'delay', 'loop', 'other']) {
     await channel.assertQueue(name, to(name === 'other' ? 'other.dead' : `${name}.dlq`));
     await channel.consume(name, () => undefined);
   }
   for (const name of ['full.dlq', 'read.dlq', 'other.dead']) await channel.assertQueue(name);
-  await channel.assertQueue('delay.dlq', { ...to('delay'), messageTtl: 1_000 });
+  // Of these delay queues, only the one that a pattern names exactly is a mistake.
+  for (const name of ['delay', 'loop']) await channel.assertQueue(`${name}.dlq`, { ...to(name), messageTtl: 1_000 });
   await channel.consume('read.dlq', () => undefined);
   channel.sendToQueue('full.dlq', Buffer.from('a'));
 
-  const { kinds } = defineConfig({ kinds: [deadLettersOf('all', { patterns: ['*.dlq'] })] });
+  const { kinds } = defineConfig({ kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq'] })] });
   async function read(managementUrl: string) {
     const env = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: managementUrl };
     return createReceivedReader({ pool, env, logger: silent }, queuesPart.sources?.(kinds) ?? [])();
