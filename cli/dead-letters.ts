@@ -44,6 +44,7 @@ const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text))
 const selecting = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
     .option('--kind <name>', 'only this kind, including its aliases', readFilter)
+    .option('--queue <name>', "only other programs' letters that died in this queue", readFilter)
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
     .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
@@ -70,6 +71,11 @@ const changing = (action: Action, description: string): Command =>
 
 const letters = () => import('./desk/letters.ts');
 const changes = () => import('./desk/changes.ts');
+
+withLimit(subcommand(deadLetters, 'queues', 'ranks the queues of other programs by their dead letters')).action(
+  (options: ListOptions) =>
+    inTerminal(options, async (terminal) => (await import('./desk/queues.ts')).listQueues(terminal, options)),
+);
 
 withLimit(reading('causes', 'counts the dead letters by cause, most frequent first')).action(
   (options: FilterOptions & ListOptions) =>

@@ -12,6 +12,7 @@ import {
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
+import { foreignDeathOf } from './foreign-death.ts';
 import { maskFailure, maskOfBody } from './hide.ts';
 import { ignoredTypeOf } from './ignored.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
@@ -175,14 +176,17 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
   }
 }
 
-function storableDeath({ reason, error: given, title, at }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
+function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
+  const { reason, error: given, title, at, foreign } = dead;
   const { kind, payload, metadata } = incoming;
   const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
-  const error = kind.hide ? maskFailure(given, maskOfBody(kind.hide, body)) : given;
+  const mask = kind.hide && maskOfBody(kind.hide, body);
+  const error = mask ? maskFailure(given, mask) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };
   return {
     reason,
     at,
+    ...(foreign && { foreign: mask ? foreignDeathOf(mask(foreign.queue), foreign.death) : foreign }),
     error: {
       kind: error.kind,
       message: storableError(error.message) || 'an error without a message',

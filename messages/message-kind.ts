@@ -309,6 +309,14 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
 
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 
+/** Lists the names and aliases of the kinds that hold the dead letters of other programs. */
+export const namesOfForeign = (kinds: Kinds): string[] =>
+  [...new Set(kinds.values())].flatMap((kind) => (kind.sendsBack ? namesOf(kind) : []));
+
+/** Whether the config has nothing but the dead letters of other programs. */
+export const isOnlyForeign = (kinds: Kinds): boolean =>
+  kinds.size > 0 && kinds.ofTables === undefined && [...kinds.values()].every(({ sendsBack }) => sendsBack);
+
 /** Returns the original name of a kind, so that a key identifies the same message before and after a rename. */
 export const firstNameOf = (kind: AnyKind | string): string =>
   typeof kind === 'string' ? kind : (kind.aliases?.[0] ?? kind.name);

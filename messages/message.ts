@@ -7,6 +7,7 @@ import type { Metadata } from './received.ts';
 import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';
 import type { Position, Progress } from './steps.ts';
+import type { ForeignDeath } from './foreign-death.ts';
 
 /**
  * Why a job is dead or discarded:
@@ -235,6 +236,8 @@ type NextState =
 export type Dead = Omit<Extract<NextState, { state: 'dead' }>, 'state'> & {
   /** Set if the message died in another program, before we read it. */
   at?: Date | undefined;
+  /** @internal */
+  foreign?: ForeignDeath | undefined;
 };
 
 /** A finished attempt, as a listener sees it. */

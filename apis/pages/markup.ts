@@ -3,6 +3,7 @@ import { deskTexts } from './browser/text/desk-texts.js';
 import { kindTexts } from './browser/text/kind-texts.js';
 import { createText } from './browser/text/language.js';
 import { liveTexts } from './browser/text/live-texts.js';
+import { queueTexts } from './browser/text/queue-texts.js';
 import type { Feature } from './browser/text/project.js';
 import type { Texts } from './browser/text/texts.js';
 
@@ -57,6 +58,7 @@ export interface PageAdditions extends Pages {
 interface Parts {
   /** Used as the `<body>` class and as the prefix for the title and description keys. */
   name: string;
+  isHome?: boolean;
   /** Values passed to the page's script as `data-*` attributes on `<body>`. */
   data?: Record<string, string>;
   /** The features that the project does not have, and that the page must not mention. */
@@ -72,7 +74,8 @@ interface Parts {
   end?: string;
 }
 
-export function pageOf({ name, data, lacks = [], texts, styles, scripts, links, tools, main, end = '' }: Parts) {
+export function pageOf(parts: Parts) {
+  const { name, isHome, data, lacks = [], texts, styles, scripts, links, tools, main, end = '' } = parts;
   const { known } = createText(texts, 'en', lacks);
   const english = (key: string) => known(key, key);
   const given = Object.entries({ ...data, ...(lacks.length > 0 && { lacks: lacks.join(' ') }) }).map(
@@ -88,7 +91,7 @@ export function pageOf({ name, data, lacks = [], texts, styles, scripts, links, 
         <meta name="color-scheme" content="light dark" />
         <meta name="description" data-content="${name}.description" />
         <title data-text="${name}.title"></title>
-        ${name === 'live' ? `<script>${ADD_SLASH}</script>` : ''}
+        ${isHome ? `<script>${ADD_SLASH}</script>` : ''}
         <link rel="icon" href="/icon.svg" type="image/svg+xml" />
         ${sheets.join('')}
         <script src="/before-all.js"></script>
@@ -175,9 +178,27 @@ const overview = (attribute: string) => html`
 `;
 
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
-  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts, ...kindTexts });
+  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), {
+    ...deskTexts,
+    ...liveTexts,
+    ...kindTexts,
+    ...queueTexts,
+  });
 
-function livePage(sample: string | undefined, additions: readonly PageAdditions[], lacks: readonly Feature[]): string {
+interface Project {
+  additions: readonly PageAdditions[];
+  lacks: readonly Feature[];
+  /** Whether it has the dead letters of other programs. */
+  hasQueues: boolean;
+}
+
+/** Without jobs, the ranking of queues is the first page. */
+const homeLinks = ({ lacks, hasQueues }: Project): Parts['links'] =>
+  lacks.includes('jobs')
+    ? { '/': 'queues.title' }
+    : { '/': 'nav.messages', ...(hasQueues && { '/queues': 'queues.title' }) };
+
+function livePage(sample: string | undefined, { additions, lacks, hasQueues }: Project): string {
   const hasDiagram = !lacks.includes('broker');
   const added = (place: 'column' | 'listHead' | 'listEnd' | 'tools' | 'end') =>
     additions.map(({ live }) => live[place] ?? '').join('');
@@ -186,6 +207,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
   const isWide = added('column') === '';
   return pageOf({
     name: 'live',
+    isHome: true,
     lacks,
     ...(isWide && { data: { layout: 'wide' } }),
     texts: textsOf(additions),
@@ -196,6 +218,7 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
       '#messages': 'messages.title',
       '#flow': 'flow.title',
       ...Object.fromEntries(links.filter(([href]) => !href.startsWith('#'))),
+      ...(hasQueues && { '/queues': 'queues.title' }),
       '/desk': 'nav.desk',
       '/docs': 'nav.api',
     },
@@ -267,7 +290,7 @@ const panel = (id: string, content: string) => html`
   </section>
 `;
 
-const deskPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]) =>
+const deskPage = ({ additions, lacks }: Project, home: Parts['links']) =>
   pageOf({
     name: 'desk',
     lacks,
@@ -275,7 +298,7 @@ const deskPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]
     styles: ['/styles/desk.css'],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/desk/main.js'],
     links: {
-      '/': 'nav.messages',
+      ...home,
       '/kind': 'nav.kinds',
       ...(!lacks.includes('sources') && { '#balance': 'balance.title' }),
       '#groups': 'groups.title',
@@ -297,29 +320,49 @@ const deskPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]
     `,
   });
 
-const kindPage = (additions: readonly PageAdditions[], lacks: readonly Feature[]) =>
+const kindPage = ({ additions, lacks }: Project, home: Parts['links']) =>
   pageOf({
     name: 'jobs',
     lacks,
     texts: textsOf(additions),
     styles: ['/styles/desk.css', '/styles/kind.css'],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/kind/main.js'],
-    links: { '/': 'nav.messages', '/desk': 'nav.desk', '/docs': 'nav.api' },
+    links: { ...home, '/desk': 'nav.desk', '/docs': 'nav.api' },
+    tools: CONNECTION + WHO,
+    main: BLOCK,
+  });
+
+const queuesPage = ({ additions, lacks }: Project, isHome: boolean) =>
+  pageOf({
+    name: 'queues',
+    lacks,
+    isHome,
+    data: { layout: 'wide' },
+    texts: textsOf(additions),
+    styles: ['/styles/desk.css', '/styles/overview.css'],
+    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/queues/main.js'],
+    links: { ...(!isHome && { '/': 'nav.messages' }), '/desk': 'nav.desk', '/kind': 'nav.kinds', '/docs': 'nav.api' },
     tools: CONNECTION + WHO,
     main: BLOCK,
   });
 
 /** Builds the web process's pages. `sample` is an example shell command for sending a message, with `{origin}` as the server URL placeholder. */
-export const webPages = (
+export function webPages(
   sample: string | undefined,
   additions: readonly PageAdditions[],
   lacks: readonly Feature[] = [],
-): Pages => ({
-  html: {
-    '/': livePage(sample, additions, lacks),
-    '/kind': kindPage(additions, lacks),
-    '/desk': deskPage(additions, lacks),
-    ...Object.fromEntries(additions.flatMap((one) => Object.entries(one.html))),
-  },
-  folders: Object.fromEntries(additions.flatMap(({ folders }) => Object.entries(folders))),
-});
+  hasQueues = false,
+): Pages {
+  const project = { additions, lacks, hasQueues };
+  const home = homeLinks(project);
+  return {
+    html: {
+      '/': lacks.includes('jobs') ? queuesPage(project, true) : livePage(sample, project),
+      ...(hasQueues && { '/queues': queuesPage(project, false) }),
+      '/kind': kindPage(project, home),
+      '/desk': deskPage(project, home),
+      ...Object.fromEntries(additions.flatMap((one) => Object.entries(one.html))),
+    },
+    folders: Object.fromEntries(additions.flatMap(({ folders }) => Object.entries(folders))),
+  };
+}

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import { hasBroker, type Kinds } from '../../messages/message-kind.ts';
+import { hasBroker, isOnlyForeign, type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
 import { pluginSourceOf, pluginsOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
 import { createHttpServer, type MoreMetrics } from '../http/http-server.ts';
@@ -13,6 +13,7 @@ import { registerLanes } from './lanes/lanes.ts';
 import { type LoginServices, registerLogin } from './access/routes.ts';
 import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
+import { registerQueues } from './dead-letters/queues.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
 import type { Health } from './status/facts.ts';
@@ -104,6 +105,7 @@ export async function createApp(
   registerHistory(app, desk);
   exportKinds(services, health.readKinds);
   registerBalance(app, desk, health.readBalance);
+  registerQueues(app, desk, parts, health.readFacts);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);
   registerUnaccounted(app, desk, listings);
   return app;
@@ -113,9 +115,14 @@ export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] =
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
   // A source that only SOURCE_API_URLS names belongs to another config, and may have tables.
   const hasTables = pluginSourceOf(kinds) !== undefined || (kinds.ofTables ?? sourceApis).length > 0;
-  const has = { broker: hasBroker(kinds), sources: hasTables || kinds.ofTables !== undefined, tables: hasTables };
-  const lacks = (['broker', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
-  return webPages(sampleOf(kinds), additions, lacks);
+  const has = {
+    broker: hasBroker(kinds),
+    sources: hasTables || kinds.ofTables !== undefined,
+    tables: hasTables,
+    jobs: !isOnlyForeign(kinds) || hasTables,
+  };
+  const lacks = (['broker', 'jobs', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
+  return webPages(sampleOf(kinds), additions, lacks, namesOfForeign(kinds).length > 0);
 }
 
 /** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy, a host or a link handles logins. */

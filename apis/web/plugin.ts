@@ -38,6 +38,11 @@ export interface WebPart {
   sourceListing?: SourceListing;
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
+  /** The function that this returns describes the feeders of these dead-letter queues, and the `named` queues. */
+  describeQueues?(
+    kinds: Kinds,
+    env: NodeJS.ProcessEnv,
+  ): (deadLetterQueues: readonly string[], named: readonly string[]) => Promise<QueueFacts[]>;
   /** Returns undefined unless the plugin sends the letters of this kind back to another program. */
   foreignLetters?(kind: AnyKind, env: NodeJS.ProcessEnv): (LetterEditor & { check: RedriveChecker }) | undefined;
 }
@@ -65,6 +70,16 @@ export type QueueInspector = (
   env: NodeJS.ProcessEnv,
   readKnownSources: () => Promise<string[]>,
 ) => Promise<QueueReport[]>;
+
+/** What the broker says about a queue. The counts are null without the management API. */
+export interface QueueFacts {
+  queue: string;
+  consumers: number | null;
+  backlog: number | null;
+  /** The dead-letter queues that it feeds, among those that were asked for. */
+  deadLetterQueues: string[];
+  hazards: Hazard[];
+}
 
 export interface ReceivingSource {
   source: string;

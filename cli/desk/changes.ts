@@ -66,14 +66,16 @@ export async function changeLetters(
 function printDryRun({ print, width }: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
   const { count, kinds, sources, causes, targets = [], hazards = [], refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
+  // The letters of other programs are listed by their queues.
+  const isForeign = targets.reduce((sum, target) => sum + target.count, refused) === count;
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };
   const linesOf = (wanted: string) =>
     hazards.flatMap(({ verdict, text, count }) => (verdict === wanted ? `${counted(count, 'letter')}: ${text}` : []));
   print(answer, () => [
-    ...section('KINDS', table([{ title: 'kind', of: ({ kind }) => kind }, letters], kinds, width)),
+    ...section('KINDS', table([{ title: 'kind', of: ({ kind }) => kind }, letters], isForeign ? [] : kinds, width)),
     ...section(
       'SOURCES',
-      table([{ title: 'source', of: ({ source }) => titleOfSource(source) }, letters], sources, width),
+      table([{ title: 'source', of: ({ source }) => titleOfSource(source) }, letters], isForeign ? [] : sources, width),
     ),
     ...section(
       'CAUSES',

@@ -1,6 +1,7 @@
 // The read-only `dead-letters` subcommands.
 import { isUtf8 } from 'node:buffer';
 import type { Static } from 'typebox';
+import { reasonOf } from '../../messages/foreign-death.ts';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT, WebError } from './client.ts';
 import type { ExportedLetter, ExportPage } from '../../apis/web/dead-letters/export.ts';
@@ -29,7 +30,8 @@ const LETTERS = { path: '/v0/dead-letters', field: 'dead_letters', none: 'No let
 const COLUMNS: Column<Letter>[] = [
   { title: 'ID', of: ({ message_id: id }) => id },
   { title: 'died', of: ({ died_at: at }) => ago(at), isRight: true },
-  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'kind', of: ({ kind, queue }) => (queue ? '' : kind), isOptional: true },
+  { title: 'queue', of: ({ queue }) => queue, isOptional: true },
   {
     title: 'state',
     of: ({ state, holds_wait: holds }) => (holds ? 'holds a wait' : state === 'dead' ? '' : state),
@@ -94,14 +96,9 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
   terminal.print(letter, () => [
     ...fields(
       [
-        ['ID', letter.message_id],
-        ['kind', letter.kind],
-        ['source', titleOfSource(letter.source)],
-        ['title', letter.title],
-        ['state', letter.state],
-        ['line', queuePositionOf(letter.line)],
+        ...(letter.sends_back ? foreignFields(letter) : ownFields(letter)),
         ['died', died && `${moment(died)} (${ago(died)})`],
-        ['reason', letter.reason],
+        ['reason', reasonOf(letter)],
         ['cause', cause && shortId(cause)],
         ['error', letter.error_message],
         ['cycle', String(letter.cycle)],
@@ -126,6 +123,36 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
       : ['The body is no longer kept.']),
   ]);
   return EXIT.ok;
+}
+
+type Fields = Parameters<typeof fields>[0];
+
+const ownFields = (letter: LetterDetails): Fields => [
+  ['ID', letter.message_id],
+  ['kind', letter.kind],
+  ['source', titleOfSource(letter.source)],
+  ['title', letter.title],
+  ['state', letter.state],
+  ['line', queuePositionOf(letter.line)],
+];
+
+function foreignFields({ message_id: id, queue, received, state, title, line }: LetterDetails): Fields {
+  const property = (name: string) =>
+    typeof received?.properties[name] === 'string' ? received.properties[name] : null;
+  const exchange = received?.original_exchange;
+  return [
+    ['message_id', property('messageId')],
+    ['correlation_id', property('correlationId')],
+    ['queue', queue],
+    ['dead-letter queue', received?.queue],
+    ['original exchange', exchange === '' ? '(default)' : exchange],
+    ['original routing key', received?.original_routing_key],
+    ['app_id', property('appId')],
+    ['ID at the desk', id],
+    ['title', title],
+    ['state', state === 'stored' ? 'sent back, and not seen again' : state],
+    ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
+  ];
 }
 
 const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [

@@ -42,7 +42,7 @@ function countsOf(operation: Operation): string {
   const others = { 'dead again': dead, 'in flight': pendingIn(operation), 'not started': waiting, skipped };
   return [
     hasOutcomes(operation)
-      ? `${number(stored)} of ${number(total)} stored`
+      ? `${number(stored)} of ${number(total)} ${operation.sends_back ? 'sent back and not seen again' : 'stored'}`
       : `${number(sent)} of ${number(total)} done`,
     ...Object.entries(others).flatMap(([name, count]) => (count > 0 ? `${number(count)} ${name}` : [])),
   ].join(', ');

@@ -2,12 +2,14 @@
 import type { Static } from 'typebox';
 import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
 import { sourceOfTitle } from '../../messages/source-title.ts';
+import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
 import type { Terminal } from './terminal.ts';
 import { ago, type Column, table } from './text.ts';
 
 export interface FilterOptions {
   kind?: string;
+  queue?: string;
   cause?: string;
   source?: string;
   reason?: string;
@@ -31,15 +33,30 @@ export const CAUSE_COLUMNS: Column<Cause>[] = [
   { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
   { title: 'letters', of: ({ count }) => count },
   { title: 'last', of: ({ last_died_at: at }) => ago(at), isRight: true },
-  { title: 'kind', of: ({ kinds }) => kinds.map(({ kind }) => kind).join(', ') },
+  {
+    title: 'kind',
+    of: ({ kinds, queues }) => (queues ? '' : kinds.map(({ kind }) => kind).join(', ')),
+    isOptional: true,
+  },
+  { title: 'queue', of: ({ queues = [] }) => listOf(queues.map(({ queue }) => queue)), isOptional: true },
   { title: 'error', of: ({ cause }) => cause, isText: true },
 ];
 
 export const readCauses = (terminal: Terminal, query: Filter, limit: number): Promise<Listed<Cause>> =>
   readList(terminal, { path: '/v0/dead-letters/groups', field: 'groups', query, limit });
 
-export const hasFilter = ({ kind, cause, source, reason, title, search, since, until }: FilterOptions): boolean =>
-  [kind, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
+export const hasFilter = ({
+  kind,
+  queue,
+  cause,
+  source,
+  reason,
+  title,
+  search,
+  since,
+  until,
+}: FilterOptions): boolean =>
+  [kind, queue, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
 
 /** Validates and deduplicates the IDs. Throws if filters are also given, because the selection would be ambiguous. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
@@ -49,11 +66,12 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
-  const { kind, cause, source, reason, title, search, since, until, discarded } = options;
+  const { kind, queue, cause, source, reason, title, search, since, until, discarded } = options;
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
     kind,
+    queue,
     source: source && sourceOfTitle(source),
     reason,
     title,

@@ -7,13 +7,14 @@ import type { KindOverview, Overview, Problem, ScheduleOverview, TableOverview }
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
+import { QUEUE_COLUMNS, readQueues } from './queues.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, moment, number, section, table, wrap } from './text.ts';
 import { DAY_COLUMNS, readDays } from './history.ts';
 
-/** How many causes, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
-const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
+/** How many causes, queues, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
+const MAX = { causes: 10, queues: 10, groups: 5, additions: 10, operations: 50 };
 
 /** A web process of release 1.4.0 lacks these fields. */
 type Newer = 'waiting' | 'waiting_is_exact' | 'running' | 'retrying' | 'in_waits';
@@ -88,7 +89,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const { web, width, command } = terminal;
   // Send one request on its own first, so that the parallel requests below don't each try to log in.
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
-  const [all, causes, blocked, latest, balance, days] = await Promise.all([
+  const [all, causes, blocked, latest, balance, days, queues] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
     readCauses(terminal, { state: 'dead', kind }, MAX.causes),
     readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups }),
@@ -100,6 +101,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
     }),
     readBalance(terminal),
     kind === undefined ? undefined : readDays(terminal, kind),
+    overview.foreign && kind === undefined ? readQueues(terminal, MAX.queues) : undefined,
   ]);
   const lanes = all.lanes.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
   const groups = blocked.rows.filter(({ dead_letter: letter }) => kind === undefined || letter.kind === kind);
@@ -120,40 +122,50 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const [largest] = causes.rows;
   // Without a broker, the kinds have all the numbers. Lanes and the balance only matter if something is wrong.
   const hasBroker = balance.balance?.broker !== false;
-  const shownLanes = lanes.filter((lane) => hasBroker || lane.paused_at !== null || lane.waits_for !== null);
+  // The same goes for the queues, if there are only the dead letters of other programs.
+  const hasJobs = overview.foreign !== 'only' || !queues;
+  const showsAll = hasBroker && hasJobs;
+  const shownLanes = lanes.filter((lane) => showsAll || lane.paused_at !== null || lane.waits_for !== null);
   const books = [
     ...table(BALANCE_COLUMNS, balance.balance?.sources ?? [], width),
     ...balance.text.split('\n').flatMap((line) => wrap(line, width)),
   ];
-  terminal.print({ ...answer, operations, days, books: { text: balance.text, balance: balance.balance } }, () => [
-    ...section('KINDS', table(kindColumns(Date.parse(as_of), hasBroker), kinds, width)),
-    ...section('ATTEMPTS', table(DAY_COLUMNS, days ?? [], width)),
-    ...section('SCHEDULES', table(SCHEDULE_COLUMNS, schedules, width)),
-    ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
-    ...section('NEW TABLES AND COLUMNS', [
-      ...table(additionColumns(Date.parse(as_of)), additions.slice(0, MAX.additions), width),
-      ...rest({ more: additions.length > MAX.additions }, 'status --json'),
-    ]),
-    ...section('LANES', table(LANE_COLUMNS, shownLanes, width)),
-    ...section('BALANCE', hasBroker || ofBalance !== 'ok' ? books : []),
-    ...section('OPEN OPERATIONS', table(OPERATION_COLUMNS, operations, width)),
-    ...section('BLOCKED GROUPS', [...table(BLOCKED_COLUMNS, groups, width), ...rest(blocked, 'groups blocked')]),
-    ...section('DEAD LETTERS BY CAUSE', [
-      ...table(CAUSE_COLUMNS, causes.rows, width),
-      ...rest(causes, 'dead-letters causes'),
-      ...(largest ? [`To see one: ${command(`dead-letters show --cause ${shortId(largest.cause_key)}`)}`] : []),
-    ]),
-    ...section(
-      'NOTES',
-      notes.flatMap(({ text }) => wrap(text, width)),
-    ),
-    { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
-    ...fields(
-      problems.map(({ severity, kind: of, text }) => [severity, of === null ? text : `${of}: ${text}`]),
-      width,
-    ),
-    ...(isExplained ? [] : ['See the balance above.']),
-  ]);
+  terminal.print(
+    { ...answer, operations, days, queues: queues?.rows, books: { text: balance.text, balance: balance.balance } },
+    () => [
+      ...section('KINDS', table(kindColumns(Date.parse(as_of), hasBroker), hasJobs ? kinds : [], width)),
+      ...section(
+        'QUEUES',
+        queues ? [...table(QUEUE_COLUMNS, queues.rows, width), ...rest(queues, 'dead-letters queues')] : [],
+      ),
+      ...section('ATTEMPTS', table(DAY_COLUMNS, days ?? [], width)),
+      ...section('SCHEDULES', table(SCHEDULE_COLUMNS, schedules, width)),
+      ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
+      ...section('NEW TABLES AND COLUMNS', [
+        ...table(additionColumns(Date.parse(as_of)), additions.slice(0, MAX.additions), width),
+        ...rest({ more: additions.length > MAX.additions }, 'status --json'),
+      ]),
+      ...section('LANES', table(LANE_COLUMNS, shownLanes, width)),
+      ...section('BALANCE', showsAll || ofBalance !== 'ok' ? books : []),
+      ...section('OPEN OPERATIONS', table(OPERATION_COLUMNS, operations, width)),
+      ...section('BLOCKED GROUPS', [...table(BLOCKED_COLUMNS, groups, width), ...rest(blocked, 'groups blocked')]),
+      ...section('DEAD LETTERS BY CAUSE', [
+        ...table(CAUSE_COLUMNS, causes.rows, width),
+        ...rest(causes, 'dead-letters causes'),
+        ...(largest ? [`To see one: ${command(`dead-letters show --cause ${shortId(largest.cause_key)}`)}`] : []),
+      ]),
+      ...section(
+        'NOTES',
+        notes.flatMap(({ text }) => wrap(text, width)),
+      ),
+      { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
+      ...fields(
+        problems.map(({ severity, kind: of, text }) => [severity, of === null || !hasJobs ? text : `${of}: ${text}`]),
+        width,
+      ),
+      ...(isExplained ? [] : ['See the balance above.']),
+    ],
+  );
   return { ok: EXIT.ok, wrong: EXIT.wrong, unknown: EXIT.failed }[verdict];
 }
 

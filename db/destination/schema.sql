@@ -240,6 +240,7 @@ CREATE TABLE ingestion.messages (
   changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
   row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
   erased_cycle integer, priority integer, debounce json, replaced_by uuid, freed_at timestamp with time zone,
+  died_in text, died_of text,
   CONSTRAINT messages_pkey PRIMARY KEY (message_id),
   CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),
@@ -251,6 +252,7 @@ CREATE INDEX messages_by_phase ON ingestion.messages USING btree (kind COLLATE "
 CREATE INDEX messages_dead ON ingestion.messages USING btree (died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_by_cause ON ingestion.messages USING btree (cause_key, state, died_at, message_id) INCLUDE (source) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_by_kind ON ingestion.messages USING btree (kind, died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_by_queue ON ingestion.messages USING btree (died_in, died_at, message_id) INCLUDE (state, source, cause_key, died_of) WHERE ((died_at IS NOT NULL) AND (died_in IS NOT NULL));
 CREATE INDEX messages_dead_by_word ON ingestion.messages USING gin (array_to_tsvector(ingestion.words_of(title))) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, died_at, message_id) WHERE ((state = 'dead'::text) AND (group_key <> ''::text));
 CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));

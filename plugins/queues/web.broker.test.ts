@@ -12,7 +12,7 @@ import { queuesPart } from './web.ts';
 
 const broker = eachBroker()[0]?.broker ?? expect.unreachable('there is no broker');
 
-test('each queue that a pattern matches has its backlog and its hazards in the balance', async () => {
+test('each queue that a pattern has accepted or names exactly has its backlog and its hazards in the balance', async () => {
   const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
   const pool = createWebPool(database.url, { name: 'test', logger: silent });
   const connection = await connect(vhost.url);
@@ -22,17 +22,16 @@ test('each queue that a pattern matches has its backlog and its hazards in the b
   });
   const channel = await connection.createConfirmChannel();
   const to = (queue: string) => ({ deadLetterExchange: '', deadLetterRoutingKey: queue });
-  for (const name of ['full', 'read', 'delay', 'loop', 'other']) {
+  for (const name of ['full', 'read', 'delay', 'skipped', 'other']) {
     await channel.assertQueue(name, to(name === 'other' ? 'other.dead' : `${name}.dlq`));
     await channel.consume(name, () => undefined);
   }
   for (const name of ['full.dlq', 'read.dlq', 'other.dead']) await channel.assertQueue(name);
-  // Of these delay queues, only the one that a pattern names exactly is a mistake.
-  for (const name of ['delay', 'loop']) await channel.assertQueue(`${name}.dlq`, { ...to(name), messageTtl: 1_000 });
+  for (const name of ['delay', 'skipped']) await channel.assertQueue(`${name}.dlq`, { ...to(name), messageTtl: 1_000 });
   await channel.consume('read.dlq', () => undefined);
   channel.sendToQueue('full.dlq', Buffer.from('a'));
 
-  const { kinds } = defineConfig({ kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq'] })] });
+  const { kinds } = defineConfig({ kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq', 'read.dlq'] })] });
   async function read(managementUrl: string) {
     const env = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: managementUrl };
     return createReceivedReader({ pool, env, logger: silent }, queuesPart.sources?.(kinds) ?? [])();

@@ -2,7 +2,6 @@ import type { QueueInspector, QueueReport, WebPart } from '../../apis/web/plugin
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
 import { type Hazard, hazard, obstacleIn, unchecked } from '../../rabbitmq/hazards/hazard.ts';
-import { isDelayQueue } from '../../rabbitmq/hazards/reading.ts';
 import type { Survey, Surveyor } from '../../rabbitmq/survey.ts';
 import { realName } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
@@ -46,10 +45,8 @@ function inspectorOfMatches(read: ReadQueue): QueueInspector {
   let known: Set<string> | undefined;
   let last: { survey: Survey; reports: QueueReport[] } | undefined;
   function reportsOf(survey: Survey): QueueReport[] {
-    // A service's delay queue holds no dead letters, so a wildcard that covers it must not unbalance the books.
-    const matches = match(survey, known).matches.filter(
-      ({ queue }) => read.queue.patterns?.includes(queue.name) === true || !isDelayQueue(survey, queue),
-    );
+    // A pattern is expected to match queues that are not for us, such as delay queues.
+    const matches = match(survey, known).matches.filter(({ isAccepted }) => isAccepted);
     if (matches.some(({ queue }) => !queue.statistics))
       return [failed(hazard('refuse', 'RabbitMQ collects no statistics', 'Enable its metrics collector'))];
     return matches.map(({ queue: { name, statistics }, hazards }) => ({

@@ -4,6 +4,7 @@ import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
 import { kindTexts } from '../../apis/pages/browser/text/kind-texts.js';
+import { queueTexts } from '../../apis/pages/browser/text/queue-texts.js';
 import { schedulerTexts } from '../../apis/pages/browser/text/line-texts.js';
 
 /** All texts of the library's pages, without those of plugins. */
@@ -15,4 +16,5 @@ export const LIBRARY_TEXTS = {
   ...schedulerTexts,
   ...liveTexts,
   ...kindTexts,
+  ...queueTexts,
 };

@@ -36,6 +36,7 @@ const ROUTES = {
   reading: [
     ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
+    ...['GET /v0/queues', 'GET /v0/queue'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
     ...['GET /v0/lanes', 'GET /v0/scheduled-messages', 'GET /v0/running-jobs', 'GET /v0/held-groups'],

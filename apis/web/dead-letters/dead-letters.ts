@@ -18,7 +18,7 @@ import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
-import { filterFields, resolveLetterFilter } from './filter.ts';
+import { filterFields, ForeignFields, resolveLetterFilter } from './filter.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
 const tags = ['desk'];
@@ -56,6 +56,12 @@ export const LetterGroup = named('LetterGroup', {
     description: 'Sorted by name.',
   }),
   kinds: Type.Array(Type.Object({ kind: Type.String(), count: Type.Integer() }), { description: 'Sorted by name.' }),
+  queues: Type.Optional(
+    Type.Array(Type.Object({ queue: Type.String(), count: Type.Integer() }), {
+      description: 'For the letters of other programs, the queues in which they died, largest first.',
+    }),
+  ),
+  death: Type.Optional(ForeignFields.death),
   example: Type.Object({
     message_id: Type.String(),
     title: nullable(Type.String(), 'Null if the body has none.'),
@@ -164,9 +170,10 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   registerLetter(app, services);
 }
 
-const shownGroup = ({ parts, ...group }: KnownGroup, kinds: Kinds): Static<typeof LetterGroup> => ({
+const shownGroup = ({ parts, queues, ...group }: KnownGroup, kinds: Kinds): Static<typeof LetterGroup> => ({
   ...shown(group),
   count: group.letters,
+  ...(queues && { queues: queues.map(({ queue, letters }) => ({ queue, count: letters })) }),
   sources: groupedBy(parts, ({ source }) => source).map(([source, own]) => ({ source, count: sumOf(own, 'letters') })),
   kinds: byKind(parts, kinds).map(([kind, own]) => ({ kind, count: sumOf(own, 'letters') })),
   example: { ...shown(group.example), ...titled(group.example.title) },

@@ -4,6 +4,7 @@ import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/desti
 import { searchLetters } from '../../../db/destination/dead-letters/search.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isPlain } from '../../../messages/failure.ts';
+import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
@@ -25,10 +26,23 @@ export const Reason = Type.Enum([
   'erased',
 ]);
 
+export const QueueName = Type.String({
+  minLength: 1,
+  maxLength: 255,
+  description: "The queue in which another program's letter died, or its dead-letter queue if the letter names none.",
+});
+export const ForeignFields = {
+  queue: QueueName,
+  death: Type.Enum(Object.keys(DEATHS) as ForeignDeath['death'][], {
+    description: "How another program's letter died: RabbitMQ's reason, or `reported` if its service has given up.",
+  }),
+};
+
 export const filterFields = {
   state: Type.Optional(LetterState),
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
   kind: KindAsked,
+  queue: Type.Optional(QueueName),
   reason: Type.Optional(Reason),
   cause_key: Type.Optional(Uuid('The `cause_key` of a group.')),
   title: Type.Optional(
@@ -59,7 +73,7 @@ export function readLetterFilter(
   if (title !== undefined && title !== (asked.product ?? title))
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
   const { source, product = title, cause_key, died_from, died_before } = asked;
-  if (![source, kind, product, q].every((text = '') => isPlain(text))) return undefined;
+  if (![source, kind, asked.queue, product, q].every((text = '') => isPlain(text))) return undefined;
   const names = namesAsked(kind, kinds);
   return {
     ...asked,

@@ -33,7 +33,7 @@ import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
-import { LetterState } from './filter.ts';
+import { ForeignFields, LetterState } from './filter.ts';
 import { createForecaster, Forecast } from './forecast.ts';
 
 const tags = ['desk'];
@@ -52,6 +52,7 @@ export const Letter = named('Letter', {
   state: LetterState,
   source: Type.String(),
   kind: Type.String({ description: 'The kind of message.' }),
+  ...Type.Partial(Type.Object(ForeignFields)).properties,
   ...Death,
   cause_key: Type.String(),
   title: nullable(Type.String(), 'Null if the body has none.'),
@@ -257,6 +258,7 @@ function shownDetails(
   }
   return {
     ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: null, events: [] }),
+    ...letter.foreign,
     error_kind: error?.kind ?? null,
     error_message: error?.message ?? null,
     ...titled(letter.title),

@@ -49,6 +49,9 @@ export const Operation = named('Operation', {
   kinds: Type.Array(Type.String(), {
     description: 'The kinds of its messages, sorted by name. Empty if a release before 1.3.0 started it.',
   }),
+  sends_back: Type.Optional(
+    Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
+  ),
   filter: nullable(LetterFilter, 'Null if messages were selected by ID.'),
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
@@ -200,11 +203,13 @@ const unknown = (id: string, kinds: Kinds) =>
 /** `worstError` is the most common error among the messages that failed again. */
 export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
+  const isForeign = operation.kinds.length > 0 && operation.kinds.every((name) => kinds.get(name)?.sendsBack);
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
   return {
     ...shown({ ...operation, messageIds: null, body: null }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
+    ...(isForeign && { sends_back: true }),
     filter: filter && { ...askedFilter(filter), ...(filter.product !== undefined && titled(filter.product)) },
     started_at: operation.orderedAt.toISOString(),
     stopped_by:

@@ -33,6 +33,10 @@ const ReceivedDetails = named('ReceivedDetails', {
   exchange: Text('The exchange to which it was published. The default exchange has an empty name.'),
   routing_key: Text('Its routing key.'),
   queue: Text('The queue from which it was read, or in which it died.'),
+  original_exchange: Text(
+    "The exchange through which another program's dead letter reached the queue in which it died.",
+  ),
+  original_routing_key: Text('Its routing key at that time.'),
   headers: Fields('The headers of the HTTP request or of the AMQP message.'),
   properties: Fields('The other AMQP properties.'),
   original: Type.Optional(bytesSchema(MAX_ORIGINAL_BYTES)),
@@ -83,7 +87,11 @@ export const originalOf = ({ bytes }: Received = {}): Buffer | undefined =>
 /** Formats the sender metadata for the API. Any publisher can set this metadata, so we check the type of each field. */
 function shownReceived(received: Received): ReceivedDetails {
   const { exchange, routingKey, queue, headers, properties } = received;
-  const texts = Object.entries({ type: fullTypeOf(received), exchange, routing_key: routingKey, queue });
+  const death = fieldsOf(fieldsOf(received).death);
+  const texts = Object.entries({
+    ...{ type: fullTypeOf(received), exchange, routing_key: routingKey, queue },
+    ...{ original_exchange: death.exchange, original_routing_key: death.routingKey },
+  });
   const original = originalOf(received);
   return {
     ...Object.fromEntries(texts.filter(([, value]) => typeof value === 'string')),

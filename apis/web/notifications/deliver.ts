@@ -61,7 +61,8 @@ export type Queued = Omit<Leased<Notification>, 'channel' | 'lease'>;
 export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, details?: Details) {
   const { kinds, deskUrl, metrics, logger, stop } = context;
   const isConfigured = (kind: string) => kinds.has(kind);
-  const report = reportOf(queued.content, details ?? new Map(), { deskUrl: deskUrl(), isConfigured });
+  const isForeign = (kind: string) => kinds.get(kind)?.sendsBack !== undefined;
+  const report = reportOf(queued.content, details ?? new Map(), { deskUrl: deskUrl(), isConfigured, isForeign });
   const posted = await post(channel, report, queued, stop);
   const release = releaseOf(posted, queued);
 

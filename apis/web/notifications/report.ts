@@ -2,6 +2,7 @@
 import type { Example } from '../../../db/destination/notifications/problems.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
+import { reasonOf } from '../../../messages/foreign-death.ts';
 import { cleanDescription } from '../../../runtime/errors.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { RULES } from '../status/problems.ts';
@@ -36,10 +37,13 @@ export interface Report {
 interface ReportContext {
   deskUrl: string | undefined;
   isConfigured: (kind: string) => boolean;
+  /** Whether a kind holds the dead letters of other programs, whose operators know queues instead of kinds. */
+  isForeign?: (kind: string) => boolean;
 }
 
 /** Text quoted from a message is truncated to this many characters. */
 const LONGEST = 500;
+const MAX_QUEUES = 20;
 
 const number = (count: number): string => count.toLocaleString('en-US');
 export const shorten = (text: string, longest = LONGEST): string =>
@@ -82,8 +86,12 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
   url: deskUrl === undefined ? null : `${deskUrl}/desk`,
 });
 
-const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Example) => ({
+const exampleOf = (causeKey: string, { messageId, kind, title, queues, death: how, ...death }: Example) => ({
   cause: causeUnder(causeKey, death),
+  ...(how && {
+    death: how,
+    by_queue: queues?.slice(0, MAX_QUEUES).map(({ queue, letters }) => ({ queue, count: letters })),
+  }),
   example: {
     message_id: messageId,
     kind,
@@ -96,9 +104,9 @@ const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Examp
 function summaryOf(
   problem: Notification['troubles'][number],
   isOpen: boolean,
-  { isConfigured }: ReportContext,
+  { isConfigured, isForeign }: ReportContext,
 ): string {
-  const { kinds } = problem;
+  const kinds = problem.kinds.filter((one) => !isForeign?.(one));
   const [kind] = kinds.filter(isConfigured);
   if (problem.type !== 'dead_letters') {
     const rule = RULES[problem.type];
@@ -106,7 +114,8 @@ function summaryOf(
     return kind && problem.kind && !problem.table ? `${text} (kind ${kind})` : text;
   }
   const { count, new: fresh = count } = problem;
-  const ofKinds = kinds.length > 1 ? ` of ${kinds.length} kinds` : kind ? ` of kind ${kind}` : '';
+  const all = problem.kinds.length;
+  const ofKinds = (kind && all > 1) || kinds.length > 1 ? ` of ${all} kinds` : kind ? ` of kind ${kind}` : '';
   if (!isOpen) return `Over: no dead letters${ofKinds} are left with cause ${problem.cause_key?.slice(0, 8) ?? ''}`;
   return fresh === count
     ? `${counted(count, 'dead letter')}${ofKinds}`
@@ -124,9 +133,11 @@ function titleOfMany({ type, status, troubles, more, letters }: Notification, fi
   return (status === 'open' ? titles[0] : `Over: ${titles[1]}`).replace('#', number(count));
 }
 
+type Shown = ReturnType<typeof exampleOf>;
+
 function factsOf(
   problem: StoredProblem,
-  { cause, example }: ReturnType<typeof exampleOf> | { cause: null; example: null },
+  { cause, example, death, by_queue }: { [Key in keyof Shown]?: Shown[Key] | null },
   detail: string | undefined,
   { isConfigured }: ReportContext,
 ): Item['facts'] {
@@ -143,8 +154,10 @@ function factsOf(
   const byKind = problem.by_kind.map(({ kind, count }) => `${kind} ${number(count)}`).join(', ');
   return [
     ...fact('Cause', cause),
-    ...fact('Reason', problem.reason, false),
-    ...fact('By kind', byKind, !problem.kinds.every(isConfigured)),
+    ...fact('Reason', reasonOf({ reason: problem.reason, death }), false),
+    ...(by_queue
+      ? fact('By queue', by_queue.map(({ queue, count }) => `${queue} ${number(count)}`).join(', '))
+      : fact('By kind', byKind, !problem.kinds.every(isConfigured))),
     ...fact('Example', example && (example.title ? `${example.title} (${example.message_id})` : example.message_id)),
     ...fact('Its error', example?.error === cause ? null : example?.error),
   ];

@@ -1,4 +1,5 @@
 // Groups problems by kind and table, for the home page and the `status` command.
+import { isOnlyForeign, namesOfForeign } from '../../../messages/message-kind.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
@@ -22,19 +23,24 @@ const schema = {
   response: { 200: Overview },
 };
 
-export function registerOverview(app: HttpServer, { guard, monitor }: Services, readFacts: () => Promise<Facts>): void {
+export function registerOverview(
+  app: HttpServer,
+  { guard, monitor, kinds }: Services,
+  readFacts: () => Promise<Facts>,
+): void {
   // Requests whose commits hang can take all connections. The reason for that is more useful than our timeout.
   async function explain(cause: unknown): Promise<never> {
     const reason = await inTime(monitor.probeWrites(), EXPLAIN_TIMEOUT).catch(() => undefined);
     throw reason ? new Error(reason) : cause;
   }
+  const foreign = isOnlyForeign(kinds) ? ('only' as const) : namesOfForeign(kinds).length > 0 && ('some' as const);
   const read = () => onDestination(() => readFacts().catch(explain));
   app.get('/v0/overview', { onRequest: guard.reading, schema }, async (request): Promise<Overview> => {
     const facts = await read();
     const { oldSnapshots = [] } = facts;
     const showsNames = oldSnapshots.length > 0 && (await guard.isViewer(request));
     const notes = [...oldSnapshots.map((one) => noteOf(one, showsNames)), ...notesOfQueues(facts)];
-    return { ...overviewOf(facts), ...(notes.length > 0 && { notes }) };
+    return { ...overviewOf(facts), ...(notes.length > 0 && { notes }), ...(foreign && { foreign }) };
   });
 }
 

@@ -185,6 +185,9 @@ export const Overview = named('Overview', {
     description: 'The worst severity of all problems, including those of kinds and tables, or ok if there are none.',
   }),
   problems: Type.Array(Problem, { description: 'The problems of the whole system. Kinds and tables list their own.' }),
+  foreign: Type.Optional(
+    Type.Enum(['some', 'only'], { description: "Set if kinds hold other programs' dead letters. See GET /v0/queues." }),
+  ),
   notes: Type.Optional(Type.Array(Note, { description: 'Findings that do not affect the verdict, if there are any.' })),
   kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),
   tables: Type.Array(TableOverview, { description: 'Once for each of their kinds. Sorted by source, name and kind.' }),

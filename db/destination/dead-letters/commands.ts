@@ -56,6 +56,9 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     .map(({ kind }) => kind);
   // Releases before 1.3.0 ignore `filter.kinds` and would apply the operation to every kind. Store an empty ID list, so that they do nothing.
   const storedIds = filter?.kinds ? [] : messageIds;
+  // Release 1.6.0 ignores `filter.queue`. It fails on this ID instead, and leaves the operation to a newer process.
+  const stored =
+    filter?.queue === undefined ? filter : { ...filter, message_ids: ['this needs a release after 1.6.0'] };
   await client.query(
     `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
      values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12)`,
@@ -64,7 +67,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
       act,
       actor,
       comment,
-      filter && JSON.stringify(filter),
+      stored && JSON.stringify(stored),
       storedIds,
       body,
       rate,

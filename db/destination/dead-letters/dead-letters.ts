@@ -1,4 +1,5 @@
 import { causeUnder } from '../../../messages/cause.ts';
+import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
@@ -12,6 +13,8 @@ export interface DeadLetterFilter {
   source?: string;
   /** The name of a kind, followed by its aliases. */
   kinds?: readonly string[];
+  /** The queue in which another program's letter died. */
+  queue?: string;
   reason?: DeadLetterReason;
   cause_key?: string;
   /** Word prefixes to match in the title. Named `product` because filters are persisted, and older workers only recognize that name. */
@@ -31,6 +34,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   source: (value) => `m.source = ${value}`,
   // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
+  queue: (value) => `m.died_in = ${value}`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: hasTitle,
@@ -95,7 +99,7 @@ export interface Death {
   errorMessage: string;
 }
 
-export interface DeadLetterRow extends Death {
+export interface DeadLetterRow extends Death, Partial<ForeignDeath> {
   messageId: string;
   state: LetterState;
   source: string;
@@ -114,8 +118,14 @@ export interface LetterPlace {
 }
 
 const COLUMNS = `m.message_id as "messageId", m.state, m.source, m.kind, m.reason, m.error_kind as "errorKind",
-  m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt,
+  m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
   m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died`;
+
+/** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
+const readRows = async <Row extends DeadLetterRow>(pool: Pool, text: string, values: unknown[]): Promise<Row[]> =>
+  (await rowsOf<Row>(pool, text, values)).map(
+    ({ queue, death, ...row }) => ({ ...row, ...(queue && { queue, death }) }) as Row,
+  );
 
 export interface LetterOrder {
   order: 'newest' | 'oldest';
@@ -138,7 +148,7 @@ export async function readDeadLetters(
   const condition = conditionOf(filter, 4);
   const sort = order === 'newest' ? 'desc' : 'asc';
   // The index covers most filters, so rows that do not match are not read.
-  return rowsOf(
+  return readRows(
     pool,
     `with page as materialized (${pageOfLetters(condition, order)})
      select ${COLUMNS} from page p join ingestion.messages m using (message_id) where m.died_at is not null
@@ -154,7 +164,7 @@ export async function findDeadLetter(
 ): Promise<DeadLetterRow | undefined> {
   const { sql, values } = conditionOf(filter, 2);
   const text = `select ${COLUMNS} from ingestion.messages m where m.message_id = $1::uuid and ${sql}`;
-  return (await rowsOf<DeadLetterRow>(pool, text, [messageId, ...values]))[0];
+  return (await readRows(pool, text, [messageId, ...values]))[0];
 }
 
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
@@ -175,6 +185,9 @@ export interface LetterGroup {
   letters: number;
   /** The counts by source and kind. */
   parts: { source: string; kind: string; letters: number }[];
+  /** The counts of other programs' letters by queue, largest first. */
+  queues?: { queue: string; letters: number }[];
+  death?: ForeignDeath['death'];
   reason: DeadLetterReason;
   errorKind: string;
   firstDiedAt: Date;
@@ -189,14 +202,14 @@ interface GroupPlace {
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a time range or a search. */
+/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a queue, a time range or a search. */
 export async function readLetterGroups(
   pool: Pool,
   filter: Condition,
   limit: number,
   after: GroupPlace | undefined,
 ): Promise<LetterGroup[]> {
-  const isTotal = [filter.product, filter.died_from, filter.died_before, filter.message_ids].every(
+  const isTotal = [filter.queue, filter.product, filter.died_from, filter.died_before, filter.message_ids].every(
     (field) => field === undefined,
   );
   const { sql, values } = conditionOf(filter, 4);
@@ -213,7 +226,26 @@ export async function readLetterGroups(
     [after?.letters ?? null, after?.causeKey ?? null, limit, ...values],
   );
   const described = await Promise.all(groups.map((group) => describeGroup(pool, group, filter)));
-  return described.filter((group) => group !== undefined);
+  const found = described.filter((group) => group !== undefined);
+  const queues = await countByQueue(
+    pool,
+    found.flatMap(({ causeKey, death }) => (death ? causeKey : [])),
+    filter,
+  );
+  return found.map((group) => (group.death ? { ...group, queues: queues.get(group.causeKey) ?? [] } : group));
+}
+
+/** Counts the letters of these causes by the queue in which they died, largest first. */
+export async function countByQueue(pool: Pool, causeKeys: readonly string[], filter: Condition) {
+  const { sql, values } = conditionOf(filter, 2);
+  const text = `
+    select cause_key, json_agg(json_build_object('queue', died_in, 'letters', letters) order by letters desc, died_in)
+      from (select cause_key, died_in, count(*) as letters from ingestion.messages m
+             where died_in is not null and cause_key = any ($1::uuid[]) and ${sql} group by 1, 2) counts group by 1`;
+  type Row = [string, NonNullable<LetterGroup['queues']>];
+  return new Map(
+    causeKeys.length > 0 ? await rowsOf<Row>(pool, { rowMode: 'array', text, values: [causeKeys, ...values] }) : [],
+  );
 }
 
 /** Returns undefined if the group has become empty since it was counted. */
@@ -222,11 +254,12 @@ async function describeGroup(pool: Pool, group: CountedGroup, filter: Condition)
   const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
   const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"
                   from ${end('desc')} l join ingestion.messages m using (message_id), ${end('asc')} f`;
-  const [last] = await rowsOf<DeadLetterRow & { firstDiedAt: Date }>(pool, text, condition.values);
+  const [last] = await readRows<DeadLetterRow & { firstDiedAt: Date }>(pool, text, condition.values);
   return (
     last && {
       ...group,
       cause: causeUnder(group.causeKey, last),
+      ...(last.death && { death: last.death }),
       reason: last.reason,
       errorKind: last.errorKind,
       firstDiedAt: last.firstDiedAt,
@@ -255,6 +288,7 @@ export const MAX_SHOWN_BYTES = 1_048_576;
 
 export type LetterDetails = KeptMessage & {
   title: string | null;
+  foreign: ForeignDeath | null;
   causeKey: string | null;
   errorStack: string | null;
   firstSeenAt: Date;
@@ -268,6 +302,7 @@ export type LetterDetails = KeptMessage & {
 export async function readLetterDetails(pool: Pool, messageId: string): Promise<LetterDetails | undefined> {
   type Columns = [
     title: string | null,
+    foreign: ForeignDeath | null,
     causeKey: string | null,
     errorStack: string | null,
     firstSeenAt: Date,
@@ -278,7 +313,8 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       name: 'read_letter_details',
       rowMode: 'array',
       text: `
-        select m.title, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
+        select m.title, case when m.died_in is not null then json_build_object('queue', m.died_in, 'death', m.died_of) end,
+               m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
           from ingestion.messages m left join lateral (
                  select traceparent, progress, life, substring(body from 1 for ${MAX_SHOWN_BYTES}) as body, octet_length(body) as size
                    from ingestion.message_bodies where message_id = m.message_id) b on true
@@ -297,16 +333,16 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     }),
   ]);
   if (row === undefined) return undefined;
-  const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
+  const [title, foreign, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
-  if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
+  if (!foreign && events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
   // An `update` event records only the old body. Its new body is the old body of the next event that has one, or else the message's current body.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {
     if (event.act === 'update') event.bodyAfter = bodyAfter;
     bodyAfter = event.bodyBefore ?? bodyAfter;
   }
-  return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
+  return { ...message, title, foreign, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
 /** SQL that checks if message `m` still has an edited body. It does if only redrives followed the edit, since a new version replaces the body. */

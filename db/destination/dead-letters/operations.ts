@@ -73,7 +73,7 @@ export interface Operation {
 
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting is counted as having died again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
+  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor",

@@ -8,7 +8,7 @@ import { addPendingEntries, pendingEntriesOf, PLACED_VALUES, PLACEMENT } from '.
 import { addReceived, topTypesOf } from '../totals.ts';
 import { keepBodies } from './bodies.ts';
 import { byMessageId, changedAmong, ID } from './change.ts';
-import { ARRIVED, ERROR } from './columns.ts';
+import { ARRIVED, DIED, ERROR } from './columns.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { failureLineBefore } from './failures.ts';
 
@@ -101,6 +101,7 @@ const RECEIVED: Columns<Received> = {
   owner: ['text', ({ message }) => message.request?.owner],
   request_hash: ['uuid', ({ message }) => message.request?.hash],
   ...columnsVia(({ message: { dead, retry } }: Received) => (retry ? { error: dead?.error } : (dead ?? {})), ERROR),
+  ...columnsVia(({ message: { dead } }: Received) => dead ?? {}, DIED),
 };
 const PLACED: Columns<Received> = {
   ...RECEIVED,

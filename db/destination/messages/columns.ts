@@ -1,7 +1,7 @@
 // Column groups shared by inserts, transitions and settlements.
 import { causeKey } from '../../../messages/cause.ts';
 import type { Failure } from '../../../messages/failure.ts';
-import type { Arrived, DeadLetterReason } from '../../../messages/message.ts';
+import type { Arrived, Dead, DeadLetterReason } from '../../../messages/message.ts';
 import type { Columns } from '../../bulk.ts';
 
 /** Columns supplied by the sender. A newer version overwrites all of them. */
@@ -20,4 +20,10 @@ export const ERROR: Columns<{ reason?: DeadLetterReason; error?: Failure | undef
   error_message: ['text', ({ error }) => error?.message],
   error_stack: ['text', ({ error }) => error?.stack],
   cause_key: ['uuid', ({ reason, error }) => reason && error && causeKey(reason, error.kind, error.message)],
+};
+
+/** Only the letters of other programs have these. They stay when a letter is sent back. */
+export const DIED: Columns<Pick<Dead, 'foreign'>> = {
+  died_in: ['text', ({ foreign }) => foreign?.queue],
+  died_of: ['text', ({ foreign }) => foreign?.death],
 };

@@ -1,4 +1,5 @@
 import { escapeUnicode, type Failure } from '../../../messages/failure.ts';
+import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { Arrived, Attempt, Dead } from '../../../messages/message.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
 import { lacksCharacter } from '../../errors.ts';
@@ -57,10 +58,13 @@ export const escapeFailure = ({ kind, message, stack }: Failure): Failure => ({
   ...(stack && { stack: escapeUnicode(stack) }),
 });
 
+export const escapeForeign = ({ queue, death }: ForeignDeath): ForeignDeath => ({ queue: escapeUnicode(queue), death });
+
 export const escapeDead = (dead: Dead): Dead => ({
   ...dead,
   error: escapeFailure(dead.error),
   title: dead.title && escapeUnicode(dead.title),
+  ...(dead.foreign && { foreign: escapeForeign(dead.foreign) }),
 });
 
 /** The handler's row is not escaped, so the database still refuses it if it contains an unsupported character. */

@@ -180,6 +180,12 @@ const CASES: Record<string, Case> = {
     changes: { waiting: { ...PLACED, notified: ['new'] } },
     unless: [...MOVED, `lane = 'other'`],
   },
+  noteDeath: {
+    run: ({ messageId }) =>
+      change(pool, transitions.noteDeath, [{ messageId, foreign: { queue: 'q', death: 'expired' } }]),
+    changes: from(['dead', 'discarded'], { died_in: 'q', died_of: 'expired' }),
+    unless: [`died_in = 'other'`],
+  },
   assignGroup: { run: apply(transitions.assignGroup), changes: { waiting: PLACED } },
   changeGroup: {
     run: apply(transitions.changeGroup),

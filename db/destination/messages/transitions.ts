@@ -12,7 +12,7 @@ import { keptTitleOf } from '../../../messages/title.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { PLACEMENT } from '../scheduler/pending.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
-import { ARRIVED, ERROR } from './columns.ts';
+import { ARRIVED, DIED, ERROR } from './columns.ts';
 import { failureLineBefore, failureLineOf, withFailure } from './failures.ts';
 
 const ANY_STATE = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
@@ -91,7 +91,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
   to: 'dead',
   input: {
     ...POSITION,
-    ...columnsVia(({ dead }: { dead: Dead }) => dead, ERROR),
+    ...columnsVia(({ dead }: { dead: Dead }) => dead, { ...ERROR, ...DIED }),
     ...columnsVia(({ arrived }: { arrived: Arrived }) => arrived, PLACEMENT),
     title: ['text', ({ dead }) => dead.title],
     died_at: ['timestamptz', ({ dead }) => dead.at?.getTime()],
@@ -109,7 +109,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
   // Check for erasure explicitly, because erasing a stored message does not change its position.
   where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle`,
   set: {
-    ...copied(ERROR),
+    ...copied({ ...ERROR, ...DIED }),
     ...TAKES_PLACEMENT,
     attempt: 'm.attempt + 1',
     deaths: '0',
@@ -175,6 +175,15 @@ export const changeGroup: Transition<Placed> = {
   notifies: false,
 };
 
+/** Completes a letter that an older release has stored. */
+export const noteDeath: Transition<Pick<Message, 'messageId'> & Pick<Dead, 'foreign'>> = {
+  from: ['dead', 'discarded'],
+  input: DIED,
+  where: 'm.died_in is null',
+  set: copied(DIED),
+  notifies: false,
+};
+
 type Retried = Message & { arrived: Arrived; dead: Dead; retry: LetterRetry };
 
 /** Like `markDead`, but begins the cycle of an automatic retry. An operator's action ends these retries. */
@@ -183,12 +192,18 @@ export const retryLetter: Transition<Retried> = {
   to: 'waiting',
   input: {
     ...POSITION,
-    ...columnsVia(({ dead }: Retried) => ({ error: dead.error }), ERROR),
+    ...columnsVia(({ dead }: Retried) => ({ error: dead.error, foreign: dead.foreign }), { ...ERROR, ...DIED }),
     ...columnsVia(({ arrived }: Retried) => arrived, PLACEMENT),
     failure: ['text', ({ retry, arrived, dead }) => failureLineBefore(retry, arrived, dead.error)],
   },
   where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle and m.operation is null`,
-  set: { ...copied(ERROR), ...TAKES_PLACEMENT, attempt: '1', due_at: 'i.at', failures: withFailure('i.failure') },
+  set: {
+    ...copied({ ...ERROR, ...DIED }),
+    ...TAKES_PLACEMENT,
+    attempt: '1',
+    due_at: 'i.at',
+    failures: withFailure('i.failure'),
+  },
   body: ({ arrived }) => arrived,
 };
 

@@ -1,6 +1,8 @@
 // Reads dead-letter data for notifications, and tracks which problems have been reported to each channel.
+import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
+import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
@@ -147,6 +149,9 @@ export interface Example {
   reason: DeadLetterReason;
   errorKind: string;
   errorMessage: string;
+  /** Only set for the letters of other programs. `queues` counts all that have this cause. */
+  death?: ForeignDeath['death'] | null;
+  queues?: LetterGroup['queues'];
 }
 
 /** Dead letters are indexed by cause but not by kind, so a search for a kind scans only this many of a cause's newest and oldest ones. */
@@ -162,7 +167,9 @@ export async function findExample(
     (select * from ingestion.messages where cause_key = $1 and state = 'dead' and died_at is not null
       order by died_at ${sort} limit ${MAX_SEARCHED})`;
   const text = `
-    select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage"
+    select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage", died_of as death
       from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;
-  return (await rowsOf<Example>(pool, text, [causeKey, kinds]))[0];
+  const [example] = await rowsOf<Example>(pool, text, [causeKey, kinds]);
+  if (!example?.death) return example;
+  return { ...example, queues: (await countByQueue(pool, [causeKey], { state: 'dead', kinds })).get(causeKey) };
 }

@@ -19,6 +19,8 @@ export interface Death extends Omit<Route, 'queue'> {
   diedAt?: Date | undefined;
   /** The broker's reason for the last death, such as `rejected`, or `reported` if the service has given up and written its error. */
   last?: string | undefined;
+  /** Like `last`, but for the death in `queue`, which a delay queue may have followed. */
+  how?: string | undefined;
 }
 
 interface DeathOptions {
@@ -187,6 +189,7 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
     hasTime: entries.length > 0 || report.time !== undefined,
     diedAt: timeOf(report, entry, entries),
     last: report.message === undefined ? textOf(entries[0]?.reason) : 'reported',
+    how: report.message === undefined ? textOf(entry?.reason) : 'reported',
   };
 }
 

@@ -1,5 +1,6 @@
 // Turns a delivery from a dead-letter queue into the message that we store.
 import type { Message } from 'amqplib';
+import { foreignDeathOf } from '../../../messages/foreign-death.ts';
 import { type Incoming, type ReceivedMessage, receivedMessageOf } from '../../../messages/incoming.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 import { groupOf } from '../../../messages/placement.ts';
@@ -63,7 +64,10 @@ export function rowOf(
     payload: 'error' in incoming.payload ? { data: undefined } : incoming.payload,
     keepsBytes: true,
     redelivered: false,
-    dead: deadOf(why === undefined ? death : { ...death, message: `${death.message} (not retried: ${why})` }),
+    dead: {
+      ...deadOf(why === undefined ? death : { ...death, message: `${death.message} (not retried: ${why})` }),
+      foreign: foreignDeathOf(queue ?? options.queueName, death.how),
+    },
   });
   // A letter that dies for good leaves the group of the retries.
   if (!retry && !known) return row;

@@ -149,5 +149,6 @@ const deadLettersPlugin: Plugin = {
     const handle: AnyKind['handle'] = async (message, context) => (await (loading ??= load()))(message, context);
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
+  consumer: async () => (await import('./locate.ts')).locateLetters,
   web: async () => (await import('./web.ts')).deadLettersPart,
 };

@@ -174,8 +174,8 @@ function nextDeathOf(
   options: StoreOptions,
 ): NextDeath {
   const route = routeAfter(sent, letter.death);
-  const { message, stack, expiration, hasTime, diedAt, last } = letter.death;
-  const death = { message, stack, expiration, hasTime, diedAt, last, ...route };
+  const { message, stack, expiration, hasTime, diedAt, last, how } = letter.death;
+  const death = { message, stack, expiration, hasTime, diedAt, last, how, ...route };
   // A retry that was canceled too late has no operation.
   const past = {
     deaths: row.cycle,

@@ -101,7 +101,19 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare }: Set
       (await (await fetch(web.url + path, { headers: await login() })).json()) as Record<string, unknown>,
     setPolicy: (pattern: string, definition: object, type = 'policies') =>
       manage(`/${type}/${vhost.name}/${randomUUID()}`, 'PUT', { pattern, definition, 'apply-to': 'queues' }),
-    ...{ env, pool, channel, consumer, handled, take, letters, post, config, stop: () => closers.closeAll() },
+    ...{
+      url: web.url,
+      env,
+      pool,
+      channel,
+      consumer,
+      handled,
+      take,
+      letters,
+      post,
+      config,
+      stop: () => closers.closeAll(),
+    },
     /** Its dead letters only reach their queue if they still have the routing key of the producer. */
     async declare(queue: string, deadLetterQueue: string, more: Options.AssertQueue = {}) {
       await channel.assertQueue(queue, { deadLetterExchange: 'dlx', ...more });

@@ -9,6 +9,7 @@ import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
 import { targetsIn } from '../plan/plan.ts';
 import { deadLetterQueueOf } from '../queue.ts';
+import { describeQueues } from './describe.ts';
 import { applyChanges, draftOf, letterIn } from './edit.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { type Lookups, planReturn } from './route.ts';
@@ -22,6 +23,7 @@ const BRIEF = { missingPermissions: () => Promise.resolve([]) };
 const OFFLINE = { ...BRIEF, depthOf: () => Promise.resolve(undefined) };
 
 export const deadLettersPart: WebPart = {
+  describeQueues,
   foreignLetters(kind, env) {
     const { reads, sendsBack } = kind;
     if (!reads || !sendsBack) return undefined;

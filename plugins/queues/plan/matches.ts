@@ -8,7 +8,8 @@ import { hazardsOf, queuesIn } from './plan.ts';
 const COURTESY = 600_000;
 
 interface Matches {
-  matches: { queue: SurveyedQueue; hazards: Hazard[]; obstacle: Hazard | undefined }[];
+  /** `isAccepted` is true if we may read the queue, have read it before, or if a pattern is its exact name. */
+  matches: { queue: SurveyedQueue; hazards: Hazard[]; obstacle: Hazard | undefined; isAccepted: boolean }[];
   unmatched: string[];
 }
 
@@ -27,7 +28,7 @@ export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retrie
         hazards.push(hazard('wait', `another program has read queue ${name}`, 'We take it ten minutes after that'));
       const obstacle = obstacleIn(hazards);
       if (!obstacle) sources.add(sourceOfQueue(name));
-      return { queue, hazards, obstacle };
+      return { queue, hazards, obstacle, isAccepted: isAccepted(name) };
     });
     return { matches, unmatched: unmatchedIn(fed, patterns) };
   };

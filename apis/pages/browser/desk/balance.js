@@ -102,6 +102,7 @@ export function startBalance(page) {
   /** @param {Balance} of */
   function noteOf({ queues, balanced, quiet, sources, broker }) {
     if (sources.length === 0) return text('balance.none');
+    if (!has('jobs')) return '';
     if (broker === false) return text('balance.note.waiting', { waiting: number(queues.retries) });
     return text(balanced === null || !quiet ? 'balance.note.moving' : 'balance.note.quiet', {
       primary: number(queues.primary_queue),

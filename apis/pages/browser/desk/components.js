@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { openDialog } from '../view/dialog.js';
-import { button, byId, icon, table } from '../view/html.js';
+import { button, icon, table } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { ask } from '../view/request.js';
 
@@ -36,7 +36,7 @@ export function whyNot({ text: { text, known }, session }) {
     : text('may.other', { role: known(`role.${current.role}`, current.role) });
 }
 
-/** Explains why the data is missing or out of date; empty if it is current. @param {Desk} page @param {{ failure: string, answeredAt: string }} poll */
+/** Explains why the data is missing or out of date; empty if it is current. @param {Pick<import('../view/page.js').Page, 'text' | 'formats'>} page @param {{ failure: string, answeredAt: string }} poll */
 export function whyStale({ text: { text }, formats }, { failure: why, answeredAt }) {
   if (why === '') return '';
   return answeredAt === '' ? text('failed', { why }) : text('stale', { time: formats.time(answeredAt), why });
@@ -141,17 +141,4 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
     onClose: list.clear,
   });
   void list.load();
-}
-
-/** Hides the indicator in the header until its next update. A server that asks for a login is neither live nor away. */
-export function hideConnection() {
-  byId('connection').hidden = true;
-}
-
-/** Updates the indicator in the header. @param {'connecting' | 'live' | 'waiting'} state @param {string} said */
-export function showConnection(state, said) {
-  const pill = byId('connection');
-  pill.hidden = false;
-  pill.dataset.state = state;
-  for (const place of pill.getElementsByClassName('connection-text')) place.textContent = said;
 }

@@ -32,6 +32,7 @@ const FITS = new Map([
   ['state', (value) => STATES.some((state) => state === value)],
   ['source', (value) => value.length <= 63],
   ['kind', (value) => value.length <= 255],
+  ['queue', (value) => value.length <= 255],
   ['reason', (value) => REASONS.some((reason) => reason === value)],
   ['cause_key', isMessageId],
   ['q', (value) => value.length <= 256],
@@ -137,6 +138,7 @@ export function createFilter(page, onChange) {
       ['cause_key', of.cause_key && text('filter.cause', { cause: causes.get(of.cause_key) ?? of.cause_key })],
       ['source', of.source && page.text.source(of.source)],
       ['kind', of.kind && text('filter.of-kind', { kind: of.kind })],
+      ['queue', of.queue && text('filter.of-queue', { queue: of.queue })],
       ['reason', of.reason && text(`reason.${of.reason}`)],
       ['q', of.q && text('filter.containing', { words: of.q })],
       ['title', of.title && text('filter.named', { title: of.title })],
@@ -155,7 +157,7 @@ export function createFilter(page, onChange) {
     return html`
       <button type="button" class="tab line small firm" data-state=${state} aria-pressed=${isChosen} @click=${choose}>
         <span>${text(`balance.${state}`)}</span>
-        <span class="tab-count">${sources.length > 0 ? formats.number(sum) : ''}</span>
+        <span class="tab-count">${sources.length > 0 && filter.queue === undefined ? formats.number(sum) : ''}</span>
       </button>
     `;
   }
@@ -223,6 +225,7 @@ export function createFilter(page, onChange) {
     view() {
       const sourceNames = sources.map(({ source }) => source);
       const kindNames = kinds.map(({ kind }) => kind);
+      const isOfJobs = has('jobs') && filter.queue === undefined;
       const onKey = (/** @type {KeyboardEvent} */ { key }) => key === 'Escape' && search('');
       return html`
         <search class="stack" aria-label=${text('filter.title')}>
@@ -243,9 +246,9 @@ export function createFilter(page, onChange) {
                 @keydown=${onKey}
               />
             </div>
-            ${choice('kind', text('filter.kind'), kindNames, withCount)}
-            ${has('sources') || sources.length > 1 ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
-            ${choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason))}
+            ${isOfJobs ? choice('kind', text('filter.kind'), kindNames, withCount) : nothing}
+            ${filter.queue === undefined && (has('sources') || sources.length > 1) ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
+            ${isOfJobs ? choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason)) : nothing}
             ${time('died_from', text('filter.died-from'))} ${time('died_before', text('filter.died-before'))}
           </div>
           ${allChips()}

@@ -30,7 +30,7 @@ const LOOKS = /** @type {const} */ ({
 /** @param {Desk} page @param {FilterForm} filter @param {() => number | undefined} sum number of matching dead letters, if known */
 export function createLetters(page, filter, sum) {
   const { formats } = page;
-  const { text, count, known } = page.text;
+  const { text, count } = page.text;
   let isOldestFirst = false;
   let hasChanged = false;
   /** The selected IDs, or `all` for every matching dead letter, whether loaded or not. @type {Set<string> | 'all'} */
@@ -101,10 +101,12 @@ export function createLetters(page, filter, sum) {
           >
           <span class="letter-error clamp small">${foreignText(letter.error_message.slice(0, 400))}</span>
           <span class="row-line line note">
-            <span class="row-label toned firm">${known(`reason.${reason}`, reason)}</span>
-            ${foreignText([letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · '), 'row-source')}
+            <span class="row-label toned firm">${page.text.reason({ reason, death: letter.death })}</span>
+            ${foreignText(letter.queue ?? [letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · '), 'row-source')}
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
-            <span>${cycle > 0 ? text('messages.cycle', { cycle }) : ''}</span>
+            <span
+              >${cycle > 0 ? (letter.queue ? count('letters.sends', cycle) : text('messages.cycle', { cycle })) : ''}</span
+            >
           </span>
         </button>
       </li>
@@ -209,7 +211,7 @@ const causeOf = (/** @type {LetterGroup} */ { cause_key: key }) => key;
 /** Dead letters grouped by cause. @param {Desk} page @param {FilterForm} filter */
 export function createGroups(page, filter) {
   const { formats } = page;
-  const { text, count, known } = page.text;
+  const { text, count } = page.text;
   let showsAll = false;
   /** The current filter without its cause, so that selecting one cause does not hide the others. */
   const others = () => changeFilter(filter.current(), { message_id: undefined, cause_key: undefined });
@@ -230,18 +232,35 @@ export function createGroups(page, filter) {
   const timeOf = (iso) =>
     new Date(iso).toDateString() === new Date().toDateString() ? formats.time(iso) : formats.dateTime(iso);
 
-  /** @param {LetterGroup['kinds'][number]} of @param {boolean} isCounted */
-  const kindButton = ({ kind, count: n }, isCounted) =>
-    html`<button type="button" class="pill" title=${text('groups.only-kind')} @click=${() => filter.change({ kind })}>
-      ${foreignText(kind)} ${isCounted ? formats.number(n) : nothing}
-    </button>`;
+  /** Buttons for the largest kinds of a cause, or for its queues if it has any. @param {LetterGroup} group */
+  function parts({ kinds, queues }) {
+    if (filter.current().queue !== undefined) return nothing;
+    const field = queues ? 'queue' : 'kind';
+    const all = (queues ?? kinds).map((of) => ({ name: 'queue' in of ? of.queue : of.kind, n: of.count }));
+    const pill = (/** @type {(typeof all)[number]} */ { name, n }) =>
+      html`<button
+        type="button"
+        class="pill"
+        title=${text(`groups.only-${field}`)}
+        @click=${() => filter.change({ [field]: name })}
+      >
+        ${foreignText(name)} ${all.length > 1 ? formats.number(n) : nothing}
+      </button>`;
+    return html`<p class="group-kinds cluster">
+      ${all
+        .toSorted((a, b) => b.n - a.n)
+        .slice(0, NAMED_KINDS)
+        .map(pill)}
+      ${all.length > NAMED_KINDS ? html`<span class="note">${count(`groups.more-${field}s`, all.length - NAMED_KINDS)}</span>` : nothing}
+    </p>`;
+  }
 
   /** @param {LetterGroup} group */
-  function row({ cause_key: key, cause, count: n, first_died_at: first, last_died_at: last, ...group }) {
+  function row(group) {
+    const { cause_key: key, cause, count: n, first_died_at: first, last_died_at: last, example } = group;
     const { state, cause_key: chosen } = filter.current();
     const choose = () => filter.change({ cause_key: chosen === key ? undefined : key, message_id: undefined });
-    const { reason, kinds, example } = group;
-    const sources = group.sources.filter(({ source }) => page.text.notableSource(source));
+    const sources = group.sources.filter(({ source }) => !group.queues && page.text.notableSource(source));
     const fits = { ...others(), cause_key: key };
     const command = {
       selection: { filter: commandFilter(fits) },
@@ -258,15 +277,9 @@ export function createGroups(page, filter) {
               ${foreignText(cause === '' ? text('groups.no-text') : cause)}
             </button>
           </h3>
-          <p class="group-kinds cluster">
-            ${kinds
-              .toSorted((a, b) => b.count - a.count)
-              .slice(0, NAMED_KINDS)
-              .map((of) => kindButton(of, kinds.length > 1))}
-            ${kinds.length > NAMED_KINDS ? html`<span class="note">${count('groups.more-kinds', kinds.length - NAMED_KINDS)}</span>` : nothing}
-          </p>
+          ${parts(group)}
           <p class="note" title="${formats.dateTime(first)} – ${formats.dateTime(last)}">
-            ${known(`reason.${reason}`, reason)}
+            ${page.text.reason(group)}
             ${sources.map((of) => html`· ${foreignText(page.text.source(of.source))} (${formats.number(of.count)}) `)} ·
             ${timeOf(first)} – ${timeOf(last)}
           </p>

@@ -61,17 +61,26 @@ const queue = startQueue(page, (summary, hasChanged) => {
   }
 });
 
+const chosenQueue = () => filter.current().queue;
+const loadHead = whenLoaded(page, async () => (await import('../queues/head.js')).createQueueHead(page, chosenQueue));
+/** @type {ReturnType<typeof loadHead>} */
+let ofQueue;
+
 const searchBox = createSearchBox(page);
 const oneColumn = matchMedia('(max-width: 1080px)');
 oneColumn.addEventListener('change', page.draw);
 
 startDrawing(page, () => {
-  const first = [groups.view(), filter.view(), groupPanels(), letters.view()];
-  const totals = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
-  const aside = [operations.view(), queue.view()];
-  if (oneColumn.matches) return [first, totals, aside];
+  const isOfQueue = chosenQueue() !== undefined;
+  if (isOfQueue) ofQueue = loadHead();
+  const head = ofQueue?.head();
+  const first = [groups.view(), filter.view(), isOfQueue ? nothing : groupPanels(), letters.view()];
+  const ofAll = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
+  const totals = isOfQueue ? nothing : ofAll;
+  const aside = [ofQueue?.retries(), operations.view(), queue.view()];
+  if (oneColumn.matches) return [head, first, totals, aside];
   return html`
-    ${has('sources') ? totals : nothing}
+    ${head} ${has('sources') ? totals : nothing}
     <div class="columns">
       <div class="column stack">${first}</div>
       <div class="column stack">${has('sources') ? nothing : totals} ${aside}</div>
@@ -82,7 +91,7 @@ scrollToSection(page);
 
 function load() {
   for (const part of [balance, operations, queue, letters, groups]) part.load();
-  lanePoll.now();
+  if (has('jobs')) lanePoll.now();
 }
 page.session.onChange(load);
 load();

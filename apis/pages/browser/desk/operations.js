@@ -140,8 +140,8 @@ export function createOperations(page, filter) {
   }
 
   /** Lists the operation's kinds, unless its filter already specifies a kind. @param {Operation} operation */
-  function kindsOf({ kinds, filter: of }) {
-    if (of?.kind || kinds.length === 0) return '';
+  function kindsOf({ kinds, filter: of, sends_back: isForeign }) {
+    if (of?.kind || isForeign || kinds.length === 0) return '';
     return kinds.length > FEW
       ? count('operation.kinds', kinds.length)
       : html`${text('filter.kind')}: ${foreignText(kinds.join(', '))}`;
@@ -180,7 +180,11 @@ export function createOperations(page, filter) {
     const entry = ({ name, count: n }) => {
       const number = formats.number(n);
       const value = name === 'dead_again' ? deadAgainLink(operation, number) : number;
-      return legendEntry(name, text(`progress.${name}`), value);
+      return legendEntry(
+        name,
+        text(name === 'stored' && operation.sends_back ? 'progress.sent-back' : `progress.${name}`),
+        value,
+      );
     };
     const controls = controlsOf(operation).map((what) => {
       const isDirect = what !== 'cancel';

@@ -2,9 +2,9 @@ import { html } from 'lit-html';
 import { has } from '../text/project.js';
 import { onDemand } from '../view/dialog.js';
 import { panel } from '../view/html.js';
-import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { EVERY, hideConnection, operatorButton, showConnection, whyStale } from './components.js';
+import { operatorButton } from './components.js';
+import { pollWithNotice } from './main-poll.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { LetterSummary } from './filter.js' */
@@ -15,44 +15,18 @@ import { EVERY, hideConnection, operatorButton, showConnection, whyStale } from 
  * @param {(summary: LetterSummary, hasChanged: boolean) => void} onAnswer `hasChanged` means that the lists need a reload
  */
 export function startQueue(page, onAnswer) {
-  const { notices, session } = page;
   const { text, count } = page.text;
   /** @type {LetterSummary | undefined} */
   let summary;
-  let isAway = false;
 
-  const poll = createPoll(page, {
+  const poll = pollWithNotice(page, {
     read: async (signal) => /** @type {LetterSummary} */ (await ask('/v0/dead-letters/summary', {}, signal)),
-    every: () => EVERY,
-    onAnswer(answer) {
+    logIn: text('login.to-read'),
+    onAnswer(answer, wasAway) {
       const hasChanged = summary !== undefined && JSON.stringify(summary.sources) !== JSON.stringify(answer.sources);
       summary = answer;
-      page.clock.saw(answer.as_of);
-      notices.hide('away');
-      showConnection('live', text('connection.live'));
-      onAnswer(answer, isAway || hasChanged);
-      isAway = false;
+      onAnswer(answer, wasAway || hasChanged);
     },
-    onFailure(status) {
-      isAway = true;
-      if (status === 401) {
-        hideConnection();
-        if (session.current()) session.forget();
-        const action = { text: text('login.submit'), run: () => void page.askLogin() };
-        notices.show('away', { tone: 'info', text: text('login.to-read'), action });
-      } else {
-        showConnection('waiting', text('desk.stale'));
-        const action = { text: text('connection.try'), run: poll.now };
-        notices.show('away', { tone: 'bad', text: whyStale(page, poll), action });
-      }
-    },
-  });
-
-  // The next response may take a while, and what went wrong before the login no longer applies.
-  session.onChange((how) => {
-    if (how !== 'in' || !isAway) return;
-    notices.hide('away');
-    showConnection('connecting', text('connection.connecting'));
   });
 
   const showAudit = onDemand(page, async () => (await import('./audit.js')).showAudit);
@@ -87,7 +61,7 @@ export function startQueue(page, onAnswer) {
           ${text('show')}
         </button>
       `;
-      if (!has('broker') || summary?.broker === false) return aside('audit', audit);
+      if (!has('broker') || !has('jobs') || summary?.broker === false) return aside('audit', audit);
       return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
     },
   };

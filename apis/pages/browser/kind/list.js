@@ -3,6 +3,7 @@ import { repeat } from 'lit-html/directives/repeat.js';
 import { reloads } from '../desk/commands.js';
 import { commandButtons, whyNot, whyStale } from '../desk/components.js';
 import { addressOfFilter } from '../desk/filter.js';
+import { has } from '../text/project.js';
 import { messageLink, openedMessage } from '../view/hash-link.js';
 import { bones, button, byId, foreignText, icon, panel, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
@@ -188,12 +189,12 @@ function row(page, message, isCurrent) {
   let when = job.due_at ? text(label, { when: formats.fromNow(left) }) : formats.fromNow(Math.min(-1, left));
   if (job.started_at) when = text('message.running-for', { duration: formats.duration(Math.max(1000, -left)) });
   if (!isCurrent && job.state !== 'stored') when = text('jobs.moved');
-  const facts = [
+  const ofJob = [
     known(`reason.${message.reason}`, ''),
     kind !== here().name && kind,
     job.attempt > 1 && text('jobs.attempt', { attempt: job.attempt }),
-    known(`found.by.${message.matched}`, ''),
   ];
+  const facts = [...(has('jobs') ? ofJob : []), known(`found.by.${message.matched}`, '')];
   return html`<li>
     <a class="row" href=${messageLink.hashOf(id)} data-tone=${tone}>
       ${icon(symbol)} ${foreignText(message.title ?? kind, 'row-title clamp firm')}

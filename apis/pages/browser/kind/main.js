@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { reloads, withCommands } from '../desk/commands.js';
-import { hideConnection, showConnection, whyStale } from '../desk/components.js';
+import { pollWithNotice } from '../desk/main-poll.js';
 import { createFilter } from '../desk/filter.js';
 import { createOperations } from '../desk/operations.js';
 import { kindProblemNote, LOOKS } from '../live/overview-row.js';
@@ -9,9 +9,9 @@ import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { kindTexts } from '../text/kind-texts.js';
 import { liveTexts } from '../text/live-texts.js';
+import { has } from '../text/project.js';
 import { foreignText, icon, withValue } from '../view/html.js';
 import { scrollToSection, startPage } from '../view/page.js';
-import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { countOf, shownCount, STATE_LOOKS, STATES } from '../view/states.js';
@@ -43,27 +43,9 @@ const charts = createHistory(page);
 
 /** @type {Overview | undefined} */
 let overview;
-const poll = createPoll(page, {
+const poll = pollWithNotice(page, {
   read: async (signal) => /** @type {Overview} */ (await ask('/v0/overview', {}, signal)),
-  every: () => 2_000,
-  onAnswer(answer) {
-    overview = answer;
-    page.clock.saw(answer.as_of);
-    page.notices.hide('away');
-    showConnection('live', text('connection.live'));
-  },
-  onFailure(status) {
-    if (status !== 401) {
-      showConnection('waiting', text('desk.stale'));
-      page.notices.show('away', { tone: 'bad', text: whyStale(page, poll) });
-      return;
-    }
-    hideConnection();
-    overview = undefined;
-    page.session.forget();
-    const action = { text: text('login.submit'), run: () => void page.askLogin() };
-    page.notices.show('away', { tone: 'info', text: text('login.private'), action });
-  },
+  onAnswer: (answer) => (overview = answer),
 });
 
 /** @param {KindOverview[]} kinds */
@@ -79,6 +61,7 @@ function head([kind]) {
       <h2 class="line" data-tone=${tone}>${icon(symbol)}${foreignText(name || text('message.every-kind'))}</h2>
       <select
         class="to-end"
+        ?hidden=${!has('jobs')}
         aria-label=${text('message.kind')}
         @change=${withValue((other) => go(linkTo({ name: other })))}
       >
@@ -106,6 +89,7 @@ function tab(kinds, state) {
 }
 
 startDrawing(page, () => {
+  if (poll.needsLogin()) overview = undefined;
   const { name } = here();
   const kinds = overview?.kinds.filter(({ kind }) => kind === (name ?? kind)) ?? [];
   const layout = name ? 'columns' : 'stack';
@@ -116,7 +100,10 @@ startDrawing(page, () => {
     </nav>
     <div class="columns">
       <div class="column stack">${list(kinds)} ${hasStarted ? operations.view() : nothing}</div>
-      <div class="column stack">${lanes.view(overview?.kinds ?? [], name)} ${name && charts.view()}</div>
+      <div class="column stack">
+        ${has('jobs') || location.hash === '#lanes' ? lanes.view(overview?.kinds ?? [], name) : nothing}
+        ${name && charts.view()}
+      </div>
     </div>
   `;
 });

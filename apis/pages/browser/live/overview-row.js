@@ -23,6 +23,14 @@ export const LOOKS = {
   problem: { tone: 'bad', symbol: 'dead' },
 };
 
+/** @param {Overview['verdict']} verdict @param {string} title @param {unknown} details */
+export const verdictBanner = (verdict, title, details) =>
+  html`<div class="verdict surface" data-tone=${LOOKS[verdict].tone}>
+    ${icon(LOOKS[verdict].symbol)}
+    <h2 class="toned">${title}</h2>
+    <div class="small">${details}</div>
+  </div>`;
+
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 

@@ -4,7 +4,7 @@ import { repeat } from 'lit-html/directives/repeat.js';
 import { byId, draw, foreignText, icon, withValue } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
+import { COLUMNS, overviewRow, problemNote, verdictBanner } from './overview-row.js';
 
 /** @import { Overview } from '../../../web/status/schema.ts' */
 /** @import { Row } from './overview-row.js' */
@@ -105,23 +105,15 @@ export function startOverview(page) {
     );
   }
 
-  /** @param {Overview['verdict']} verdict @param {string} title @param {unknown} details */
-  const banner = (verdict, title, details) =>
-    html`<div class="verdict surface" data-tone=${LOOKS[verdict].tone}>
-      ${icon(LOOKS[verdict].symbol)}
-      <h2 class="toned">${title}</h2>
-      <div class="small">${details}</div>
-    </div>`;
-
   function verdictView() {
     const logIn = html`<button type="button" class="link" @click=${() => page.askLogin()}>
       ${text('login.submit')}
     </button>`;
-    if (needsLogin) return banner('unknown', text('verdict.login'), logIn);
+    if (needsLogin) return verdictBanner('unknown', text('verdict.login'), logIn);
     // Never report a healthy system based on stale data.
     if (poll.failure !== '') {
       const why = { why: poll.failure, time: formats.time(poll.answeredAt) };
-      return banner('warning', text('verdict.unknown'), text(overview ? 'stale' : 'failed', why));
+      return verdictBanner('warning', text('verdict.unknown'), text(overview ? 'stale' : 'failed', why));
     }
     if (!overview) return html`<p class="verdict bone"></p>`;
     const { verdict, problems, as_of: now } = overview;
@@ -132,7 +124,7 @@ export function startOverview(page) {
         ? text('verdict.checked', { what: sizeOf(overview) })
         : html`${foreignText(names.slice(0, NAMED).join(', '))} ${others > 0 ? count('verdict.more', others) : nothing}
             · <a href="#overview">${text('verdict.details')}</a>`;
-    return banner(verdict, headline(overview), [
+    return verdictBanner(verdict, headline(overview), [
       problems.map((problem) => problemNote(page, problem, now)),
       html`<p>${details}</p>`,
     ]);

@@ -86,7 +86,8 @@ export function dataAndResult(page, message) {
   /** @param {'data' | 'result'} name */
   function part(name) {
     const content = message[name];
-    if (!content || (name === 'result' && message.job?.state !== 'stored')) return nothing;
+    if (!content || (name === 'result' && (message.job?.state !== 'stored' || message.letter?.sends_back)))
+      return nothing;
     const { text: json, cut, missing } = content;
     const title = text(`content.${name}`);
     /** @param {string} whole */

@@ -1,5 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { createSchedulerText } from '../text/line-texts.js';
+import { has } from '../text/project.js';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText } from '../view/html.js';
 
@@ -28,7 +29,7 @@ export function queuePositionNote({ formats }, { next_attempt_at: due }, positio
       ${service === null ? nothing : foreignText(text('line.service', { service }))}
       ${first && html`<a href=${first}>${text('line.first')}</a>`}
     </p>
-    <p>
+    <p ?hidden=${!has('jobs')}>
       ${text('line.lane')}: ${foreignText(lane)}
       ${group === '' ? nothing : html`· ${text('line.group')}: ${groupKey(group)}`}
     </p>

@@ -6,6 +6,7 @@ import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
+import { deathsAndSends, foreignFacts } from './foreign.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 import { waitLinks, waitNote } from './wait.js';
@@ -22,15 +23,17 @@ export function messageView(page, message) {
   const isLetter = state === 'dead' || state === 'discarded';
   const hasAttempts =
     message.timeline.length > 0 || (state === 'waiting' && !message.line?.behind) || message.job?.started_at;
+  const attempts = hasAttempts ? timeline(page, message) : html`<p class="quiet">${text('letter.no-attempt')}</p>`;
   return html`
     ${stateOf(page, message)} ${messageTitle(page.text, message.title ?? (isLetter ? null : message.kind))}
     ${errorOf(page, message)} ${waitNote(page, message)} ${positionOf(page, message)} ${actions(page, message)}
     ${waitLinks(page, message)} ${dataAndResult(page, message)}
     <h3>${text('message.timeline')}</h3>
     ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))}
-    ${hasAttempts ? timeline(page, message) : html`<p class="quiet">${text('letter.no-attempt')}</p>`}
+    ${letter?.sends_back ? deathsAndSends(page, message, letter) : attempts}
     ${stackOf(page.text, message.stack ?? letter?.error_stack)} ${relatives(page, message)}
-    ${changes(page, letter?.history)} ${factsOf(page, message)} ${letter && contents(page, letter)}
+    ${changes(page, letter?.history)} ${letter?.sends_back ? foreignFacts(page, letter) : factsOf(page, message)}
+    ${letter && contents(page, letter)}
   `;
 }
 
@@ -45,17 +48,17 @@ function stateOf(page, message) {
   const why = reason === 'replaced' ? null : reason;
   return html`<p class="message-state cluster toned" data-tone=${tone}>
     ${icon(symbol)}<strong>${said}</strong>
-    ${why && html`<span class="message-reason">· ${page.text.known(`reason.${why}`, why)}</span>`}
+    ${why && html`<span class="message-reason">· ${page.text.reason({ reason: why, death: letter?.death })}</span>`}
     ${progress(page, job?.progress)}
   </p>`;
 }
 
 /** @param {Desk} page @param {Details} message */
-function errorOf({ text: { text, known } }, { state, error, stack = '' }) {
+function errorOf({ text: { text, known } }, { state, error, stack = '', letter }) {
   if (!error) return nothing;
   const thrown = error.kind === 'transient' ? /^\w+Error\b/.exec(stack)?.[0] : undefined;
   return html`<div class="letter-why well entry" data-tone=${state === 'waiting' ? 'warn' : 'bad'}>
-    <p class="small toned firm">${thrown ?? known(`kind.${error.kind}`, error.kind)}</p>
+    ${letter?.sends_back ? nothing : html`<p class="small toned firm">${thrown ?? known(`kind.${error.kind}`, error.kind)}</p>`}
     <p class="letter-message" tabindex="0" role="group" aria-label=${text('letter.error')}>
       ${foreignText(error.message)}
     </p>
@@ -65,7 +68,8 @@ function errorOf({ text: { text, known } }, { state, error, stack = '' }) {
 /** @param {Desk} page @param {Details} message */
 function positionOf(page, message) {
   const { message_id: id, line } = message;
-  if (!line || (message.wait && line.group === '')) return nothing;
+  if (!line || (message.letter?.sends_back && line.status !== 'held') || (message.wait && line.group === ''))
+    return nothing;
   const release = line.status === 'held' ? releaseButton(page, id, line.group) : nothing;
   return queuePositionNote(
     page,

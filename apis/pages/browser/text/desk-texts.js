@@ -13,7 +13,6 @@ export const deskTexts = {
     'See why messages failed, and redrive, edit or discard them.',
     'Veja por que as mensagens falharam, e reenvie, edite ou descarte cada uma.',
   ],
-  'desk.stale': ['No response', 'Sem resposta'],
   'command-failed': ['Nothing was changed: {why}', 'Nada foi alterado: {why}'],
   'command-unknown': [
     'The server did not respond, so your request may or may not have gone through. Check Operations before you try again.',
@@ -89,7 +88,7 @@ export const deskTexts = {
   'state.waiting': ['Being processed again', 'Em novo processamento'],
   'state.discarded': ['Discarded', 'Descartada'],
   'state.stored': ['Message stored', 'Mensagem gravada'],
-  'state.sent-back': ['Sent back to its queue', 'Devolvida à sua fila'],
+  'state.sent-back': ['Sent back, and not seen again', 'Reenviada, e não vista de novo'],
   'state.deleted': ['Deleted at its source', 'Excluída na origem'],
 
   'filter.title': ['Filters', 'Filtros'],
@@ -99,6 +98,7 @@ export const deskTexts = {
   'filter.reason': ['Reason', 'Motivo'],
   'filter.kind': ['Kind', 'Tipo'],
   'filter.of-kind': ['Kind: {kind}', 'Tipo: {kind}'],
+  'filter.of-queue': ['Queue: {queue}', 'Fila: {queue}'],
   'filter.any': ['Any', 'Todos'],
   'filter.died-from': ['Died after', 'Morta depois de'],
   'filter.died-before': ['Died before', 'Morta antes de'],
@@ -118,6 +118,8 @@ export const deskTexts = {
   'groups.of': ['all with cause {cause}', 'todas com a causa {cause}'],
   'groups.only-kind': ['Filter by this kind', 'Filtrar por este tipo'],
   'groups.more-kinds': ['and {n} more {kind|kinds}', 'e mais {n} {tipo|tipos}'],
+  'groups.only-queue': ['Show this queue', 'Mostrar esta fila'],
+  'groups.more-queues': ['and {n} more {queue|queues}', 'e mais {n} {fila|filas}'],
   'groups.example': ['Example: ', 'Exemplo: '],
   'groups.show-all': ['Show all causes', 'Mostrar todas as causas'],
   'groups.none': ['No matching causes.', 'Nenhuma causa corresponde.'],
@@ -125,6 +127,7 @@ export const deskTexts = {
 
   'letters.title': ['Dead letters', 'Mensagens mortas'],
   'letters.holds-wait': ['Holds a wait', 'Bloqueia uma espera'],
+  'letters.sends': ['{n} {retry or redrive|retries or redrives}', '{n} {reenvio|reenvios}'],
   'letters.choose': ['Select {title}', 'Selecionar {title}'],
   'letters.choose-page': ['Select all listed', 'Selecionar todas as listadas'],
   'letters.none-chosen': ['None selected.', 'Nenhuma selecionada.'],

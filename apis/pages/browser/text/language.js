@@ -37,6 +37,9 @@ export function createText(texts, locale, lacking = LACKING) {
     source: (name) => known(`source.${name}`, name),
     /** Like `source`, but empty for `sendIn`, which is the usual way to send and would only be noise. @param {string} name */
     notableSource: (name) => (name === 'ingestion:send-in' ? '' : known(`source.${name}`, name)),
+    /** Says why a letter is dead. Those of other programs all have the same `reason`. @param {{ reason: string, death?: string | undefined }} letter */
+    reason: ({ reason, death }) =>
+      known(death && reason === 'attempts_exhausted' ? `death.${death}` : `reason.${reason}`, reason),
     /** @param {keyof T & string} key @param {Record<string, string | number>} [values] */
     text: (key, values = {}) => fill(known(key, key), values),
     /**

@@ -45,6 +45,7 @@ export const operationTexts = {
   'operation.stopped.notice': ['The canary stopped a redrive: {reason}', 'O canário parou um reenvio: {reason}'],
   'operation.failed': ['The operation was not changed: {why}', 'A operação não foi alterada: {why}'],
   'progress.stored': ['stored', 'gravadas'],
+  'progress.sent-back': ['sent back, and not seen again', 'reenviadas, e não vistas de novo'],
   'progress.dead_again': ['dead again', 'mortas de novo'],
   'progress.on_the_way': ['in flight', 'em trânsito'],
   'progress.marked': ['done', 'feitas'],

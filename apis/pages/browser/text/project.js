@@ -1,6 +1,6 @@
-// Adapts the pages' words to a project that has no attached tables, no sources or no broker.
+// Adapts the pages' words to a project that has no attached tables, no sources, no broker, or only the dead letters of other programs.
 
-/** @typedef {'broker' | 'sources' | 'tables'} Feature */
+/** @typedef {'broker' | 'jobs' | 'sources' | 'tables'} Feature */
 /** @import { Texts } from './texts.js' */
 
 /** The features that the project does not have. The server lists them in the page's markup. */
@@ -12,6 +12,22 @@ export const has = (/** @type {Feature} */ feature) => !LACKING.includes(feature
 
 /** The texts that replace the usual ones if a feature is lacking. @type {Record<Feature, Texts>} */
 export const WITHOUT = {
+  jobs: {
+    'message.source': ['Dead-letter queue', 'Fila de mensagens mortas'],
+    'dry-run.sources': ['By dead-letter queue', 'Por fila de mensagens mortas'],
+    'message.every-kind': ['All messages', 'Todas as mensagens'],
+    'jobs.state.stored': ['Sent back', 'Reenviadas'],
+    'balance.stored': ['Sent back', 'Reenviadas'],
+    'message.state.stored': ['Sent back, and not seen again', 'Reenviada, e não vista de novo'],
+    'redrive.lead': [
+      'A redrive sends each letter back to its queue, once.',
+      'O reenvio devolve cada mensagem à sua fila, uma vez.',
+    ],
+    'letters.unknown': [
+      'There is no dead letter with this ID. It may have been sent back, or be waiting for a retry.',
+      'Não há mensagem morta com este ID. Ela pode ter sido reenviada ou estar aguardando nova tentativa.',
+    ],
+  },
   tables: {
     'overview.title': ['Kinds', 'Tipos'],
     'overview.filter': ['Filter by kind', 'Filtrar por tipo'],

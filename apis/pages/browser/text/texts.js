@@ -47,6 +47,7 @@ export const texts = {
   ],
   'connection.lost.again': ['Trying again in {seconds} s.', 'Nova tentativa em {seconds} s.'],
   'connection.lost.now': ['Trying again now.', 'Tentando de novo agora.'],
+  'desk.stale': ['No response', 'Sem resposta'],
   'connection.try': ['Try now', 'Tentar agora'],
   'connection.away.endput': [
     'The destination database has been unavailable since {time}. Totals are not updated; live attempts continue where possible.',
@@ -97,6 +98,13 @@ export const texts = {
   'search.failed': ['Search failed: {why}', 'A busca falhou: {why}'],
 
   'reason.attempts_exhausted': ['Attempts exhausted', 'Tentativas esgotadas'],
+  'death.rejected': ['Rejected', 'Rejeitada'],
+  'death.expired': ['Expired', 'Expirada'],
+  'death.maxlen': ['Queue full', 'Fila cheia'],
+  'death.delivery_limit': ['Delivery limit', 'Limite de entregas'],
+  'death.reported': ['Given up by its service', 'Abandonada pelo serviço'],
+  'death.unknown': ['Reason unknown', 'Motivo desconhecido'],
+  'message.queue': ['Queue', 'Fila'],
   'reason.invalid_message': ['Invalid message', 'Mensagem inválida'],
   'reason.refused_by_endput': ['Rejected by destination', 'Rejeitada pelo destino'],
   'reason.canceled': ['Canceled', 'Cancelada'],

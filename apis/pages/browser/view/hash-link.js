@@ -27,3 +27,6 @@ export function kindLink(place) {
   const query = new URLSearchParams(Object.entries(place).flatMap(([key, value]) => (value ? [[key, value]] : [])));
   return query.size > 0 ? `kind?${query}` : 'kind';
 }
+
+/** The page of a queue is the desk with that filter. @param {string} queue */
+export const queueLink = (queue) => `desk?${new URLSearchParams({ queue })}`;

@@ -1,0 +1,53 @@
+// What the ranking and the page of a queue both show.
+import { html, nothing } from 'lit-html';
+import { foreignText } from '../view/html.js';
+
+/** @import { Queue } from '../../../web/dead-letters/queues.ts' */
+/** @typedef {import('../view/page.js').Page<typeof import('../text/texts.js').texts & typeof import('../text/queue-texts.js').queueTexts>} QueuePage */
+
+export const FIGURES = /** @type {const} */ (['dead', 'retrying', 'success', 'consumers']);
+
+/** @param {Queue} queue */
+export function lookOf({ dead, retrying, hazards }) {
+  if (hazards.some(({ verdict }) => verdict === 'refuse')) return { tone: 'bad', symbol: 'dead' };
+  const waits = hazards.some(({ verdict }) => verdict === 'wait');
+  if (dead > 0 || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
+  return waits ? { tone: 'none', symbol: 'info' } : { tone: 'good', symbol: 'succeeded' };
+}
+
+/**
+ * @param {Pick<QueuePage, 'text' | 'formats'>} page @param {Queue} queue
+ * @returns {Record<(typeof FIGURES)[number], { value: string, note?: string, isZero: boolean }>}
+ */
+export function figuresOf({ text: { count }, formats }, { dead, retrying, retries, consumers, backlog }) {
+  const ended = retries.succeeded + retries.failed;
+  return {
+    dead: { value: formats.number(dead), isZero: dead === 0 },
+    retrying: { value: formats.number(retrying), isZero: retrying === 0 },
+    success: {
+      // Rounding up would turn a few failures into 100%.
+      value: ended === 0 ? '–' : formats.percent(Math.floor((100 * retries.succeeded) / ended) / 100),
+      ...(ended > 0 && { note: count('queues.success.note', ended, { succeeded: formats.number(retries.succeeded) }) }),
+      isZero: ended === 0,
+    },
+    consumers: {
+      value: consumers === null ? '–' : formats.number(consumers),
+      ...(backlog && { note: count('queues.backlog', backlog) }),
+      isZero: consumers === null,
+    },
+  };
+}
+
+/** Says how the letters of a queue died, and since when. @param {Pick<QueuePage, 'text' | 'formats' | 'clock'>} page @param {Queue} queue */
+export function deathsOf({ text: { text }, formats, clock }, { deaths, first_died_at: first, last_died_at: last }) {
+  if (first === null || last === null) return nothing;
+  const ago = (/** @type {string} */ at) => formats.fromNow(Math.min(-1_000, Date.parse(at) - clock.now()));
+  const ways = deaths.map(({ death, count }) => `${text(`death.${death}`)}: ${formats.number(count)}`);
+  return html`<p class="small">
+    ${ways.join(' · ')} <span class="quiet">(${text('queues.times', { first: ago(first), last: ago(last) })})</span>
+  </p>`;
+}
+
+/** The server words its hazards in English. @param {Queue['hazards'][number]} hazard */
+export const hazardText = ({ text }) =>
+  html`<span lang="en">${foreignText(`${text.charAt(0).toUpperCase()}${text.slice(1)}.`)}</span>`;

@@ -1,0 +1,98 @@
+// The top of the desk while it shows one queue.
+import { html, nothing } from 'lit-html';
+import { EVERY, whyStale } from '../desk/components.js';
+import { queueTexts } from '../text/queue-texts.js';
+import { messageLink } from '../view/hash-link.js';
+import { foreignText, icon, panel } from '../view/html.js';
+import { createPoll } from '../view/poll.js';
+import { ask } from '../view/request.js';
+import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
+
+/** @import { Desk } from '../desk/components.js' */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/queues.ts').QueueDetails>} QueueDetails */
+
+/** Returns the views of the head and of the retries. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
+export function createQueueHead(desk, chosen) {
+  desk.addTexts(queueTexts);
+  const page = /** @type {import('./figures.js').QueuePage} */ (/** @type {unknown} */ (desk));
+  const { text, count } = page.text;
+  /** @type {QueueDetails | undefined} */
+  let details;
+  /** @type {string | undefined} */
+  let asked;
+  let isUnknown = false;
+
+  const poll = createPoll(page, {
+    read: async (signal) => /** @type {QueueDetails} */ (await ask('/v0/queue', { name: asked }, signal)),
+    every: () => EVERY,
+    onAnswer: (answer) => ([details, isUnknown] = [answer, false]),
+    onFailure(status) {
+      isUnknown = status === 404;
+      if (isUnknown || status === 401) details = undefined;
+    },
+  });
+  const load = () => (asked === undefined ? poll.stop() : poll.now());
+  desk.session.onChange(load);
+
+  /** @param {QueueDetails} queue */
+  function facts(queue) {
+    const figures = figuresOf(page, queue);
+    const tile = (/** @type {(typeof FIGURES)[number]} */ name) =>
+      html`<div class="surface" data-figure=${name}>
+        <dt class="note">${text(`queues.${name}`)}</dt>
+        <dd>
+          <span class="big ${figures[name].isZero ? 'quiet' : ''}">${figures[name].value}</span>
+          <span class="note">${figures[name].note}</span>
+        </dd>
+      </div>`;
+    const tones = { 'go on': 'info', wait: 'warn', refuse: 'bad' };
+    return html`${deathsOf(page, queue)}
+      <dl class="figures">${FIGURES.map(tile)}</dl>
+      ${queue.hazards.map((hazard) => html`<p class="well small" data-tone=${tones[hazard.verdict]}>${hazardText(hazard)}</p>`)}`;
+  }
+
+  /** @param {QueueDetails['next_retries'][number]} letter */
+  function retry({ message_id: id, title, deaths, due_at: due }) {
+    const left = due === null ? 0 : Date.parse(due) - page.clock.now();
+    const when = left < 500 ? text('queues.overdue') : text('queues.due', { when: page.formats.fromNow(left) });
+    return html`<li class="entry small">
+      <a class="clamp" href=${messageLink.hashOf(id)}>${foreignText(title ?? id)}</a>
+      <p class="note">${count('queues.deaths', deaths)} · ${due === null ? text('queues.watched') : when}</p>
+    </li>`;
+  }
+
+  return {
+    head() {
+      if (asked !== chosen()) {
+        [asked, details, isUnknown] = [chosen(), undefined, false];
+        load();
+      }
+      if (asked === undefined) return nothing;
+      const { tone, symbol } = details ? lookOf(details) : { tone: 'none', symbol: 'unknown' };
+      const queues = details?.dead_letter_queues.join(', ');
+      const failure = isUnknown ? text('queues.unknown') : whyStale(desk, poll);
+      return html`<section class="stack" id="queue-head" aria-labelledby="queue-name" aria-busy=${!details && !failure}>
+        <div class="headline">
+          <h2 class="line big" id="queue-name" data-tone=${tone}>
+            <span class="toned">${icon(symbol)}</span>${foreignText(asked)}
+          </h2>
+          ${queues && html`<p class="note">${foreignText(text('queues.feeds', { queues }))}</p>`}
+        </div>
+        ${failure && html`<p class="note" role="status">${failure}</p>`} ${details && facts(details)}
+      </section>`;
+    },
+    retries() {
+      if (!details || details.next_retries.length === 0) return nothing;
+      const { retrying, next_retries: next } = details;
+      const note = retrying > next.length ? count('queues.next', retrying, { shown: next.length }) : '';
+      return panel(
+        'retrying',
+        text('queues.retrying'),
+        { head: html`<p class="note">${note}</p>` },
+        html`<ul class="list">
+          ${next.map(retry)}
+        </ul>`,
+      );
+    },
+  };
+}

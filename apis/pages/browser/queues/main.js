@@ -1,0 +1,141 @@
+// The page that ranks the queues of other programs.
+import { html, nothing } from 'lit-html';
+import { repeat } from 'lit-html/directives/repeat.js';
+import { pollWithNotice } from '../desk/main-poll.js';
+import { LOOKS, problemNote, verdictBanner } from '../live/overview-row.js';
+import { followMessageLinks } from '../message/links.js';
+import { deskTexts } from '../text/desk-texts.js';
+import { liveTexts } from '../text/live-texts.js';
+import { queueTexts } from '../text/queue-texts.js';
+import { queueLink } from '../view/hash-link.js';
+import { foreignText, icon, panel, stateOf, wideButton, withValue } from '../view/html.js';
+import { startPage } from '../view/page.js';
+import { ask } from '../view/request.js';
+import { createSearchBox } from '../view/search-box.js';
+import { startDrawing, withSession } from '../view/session.js';
+import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
+
+/** @import { Queue, QueueList } from '../../../web/dead-letters/queues.ts' */
+/** @import { Overview } from '../../../web/status/schema.ts' */
+
+/** How many rows to show at first, and to add with each click. */
+const FEW = 25;
+const MORE = 200;
+/** With many queues, more problems than this would push the ranking out of view. */
+const MAX_PROBLEMS = 5;
+
+const base = startPage({ ...deskTexts, ...liveTexts, ...queueTexts });
+const page = { ...withSession(base, { why: base.text.text('login.why') }), text: base.text };
+const { text, count } = page.text;
+const searchBox = createSearchBox(page);
+let words = '';
+let limit = FEW;
+
+/** @type {{ as_of: string, queues: Queue[], overview: Overview } | undefined} */
+let known;
+const poll = pollWithNotice(page, {
+  async read(signal) {
+    const [list, overview] = await Promise.all([ask('/v0/queues', {}, signal), ask('/v0/overview', {}, signal)]);
+    const { queues, as_of } = /** @type {import('typebox').Static<typeof QueueList>} */ (list);
+    return { as_of, queues, overview: /** @type {Overview} */ (overview) };
+  },
+  onAnswer: (answer) => (known = answer),
+});
+
+/** @param {NonNullable<typeof known>} of */
+function verdict({ queues, overview }) {
+  // Never report a healthy system based on stale data.
+  if (poll.failure !== '') return verdictBanner('unknown', text('verdict.unknown'), nothing);
+  const ofKinds = overview.kinds.flatMap((kind) => kind.problems).filter(({ code }) => code !== 'dead_letters');
+  const problems = [...new Map([...overview.problems, ...ofKinds].map((one) => [one.text, one])).values()];
+  const affected = queues.filter((queue) => ['bad', 'warn'].includes(lookOf(queue).tone)).length;
+  const sum = (/** @type {'dead' | 'retrying'} */ field) =>
+    page.formats.number(queues.reduce((all, queue) => all + queue[field], 0));
+  const look = affected > 0 && LOOKS[overview.verdict].tone !== 'bad' ? 'warning' : overview.verdict;
+  const ofSystem = look === 'ok' || look === 'unknown' ? text(`verdict.${look}`) : text('verdict.system');
+  const others = problems.length - MAX_PROBLEMS;
+  return verdictBanner(look, affected > 0 ? count('queues.attention', affected) : ofSystem, [
+    html`<p>${text('queues.totals', { dead: sum('dead'), retrying: sum('retrying') })}</p>`,
+    problems.slice(0, MAX_PROBLEMS).map((problem) => problemNote(page, problem, overview.as_of)),
+    others > 0 ? html`<p>${count('verdict.more', others)}</p>` : nothing,
+  ]);
+}
+
+/** @param {Queue} queue */
+function row(queue) {
+  const { tone, symbol } = lookOf(queue);
+  const figures = figuresOf(page, queue);
+  const stopping = queue.hazards.filter((hazard) => hazard.verdict !== 'go on');
+  /** @param {(typeof FIGURES)[number]} name */
+  function cell(name) {
+    const { value, note, isZero } = figures[name];
+    return html`<td data-column=${text(`queues.${name}`)} ?data-zero=${isZero}>
+      <span class=${isZero ? 'quiet' : name === 'dead' ? 'fault firm' : 'firm'}>${value}</span>
+      ${note && html`<span class="note">${note}</span>`}
+    </td>`;
+  }
+  return html`<tr data-tone=${tone}>
+    <th scope="row">
+      <div class="kind">
+        <span class="toned">${icon(symbol)}</span>
+        <p class="headline"><a href=${queueLink(queue.queue)}>${foreignText(queue.queue, 'kind-name')}</a></p>
+        ${deathsOf(page, queue)} ${stopping.map((hazard) => html`<p class="small">${hazardText(hazard)}</p>`)}
+      </div>
+    </th>
+    ${FIGURES.map(cell)}
+  </tr>`;
+}
+
+const filter = withValue((value) => {
+  words = value.trim().toLowerCase();
+  page.draw();
+});
+
+function showMore() {
+  limit += MORE;
+  page.draw();
+}
+
+/** @param {Queue[]} queues */
+function ranking(queues) {
+  const matching = queues.filter(({ queue }) => queue.toLowerCase().includes(words));
+  const label = text('queues.filter');
+  const head = html`<p class="note">${count('queues.count', queues.length)}</p>
+    <div class="search to-end" ?hidden=${queues.length <= FEW && words === ''}>
+      ${icon('search')}
+      <input type="search" aria-label=${label} placeholder=${label} spellcheck="false" @input=${filter} />
+    </div>`;
+  return panel(
+    'ranking',
+    text('queues.title'),
+    { isStale: poll.failure !== '', head },
+    html`<div class="list-box surface" ?hidden=${matching.length === 0}>
+        <table class="kinds">
+          <thead>
+            <tr>
+              <th scope="col">${text('message.queue')}</th>
+              ${FIGURES.map((name) => html`<th scope="col">${text(`queues.${name}`)}</th>`)}
+            </tr>
+          </thead>
+          <tbody>
+            ${repeat(matching.slice(0, limit), ({ queue }) => queue, row)}
+          </tbody>
+        </table>
+      </div>
+      ${stateOf('ranking-state', matching.length > 0 ? '' : text(words ? 'queues.none-fit' : 'queues.none'))}
+      ${matching.length > limit ? wideButton(count('queues.more', Math.min(MORE, matching.length - limit)), showMore) : nothing}`,
+  );
+}
+
+startDrawing(page, () => {
+  if (!known || poll.needsLogin()) return poll.failure === '' ? html`<p class="bone bone-block"></p>` : nothing;
+  return html`<div class="overview-head cluster">
+      <div id="verdict">${verdict(known)}</div>
+      ${searchBox}
+    </div>
+    ${ranking(known.queues)}`;
+});
+page.session.onChange(poll.now);
+poll.now();
+followMessageLinks(page);
+await page.session.look();

@@ -1,0 +1,77 @@
+// Counts the letters of other programs by the queue in which they died.
+import type { ForeignDeath } from '../../../messages/foreign-death.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { change, type Identified } from '../messages/change.ts';
+import { noteDeath } from '../messages/transitions.ts';
+import { writeOrEscape, escapeForeign } from '../messages/encoding.ts';
+
+export interface DeadInQueue extends ForeignDeath {
+  letters: number;
+  firstDiedAt: Date;
+  lastDiedAt: Date;
+}
+
+export const countDeadByQueue = (pool: Pool): Promise<DeadInQueue[]> =>
+  rowsOf(
+    pool,
+    `select died_in as queue, died_of as death, count(*)::int as letters, min(died_at) as "firstDiedAt", max(died_at) as "lastDiedAt"
+       from ingestion.messages where died_at is not null and died_in is not null and state = 'dead' group by 1, 2`,
+  );
+
+/** The condition can use the index `messages_by_phase`. `$1` lists the kinds. */
+const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
+  and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;
+/** An operator's redrive is not a retry. */
+const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is null`;
+
+export type RetriesInQueue = { queue: string } & Record<'retrying' | 'succeeded' | 'failed', number>;
+
+/** Counts the letters that are being retried, and those whose retries have ended within `window` milliseconds. */
+export const countRetriesByQueue = (pool: Pool, kinds: readonly string[], window: number): Promise<RetriesInQueue[]> =>
+  rowsOf(
+    pool,
+    `select died_in as queue, count(*) filter (where outcome = 'waiting')::int as retrying,
+            count(*) filter (where outcome = 'stored')::int as succeeded, count(*) filter (where outcome = 'dead')::int as failed
+       from (select died_in, state as outcome from ingestion.messages where ${IS_RETRYING}
+              union all
+             select died_in, coalesce(first.outcome, m.state) from ingestion.messages m left join lateral (
+                      select cycle, died_at, 'dead' as outcome from ingestion.acts
+                       where message_id = m.message_id and m.operation is not null order by at limit 1) first on true
+              where ${inPhases('retrying', 'new', 'begun', 'stored', 'dead', 'discarded')} and m.cycle > 0
+                and coalesce(m.due_at, m.changed_at) > now() - $2::float8 * interval '1 ms'
+                and case when m.operation is null then m.state <> 'waiting'
+                         else first.cycle > 0 and first.died_at > now() - $2::float8 * interval '1 ms' end) letters
+      group by 1`,
+    [kinds, window],
+  );
+
+export interface RetryingLetter {
+  messageId: string;
+  title: string | null;
+  /** How often it has died. */
+  deaths: number;
+  /** Null while it is back in its queue. */
+  dueAt: Date | null;
+}
+
+/** Lists the retries of a queue that are due first. */
+export const readRetrying = (pool: Pool, kinds: readonly string[], queue: string, limit: number) =>
+  rowsOf<RetryingLetter>(
+    pool,
+    `select message_id as "messageId", title, cycle as deaths, case when error_kind is not null then due_at end as "dueAt"
+       from ingestion.messages where ${IS_RETRYING} and died_in = $2 order by due_at limit $3`,
+    [kinds, queue, limit],
+  );
+
+/** Finds the dead letters of these kinds that lack their queue, because release 1.6.0 or an earlier one has stored them. */
+export async function findUnlocated(pool: Pool, kinds: readonly string[], limit: number): Promise<string[]> {
+  const text = `select message_id from ingestion.messages where kind = any ($1::text[]) and died_at is not null and died_in is null limit $2`;
+  return (await rowsOf<[string]>(pool, { rowMode: 'array', text, values: [kinds, limit] })).flat();
+}
+
+export const noteDeaths = (pool: Pool, letters: readonly (Identified & { foreign: ForeignDeath })[]) =>
+  writeOrEscape(
+    letters,
+    (letter) => ({ ...letter, foreign: escapeForeign(letter.foreign) }),
+    (some) => change(pool, noteDeath, some),
+  );
