@@ -74,11 +74,14 @@ async function copyTemplate(template: Template): Promise<TestDatabase> {
 const makeTemplate = rememberingAll(async (template: Template): Promise<string> => {
   const name = `${template}_template`;
   const server = postgresUrl();
-  const found = await queryOnce(server, 'select from pg_database where datname = $1', [name]);
-  if (found.length > 0) return name;
+  const exists = async () => (await queryOnce(server, 'select from pg_database where datname = $1', [name])).length > 0;
+  if (await exists()) return name;
   const { url } = await (template === 'endput' ? copyTemplate('destination') : createDatabase());
   await prepareDestination(url, template === 'endput' ? config.kinds : new Map(), pino({ level: 'silent' }));
-  await queryOnce(server, `alter database ${nameOf(url)} rename to ${name}`);
+  await queryOnce(server, `alter database ${nameOf(url)} rename to ${name}`).catch(async (error: unknown) => {
+    // The servers of `make servers` are shared, so another worker may have been faster.
+    if (!(await exists())) throw error;
+  });
   return name;
 });
 
