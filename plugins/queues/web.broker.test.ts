@@ -26,12 +26,14 @@ test('each queue that a pattern has accepted or names exactly has its backlog an
     await channel.assertQueue(name, to(name === 'other' ? 'other.dead' : `${name}.dlq`));
     await channel.consume(name, () => undefined);
   }
-  for (const name of ['full.dlq', 'read.dlq', 'other.dead']) await channel.assertQueue(name);
+  for (const name of ['full.dlq', 'read.dlq', 'other.dead', 'self_error', 'unfed.dlq']) await channel.assertQueue(name);
   for (const name of ['delay', 'skipped']) await channel.assertQueue(`${name}.dlq`, { ...to(name), messageTtl: 1_000 });
   await channel.consume('read.dlq', () => undefined);
   channel.sendToQueue('full.dlq', Buffer.from('a'));
 
-  const { kinds } = defineConfig({ kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq', 'read.dlq'] })] });
+  const { kinds } = defineConfig({
+    kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq', 'read.dlq', 'self_error'] })],
+  });
   async function read(managementUrl: string) {
     const env = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: managementUrl };
     return createReceivedReader({ pool, env, logger: silent }, queuesPart.sources?.(kinds) ?? [])();
@@ -41,6 +43,7 @@ test('each queue that a pattern has accepted or names exactly has its backlog an
       { source: 'queue:delay.dlq', queues: [{ state: 'unsupported', hazards: [{ verdict: 'refuse' }] }] },
       { source: 'queue:full.dlq', queues: [{ name: 'full.dlq', state: 'readable', backlog: 1, hazards: [] }] },
       { source: 'queue:read.dlq', queues: [{ state: 'readable', hazards: [{ verdict: 'wait' }] }] },
+      { source: 'queue:self_error', queues: [{ state: 'readable', hazards: [] }] },
     ]),
   );
   expect(await read(`${broker.managementUrl}/off`)).toMatchObject([

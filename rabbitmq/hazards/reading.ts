@@ -121,7 +121,7 @@ function ofRetries(
   );
 }
 
-export const isDelayQueue = (survey: Survey, queue: SurveyedQueue): boolean =>
+const isDelayQueue = (survey: Survey, queue: SurveyedQueue): boolean =>
   ofRetries(survey, queue, { purpose: 'dead letters' }) !== undefined;
 
 function ofOwnRetries(survey: Survey, { name, retriesOf }: Reading): Hazard | undefined {

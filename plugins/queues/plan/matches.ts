@@ -17,7 +17,7 @@ interface Matches {
 export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retriesOf }: ReadQueue) {
   const servedAt = new Map<string, number>();
   return (survey: Survey, sources = new Set<string>()): Matches => {
-    const { fed } = queuesIn(survey);
+    const fed = candidatesIn(survey, patterns);
     const isAccepted = (name: string) => patterns.includes(name) || sources.has(sourceOfQueue(name));
     const matches = fed.flatMap(({ queue, from }) => {
       const { name } = queue;
@@ -34,11 +34,18 @@ export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retrie
   };
 }
 
+/** The survey cannot show that a program fills a queue with its failed messages, so a pattern has to name such a queue exactly. */
+export function candidatesIn(survey: Survey, patterns: readonly string[]) {
+  const { fed } = queuesIn(survey);
+  const unfed = [...new Set(patterns)].filter((name) => !fed.some(({ queue }) => queue.name === name));
+  return [...fed, ...unfed.flatMap((name) => survey.queues.get(name) ?? []).map((queue) => ({ queue, from: [] }))];
+}
+
 export const unmatchedIn = (fed: readonly { queue: SurveyedQueue }[], patterns: readonly string[]): string[] =>
   patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
 
 export const matchesNothing = (pattern: string): string =>
-  `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them`;
+  `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them. If a program fills the queue itself, give its exact name`;
 
 export const needsManagement = (error = ''): string =>
   `patterns need the management API, but ${error}. Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring`;

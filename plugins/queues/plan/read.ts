@@ -7,8 +7,8 @@ import { findMissingToRead } from '../../../rabbitmq/permissions.ts';
 import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
-import { unmatchedIn } from './matches.ts';
-import { type Circumstances, type Plan, planOf, queuesIn } from './plan.ts';
+import { candidatesIn, unmatchedIn } from './matches.ts';
+import { type Circumstances, type Plan, planOf } from './plan.ts';
 
 /** Rejects with a `ConfigurationError` if the broker or its management API cannot be used. */
 export async function withSurvey<T>(
@@ -53,4 +53,4 @@ export const readPlan = (env: NodeJS.ProcessEnv, known: Circumstances = {}): Pro
   });
 
 export const findUnmatched = (env: NodeJS.ProcessEnv, patterns: readonly string[]): Promise<string[]> =>
-  withSurvey(env, (survey) => unmatchedIn(queuesIn(survey).fed, patterns));
+  withSurvey(env, (survey) => unmatchedIn(candidatesIn(survey, patterns), patterns));
