@@ -1,10 +1,11 @@
 // Samples the running handlers, and passes each sample to the claims and to table `running`.
 import pLimit from 'p-limit';
+import type { Running } from '../db/destination/running.ts';
 import type { Message } from '../messages/message.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { Task } from '../runtime/tasks.ts';
 import { CLAIM_INTERVAL, type ClaimsContext, createClaims, type Sampled } from './claims.ts';
-import { createRunningReport } from './observers/running.ts';
+import { createRunningReport, type Reported } from './observers/running.ts';
 
 interface Handlers {
   /** Lists the messages with started but unsettled attempts. */
@@ -16,10 +17,11 @@ interface Handlers {
 export function createSampler(context: ClaimsContext) {
   const watched = new Set<Handlers>();
   let firstSeen = new WeakMap<Message, number>();
+  let latest: readonly Reported[] = [];
   const claims = createClaims(context, takeSample);
   const write = createRunningReport(context);
   const reporting = pLimit(1);
-  const report = (sample: readonly Sampled[]) =>
+  const report = (sample: readonly Reported[]) =>
     reporting(write, sample).catch((err: unknown) => context.logger.debug({ err }, 'handlers could not be reported'));
 
   function takeSample(): Sampled[] {
@@ -40,12 +42,19 @@ export function createSampler(context: ClaimsContext) {
       watched.add(handlers);
       return () => void watched.delete(handlers);
     },
+    /** Adds handlers to the latest sample, and writes it at once. A new sample would make fast attempts look slow. Never rejects. */
+    show(handlers: readonly Running[]): Promise<void> {
+      const shown = new Map(handlers.map((one) => [one.message, { ...one, hasProgress: true } as const]));
+      latest = [...latest.filter(({ message }) => !shown.has(message)), ...shown.values()];
+      return report(latest);
+    },
     task: {
       name: 'sampler',
       interval: CLAIM_INTERVAL,
       // Neither write is awaited, so that a slow one can't delay the other, or the shutdown.
       runOnce() {
         const sample = takeSample();
+        latest = sample;
         claims.update(sample);
         if (reporting.activeCount === 0) void report(sample);
       },

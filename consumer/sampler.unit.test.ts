@@ -19,18 +19,19 @@ function openSampler() {
   const { sampler } = createSampler({ pool, logger: pino({ level: 'silent' }), configuration });
   let running: Message[] = [];
   sampler.add({ list: () => running, needsClaim: ({ messageId }) => messageId !== 'leased' });
-  return async (...messages: Message[]) => {
+  const sample = async (...messages: Message[]) => {
     running = messages;
     sampler.task.runOnce();
     await vi.advanceTimersByTimeAsync(CLAIM_INTERVAL);
   };
+  return { sample, sampler };
 }
 const messageOf = (messageId: string) => ({ messageId, cycle: 0, attempt: 0 }) as Message;
 const claimed = () => vi.mocked(claims.writeClaims).mock.calls.map(([, , { attempts }]) => attempts);
 const reported = () => vi.mocked(states.reportRunning).mock.calls.map(([, , ids]) => ids);
 
 test('only attempts that two samples find cost a statement, and leased ones are not claimed', async () => {
-  const sample = openSampler();
+  const { sample } = openSampler();
   const slow = [messageOf('delivered'), messageOf('leased')];
   for (const messages of [[], [messageOf('fast')], slow, [...slow, messageOf('fast')], slow, [], []])
     await sample(...messages);
@@ -40,9 +41,19 @@ test('only attempts that two samples find cost a statement, and leased ones are 
 });
 
 test('a report that hangs does not delay the claims', async () => {
-  const sample = openSampler();
+  const { sample } = openSampler();
   vi.mocked(states.reportRunning).mockReturnValue(new Promise(() => undefined));
   const slow = messageOf('delivered');
   for (let n = 0; n < 4; n += 1) await sample(slow);
   expect([reported().length, claimed().length]).toEqual([1, 3]);
+});
+
+test('a handler with progress is reported at once and stays, while its fast neighbors still cost nothing', async () => {
+  const { sample, sampler } = openSampler();
+  const [first, second] = [messageOf('first'), messageOf('second')];
+  await sample(first, messageOf('fast'));
+  for (const message of [first, second]) await sampler.show([{ message, elapsed: 150 }]);
+  await sample(first, second);
+  await sample();
+  expect(reported()).toEqual([['first'], ['first', 'second'], []]);
 });

@@ -81,8 +81,10 @@ export interface HandlerContext extends AttemptContext, WithServices {
 /** The second argument of handlers, steps and `onDelete`. */
 export interface JobContext extends HandlerContext {
   /**
-   * Reports how much of this attempt is done, from 0 to 1. The dashboard and `outcome` show it. You can call it as often as you like, and
-   * it never throws. For a message that RabbitMQ delivers straight to its handler, it only logs a warning, so give that kind a `timeout`.
+   * Reports how much of this attempt is done, from 0 to 1. The dashboard and `outcome` show it within about 200 ms. You can call it as
+   * often as you like, and it never throws.
+   *
+   * For a message that RabbitMQ delivers straight to its handler, it only logs a warning, so give that kind a `timeout`.
    */
   progress: (fraction: number) => void;
 }

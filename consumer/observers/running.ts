@@ -9,6 +9,9 @@ const RENEWAL = RUNNING_TTL / 3;
 /** Among more attempts than this, most are only waiting for their commit. They are then reported from their third sample on. */
 const FEW = 100;
 
+/** An attempt that has progress to show does not wait for a second sample. */
+export type Reported = Running & { hasProgress?: true };
+
 /** Returns a function that reports a sample. Its calls must not overlap. */
 export function createRunningReport({ pool }: Needs<'pool'>) {
   const consumer = randomUUID();
@@ -16,10 +19,10 @@ export function createRunningReport({ pool }: Needs<'pool'>) {
   /** The number of this consumer's rows. It is unknown after a failed report. */
   let rows: number | undefined = 0;
 
-  return async (sample: readonly Running[]): Promise<void> => {
+  return async (sample: readonly Reported[]): Promise<void> => {
     const [now, before] = [performance.now(), reportedAt];
     const shortest = sample.length > FEW ? 1.5 * CLAIM_INTERVAL : 0;
-    const slow = sample.filter(({ message, elapsed }) => elapsed > shortest || before.has(message));
+    const slow = sample.filter((one) => one.hasProgress === true || one.elapsed > shortest || before.has(one.message));
     const changed = slow.filter(
       ({ message }) => rows === undefined || now - (before.get(message) ?? -Infinity) >= RENEWAL,
     );
