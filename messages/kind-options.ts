@@ -269,7 +269,7 @@ export interface KeepOptions {
    */
   discarded?: string | undefined;
   /**
-   * How long the data of a job stays after it has succeeded, for the dashboard and `findMessages`. It cannot be longer than `stored`.
+   * How long the data of a job stays after it has succeeded, for the dashboard and `withData`. It cannot be longer than `stored`.
    * Unfinished jobs and dead letters always have their data.
    *
    * @defaultValue `false`, so the data is not kept.

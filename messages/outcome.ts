@@ -91,7 +91,7 @@ type JsonOfKind<Of> = AsJson<
 >;
 
 /**
- * The type of the data that {@link findMessages} returns for a kind. It is what the handler gets, with `'[hidden]'` wherever `hide` may
+ * The type of the data that {@link outcome} and {@link findMessages} return for a kind. It is what the handler gets, with `'[hidden]'` wherever `hide` may
  * mask a value.
  */
 export type DataOfKind<Of extends AnyKind> = MaskedFor<

@@ -122,6 +122,24 @@ test('withData adds the data that the handler gets, unless it is hidden, invalid
   expectTypeOf(page.messages.map((one) => one.data)).toEqualTypeOf<({ n: number } | null)[]>();
 });
 
+test('outcome adds the data under the same rules, also after a wait', async () => {
+  const { pool, storeAll } = await open();
+  const id = await sendIn(pool, report, { n: 1 }, { key: 'a' });
+  const withData = { withData: true } as const;
+  const found = await outcome(pool, { kind: report, key: 'a' }, withData);
+  expect(found).toMatchObject({ id, state: 'waiting', data: { n: 1 } });
+  expectTypeOf(found.data).toEqualTypeOf<{ n: number } | null>();
+  expect((await outcome(pool, { kind: renamed, id }, withData)).data).toEqual({ n: '[hidden]' });
+  expect(await outcome(pool, { kind: report, key: 'b' }, withData)).toMatchObject({ state: 'unknown', data: null });
+  expect(await outcome(pool, { kind: report, id })).not.toHaveProperty('data');
+  await expect(outcome(pool, id, withData)).rejects.toThrow('Pass { kind, id }');
+  const waiting = outcome(pool, { kind: report, id }, { ...withData, wait: '1h' });
+  await storeAll();
+  expect(await waiting).toMatchObject({ state: 'stored', data: null });
+  await pool.query(`insert into ingestion.kept_data values ($1, 'report')`, [id]);
+  expect((await outcome(pool, { kind: report, id }, withData)).data).toEqual({ n: 1 });
+});
+
 test('a page of large data ends early, and the next one continues it', async () => {
   const { pool } = await open();
   const file = defineKind({ name: 'file', data: Type.Object({ text: Type.String() }), handle: () => undefined });

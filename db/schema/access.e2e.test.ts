@@ -98,6 +98,8 @@ test('on a strict host, each role can do its work with its grants, and nothing e
   expect((await findMessages(reader, withData)).messages).toMatchObject([{ data: {} }]);
   await clerk.query('drop policy ingestion_reader on ingestion.message_bodies');
   await expect(findMessages(reader, withData)).rejects.toThrow('permission to read data');
+  const reading = outcome(reader, { kind: note, key: 'a' }, { withData: true });
+  await expect(reading).rejects.toThrow('outcome lacks the permission to read data');
   await clerk.query('revoke select on ingestion.message_bodies, ingestion.kept_data from reader');
   await expect(findMessages(reader, withData)).rejects.toThrow('order-ingestion grants reader');
   expect(await askDoctor(app)).toBe('');

@@ -45,6 +45,12 @@ export interface OutcomeOptions {
    * @defaultValue The call does not wait.
    */
   wait?: string | undefined;
+  /**
+   * Adds `data`, as in {@link MessagesPageWithData}. It requires the kind, so name the job by `{ kind, id }` or `{ kind, key }`.
+   *
+   * @defaultValue `false`
+   */
+  withData?: boolean | undefined;
 }
 
 const ID = ofString(rule('the UUID of a message', isUuid), () => 'not a UUID. For a key, pass { kind, key }');
@@ -63,7 +69,8 @@ const MESSAGE: Rule = {
 /** Unlike `optional`, this refuses null, because a filter that is null by mistake would match everything. */
 const omissible = (expected: string, accepts: Rule['accepts']) =>
   rule(expected, (value) => value === undefined || accepts(value));
-const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: quoting(omissible('a duration such as 10s', isDuration)) });
+const WITH_DATA = omissible('true or false', (value) => typeof value === 'boolean');
+const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: quoting(omissible('a duration such as 10s', isDuration)), withData: WITH_DATA });
 const FILTERS = {
   kind: omissible(KIND.expected, KIND.accepts),
   group: omissible('a text that is not empty, or an integer', (value) => textOfKey(value) !== undefined),
@@ -78,7 +85,7 @@ const FIND_OPTIONS = objectWith<FindMessagesOptions>({
     (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= MAX_PAGE,
   ),
   after: optional(STRING),
-  withData: omissible('true or false', (value) => typeof value === 'boolean'),
+  withData: WITH_DATA,
 });
 
 /** A misspelled option would change the answer, so it is an error instead of a warning. */
@@ -105,6 +112,21 @@ function targetOf(caller: string, message: MessageRef): Target {
 }
 
 /**
+ * Reads the state, the result and the `data` of a job.
+ *
+ * @example
+ * ```ts
+ * import { outcome } from 'order-ingestion/client';
+ *
+ * const { state, data } = await outcome(db, { kind: welcome, key: user.email }, { withData: true });
+ * ```
+ */
+export function outcome<Of extends AnyKind>(
+  client: SqlClient,
+  message: Exclude<MessageRef<Of>, string>,
+  options: OutcomeOptions & { withData: true },
+): Promise<MessageOutcome<ResultOfKind<Of>> & { data: DataOfKind<Of> | null }>;
+/**
  * Reads the state and the result of a job, and can wait for the job to end. A job only has a result if `keep.result` is set.
  *
  * The database role needs the grants of a reader. They cover all jobs, so check that a job belongs to your user before you show it. Reading
@@ -128,7 +150,12 @@ export async function outcome(client: SqlClient, message: MessageRef, options: O
   const target = targetOf('outcome', message);
   checkOptions('outcome', options, OUTCOME_OPTIONS);
   const wait = parseDuration(options.wait ?? '0s');
-  return wait > 0 ? waitForOutcome(client, target, wait) : readOutcome(client, target);
+  if (!options.withData) return wait > 0 ? waitForOutcome(client, target, wait) : readOutcome(client, target);
+  if (!target.kind)
+    throw new TypeError('outcome: options.withData needs the kind, because its schema and its hide apply. Pass { kind, id } instead of the ID');
+  // The statement that all waiters share reads no data, because that takes another permission.
+  if (wait > 0) await waitForOutcome(client, target, wait);
+  return readOutcome(client, target, true);
 }
 
 function requireGroups(caller: string, { kind, group }: CountMessagesOptions): void {

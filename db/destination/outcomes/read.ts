@@ -72,13 +72,32 @@ export function outcomeOf({ id, dueAt, result, ...row }: JobRow, kind: AnyKind |
 export const readJson = async <Value>(query: QueryValue, text: string, values: string[]): Promise<Value> =>
   JSON.parse(String(await query(`select 'json' || (${text})`, values)).slice('json'.length)) as Value;
 
-const readOne = (storedId: string) => `
-  select ${JOB}::text from (select ${storedId} as id from (select $1::text::uuid, nullif($2::text, '')::uuid) w (id, alias) offset 0) i ${JOIN_JOBS}`;
+/** Joins the data to `i` and `j`, as `body`. The body of a message that has succeeded stays for a while even without `keep.data`. */
+const JOIN_BODY = `left join lateral (
+  select body from ingestion.message_bodies where message_id = i.id
+     and (j.state not in ('stored', 'replaced') or exists (select from ingestion.kept_data where message_id = i.id)) limit 1) b on true`;
+/** Without a policy, row-level security would make the data look as if it had not been kept. */
+const MAY_READ_DATA = `
+  select bool_and(has_table_privilege(t::oid, 'select') and (not row_security_active(t::oid) or exists (
+           select from pg_policy, unnest(polroles) grantee where polrelid = t and (grantee = 0 or pg_has_role(grantee, 'usage')))))::text
+    from unnest('{ingestion.${Object.keys(DATA_READER.tables).join(',ingestion.')}}'::regclass[]) t`;
 
-export async function readOutcome(client: SqlClient, { id, alias = '', kind }: Target): Promise<MessageOutcome> {
+async function requireData(query: QueryValue, caller: string): Promise<void> {
+  if ((await query(MAY_READ_DATA, [])) !== 'true')
+    throw new ConfigurationError(`${caller} lacks the permission to read data. ${grantsAdvice('reader')}`);
+}
+
+const readOne = (storedId: string, withData: boolean) => `
+  select json_build_array(${JOB}, ${withData ? `encode(body, 'base64')` : 'null'})::text
+    from (select ${storedId} as id from (select $1::text::uuid, nullif($2::text, '')::uuid) w (id, alias) offset 0) i
+         ${JOIN_JOBS} ${withData ? JOIN_BODY : ''}`;
+
+export async function readOutcome(client: SqlClient, { id, alias = '', kind }: Target, withData = false): Promise<MessageOutcome> {
   const query = bindClient(client, 'outcome');
-  const text = readOne(await requireView(query, 'outcome'));
-  return outcomeOf(await readJson(query, text, [id, alias]), kind);
+  const text = readOne(await requireView(query, 'outcome'), withData);
+  if (withData) await requireData(query, 'outcome');
+  const [row, body] = await readJson<[JobRow, string | null]>(query, text, [id, alias]);
+  return { ...outcomeOf(row, kind), ...(withData && kind && { data: dataOf(kind, row.id, body) }) };
 }
 
 /** The options of {@link findMessages}. */
@@ -156,19 +175,11 @@ const FOUND = `
 const FIND = `select coalesce(json_agg(json_build_array(${JOB}, i.at || '_' || i.id) order by i.n), '[]')::text from ${FOUND}`;
 /** A page ends early once its bodies have this many bytes. */
 export const PAGE_BYTES = 4 * 1024 * 1024;
-/** The body of a message that has succeeded stays for a while even without `keep.data`. */
 const FIND_WITH_DATA = `
   select coalesce(json_agg(json_build_array(job, place, case when fits then encode(body, 'base64') end, fits) order by n), '[]')::text from (
     select ${JOB} as job, i.at || '_' || i.id as place, i.n, body,
            (sum(octet_length(body)) over (order by i.n rows between unbounded preceding and 1 preceding) >= ${PAGE_BYTES}) is not true as fits
-      from ${FOUND} left join lateral (
-        select body from ingestion.message_bodies where message_id = i.id
-           and (j.state not in ('stored', 'replaced') or exists (select from ingestion.kept_data where message_id = i.id)) limit 1) b on true) f`;
-/** Without a policy, row-level security would make the data look as if it had not been kept. */
-const MAY_READ_DATA = `
-  select bool_and(has_table_privilege(t::oid, 'select') and (not row_security_active(t::oid) or exists (
-           select from pg_policy, unnest(polroles) grantee where polrelid = t and (grantee = 0 or pg_has_role(grantee, 'usage')))))::text
-    from unnest('{ingestion.${Object.keys(DATA_READER.tables).join(',ingestion.')}}'::regclass[]) t`;
+      from ${FOUND} ${JOIN_BODY}) f`;
 /** A cursor names its state, because the states are sorted differently. */
 const CURSOR = new RegExp(`^([a-z]*)_(\\d{1,17})_(${UUID_TEXT})$`);
 
@@ -179,8 +190,7 @@ export async function findThrough(client: SqlClient, options: FindMessagesOption
     throw new TypeError('findMessages: options.after must be the next of an earlier page with the same state');
   const query = bindClient(client, 'findMessages');
   await requireView(query, 'findMessages');
-  if (withData && (await query(MAY_READ_DATA, [])) !== 'true')
-    throw new ConfigurationError(`findMessages lacks the permission to read data. ${grantsAdvice('reader')}`);
+  if (withData) await requireData(query, 'findMessages');
   const [names, group] = filterOf(options);
   const values = [names, state, group, String(limit + 1), at, id];
   type Found = [job: JobRow, place: string, body?: string | null, fits?: boolean];
@@ -190,15 +200,16 @@ export async function findThrough(client: SqlClient, options: FindMessagesOption
   return {
     messages: page.map(([row, , body]) => ({
       ...outcomeOf(row, kind),
-      ...(withData && kind && { data: body ? dataOf(kind, row.id, Buffer.from(body, 'base64')) : null }),
+      ...(withData && kind && { data: dataOf(kind, row.id, body) }),
     })),
     next: last ? `${state}_${last[1]}` : null,
   };
 }
 
-/** Returns the data as the handler gets it, without the hidden values, or null if it is invalid. */
-function dataOf(kind: AnyKind, id: string, body: Buffer): unknown {
-  const parsed = parsedOfKept(id, body);
+/** Returns the data as the handler gets it, without the hidden values, or null if it is missing or invalid. */
+function dataOf(kind: AnyKind, id: string, base64: string | null | undefined): unknown {
+  if (!base64) return null;
+  const parsed = parsedOfKept(id, Buffer.from(base64, 'base64'));
   let message: Record<string, unknown>;
   try {
     message = fieldsOf(kind.read(parsed));
