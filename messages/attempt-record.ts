@@ -39,6 +39,8 @@ export const AttemptRecord = Type.Object({
   /** The message's display name. Omitted if `order` already contains it. */
   title: Type.Optional(Type.String()),
   ...StepRecord.properties,
+  /** Only set if the kind derives the number of attempts from the data. */
+  max_attempts: Type.Optional(Type.Integer()),
   /** The source row's version. Only set if the source assigns versions. */
   version: Type.Optional(Type.Integer()),
   /** The record expires `ATTEMPT_LOG_TTL` after this time. */
@@ -64,7 +66,7 @@ export function instantOf(date: string): Date {
   return instant;
 }
 
-export type RecordedContent = Pick<AttemptRecord, 'origin' | 'order' | 'title'> &
+export type RecordedContent = Pick<AttemptRecord, 'origin' | 'order' | 'title' | 'max_attempts'> &
   StepRecord & { processing_times?: number };
 
 /** Returns a copy of the record without the fields derived from the message payload. */

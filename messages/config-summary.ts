@@ -63,7 +63,10 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
       order: [ordered, deadBlocks],
       limits: [total, perGroup],
       schedule: isRecurring(kind) && timesOf(kind.schedule),
-      retries: [attempts, backoff ? { first: backoff.first, max: backoff.max } : delays],
+      retries: [
+        attempts ?? (kind.attemptsOf && 'function'),
+        backoff ? { first: backoff.first, max: backoff.max } : delays,
+      ],
       keep: [retentionOf(kinds, kind), keptTimesOf(kinds, kind)],
       hide: kind.hide?.toSorted() ?? [],
     };

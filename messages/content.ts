@@ -20,6 +20,7 @@ import { SCHEDULE_SOURCE } from './outgoing.ts';
 import { groupOf, groupOfRuns, hasTiming, textOfKey, timingOf } from './placement.ts';
 import type { Content, Dead, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
+import { attemptsOf } from './retries.ts';
 import { titleOfRow } from './source-table.ts';
 import { hideOf, learnKind } from './table-patterns.ts';
 
@@ -85,6 +86,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
     if (kind.group) content.group = groupOf(kind, message);
     if (hasTiming(kind)) content.timing = timingOf(kind, message);
+    if (kind.attemptsOf) content.maxAttempts = attemptsOf(kind, message);
     if (typeof fields.scheduled_at === 'string' && fieldsOf(origin).system === SCHEDULE_SOURCE) {
       content.metadata = { scheduledAt: timeIn('scheduled_at', fields.scheduled_at, Infinity) };
       content.group = groupOfRuns(kind);
@@ -136,6 +138,12 @@ export function contentOf(message: Message, kinds: Kinds): Content {
   message.content = diedReading(message) ? { unreadable: CRASHED_READING } : readKept(message, kinds);
   if (message.progress) maskAlso(message, Object.values(message.progress.results));
   return message.content;
+}
+
+/** Returns how many attempts a message gets, if its kind derives that from the data and the data is readable. */
+export function ownAttemptsOf(message: Message, kinds: Kinds): number | undefined {
+  const content = kinds.get(message.kind)?.attemptsOf && contentOf(message, kinds);
+  return content && 'message' in content ? content.maxAttempts : undefined;
 }
 
 /** Extends the mask of a parsed message to the hidden fields in the results of its handler or steps. */
@@ -233,6 +241,7 @@ export function writeBody(kind: Pick<AnyKind, 'read'> & Partial<AnyKind>, given:
     kind.check?.(message);
     groupOf(kind, message);
     timingOf(kind, message);
+    attemptsOf(kind, message);
     if (key !== undefined && textOfKey(kind.debounce?.key(message) ?? kind.unique?.(message)) === key)
       warnOnce(
         `a message of kind "${kind.name}" has its ${kind.unique ? 'unique' : 'debounce'} key as its key, so all later ones are dropped as duplicates, even after it has run. Send it without key`,

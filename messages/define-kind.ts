@@ -46,7 +46,17 @@ export interface DataMessage<Data, Input = Data> {
 // Repeats the type in `kind-definition.ts`. If that one were exported, the compiler would name it in the declarations of applications.
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
 type MessageOf<Schema> = DataMessage<OutputOf<Schema>, InputOf<Schema>>;
-type AnyDefinition = KindDefinition<DataSchema, never, unknown, string, Record<string, unknown>>;
+type AttemptsOf<Data> = number | ((data: Data, metadata: Metadata) => number);
+type AnyDefinition = KindDefinition<
+  DataSchema,
+  never,
+  unknown,
+  string,
+  Record<string, unknown>,
+  unknown,
+  never,
+  AttemptsOf<unknown>
+>;
 
 const OPTIONS = optionsOf<AnyDefinition>({
   ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
@@ -97,7 +107,7 @@ export function defineKind<
   Steps = unknown,
   const Hidden extends string = never,
 >(
-  definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps, Hidden>,
+  definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps, Hidden, AttemptsOf<OutputOf<Schema>>>,
 ): ([Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>) &
   ([Column | StepName] extends [never]
     ? unknown
@@ -154,7 +164,7 @@ export function defineKind(given: object): AnyKind {
     ...(definition.unique !== undefined && { unique: onMessage(definition.unique) }),
     ...(primary && { primary }),
     ...(definition.schedule !== undefined && { schedule: definition.schedule }),
-    ...(retries && { retries }),
+    ...(retries && retriesOf(retries)),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles, handledTypes: router.types }),
     schemaChecker: checker,
@@ -219,6 +229,16 @@ const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result)
   isSynchronous(given)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))
     : (given as never);
+
+/** A function moves to a member of its own, because most code that reads `retries` has no data. */
+function retriesOf(
+  given: NonNullable<AnyDefinition['retries']>,
+): Pick<Kind<DataMessage<unknown>>, 'retries' | 'attemptsOf'> {
+  const { attempts, ...retries } = given;
+  return typeof attempts === 'function' && isSynchronous(attempts)
+    ? { retries, attemptsOf: onMessage(attempts) }
+    : { retries: given as never };
+}
 
 const debounceOf = (given: NonNullable<AnyDefinition['debounce']>) =>
   fieldsOf(given).key === undefined ? (given as never) : { ...given, key: onMessage(given.key) };

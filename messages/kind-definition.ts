@@ -25,7 +25,8 @@ export interface KindDefinition<
   Results = unknown,
   Steps = unknown,
   Hidden extends string = never,
-> extends PassedOptions {
+  Attempts = number,
+> extends PassedOptions<Attempts> {
   /**
    * The name of the kind in your database, the dashboard, logs and metrics. Each kind of a config needs its own. To rename a kind, see
    * `aliases`.

@@ -1,7 +1,7 @@
 // The options of a kind that do not depend on the type of its data.
 
 /** The options that `defineKind` passes on to the kind unchanged. */
-export interface PassedOptions {
+export interface PassedOptions<Attempts = number> {
   /**
    * The earlier names of a renamed kind, oldest first. Keep a name for as long as a sender, an unfinished job, a dead letter or a key uses
    * it. Add each later name at the end, because keys are derived from the first.
@@ -72,7 +72,7 @@ export interface PassedOptions {
    *
    * @defaultValue 5 attempts, 10 seconds apart, unless the settings `MAX_ATTEMPTS` and `RETRY_DELAYS` say otherwise.
    */
-  retries?: RetryOptions;
+  retries?: RetryOptions<Attempts>;
   /**
    * How long each attempt or step may take, such as `'5m'`, up to `'48h'`. At the timeout, the context's `signal` aborts and the attempt
    * fails. `query` and `store` keep their own time limits.
@@ -214,14 +214,17 @@ export interface LaneOptions {
 export type LimitOptions = Pick<LaneOptions, 'concurrency' | 'rate'>;
 
 /** How often and when the failed jobs of a kind are tried again. */
-export interface RetryOptions {
+export interface RetryOptions<Attempts = number> {
   /**
    * How many attempts a job gets before it becomes a dead letter, from 1 to 100. The first attempt counts, so 1 means no retries. Each step
    * gets this many, and a redrive starts the count again.
    *
+   * In `defineKind`, it can be a synchronous function with the arguments of `priority`, as in `(data) => data.retries + 1`. If that throws or
+   * returns anything else, the job is invalid. The deletion of a source table's row has no data, and gets the default.
+   *
    * @defaultValue The setting `MAX_ATTEMPTS`, which is 5.
    */
-  attempts?: number;
+  attempts?: Attempts;
   /**
    * The delay before each retry, such as `['1s', '10s', '5m']`. The last one repeats. Each can be at most 49 days.
    *

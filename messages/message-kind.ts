@@ -69,6 +69,8 @@ export interface Kind<Message, Result = Row> extends KindOptions {
   group?(message: Message): GroupKey;
   /** Returns the priority of a job. Higher numbers start first. */
   priority?(message: Message): number;
+  /** @internal The function that `defineKind` got as `retries.attempts`. A number in that option overrides it. */
+  attemptsOf?(message: Message): number;
   /** Lets a new job replace the waiting ones that have its debounce key. */
   debounce?: DebounceTimes & { key(message: Message): GroupKey };
   /** Returns a key that only one unfinished job can hold. */

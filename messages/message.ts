@@ -34,6 +34,8 @@ export type Content =
       group?: string;
       /** @internal Only set if the kind has a priority or a debounce key. */
       timing?: Timing | undefined;
+      /** @internal Only set if the kind's `retries.attempts` is a function. */
+      maxAttempts?: number | undefined;
       /** The `send_at` field. Only used when the message is first accepted. */
       sendAt?: Date;
       /** @internal The parsed body. Only set if the data contains long numbers that were converted to strings. */

@@ -32,14 +32,8 @@ export const MAX_PRIORITY = 10_000;
 export function timingOf(kind: Partial<AnyKind>, message: unknown): Timing {
   const { debounce } = kind;
   const timing: Timing = {};
-  if (kind.priority) {
-    const priority = resultOf('priority', () => kind.priority?.(message));
-    if (typeof priority !== 'number' || !Number.isInteger(priority) || Math.abs(priority) > MAX_PRIORITY)
-      throw new BodyError(
-        `the function priority has returned ${nameOf(priority)}. It must return an integer from -${MAX_PRIORITY} to ${MAX_PRIORITY}`,
-      );
-    timing.priority = priority;
-  }
+  if (kind.priority)
+    timing.priority = integerOf('priority', () => kind.priority?.(message), -MAX_PRIORITY, MAX_PRIORITY);
   if (!hasDebounceKey(kind)) return timing;
   const call = () => (debounce ? debounce.key(message) : kind.unique?.(message));
   const text = keyOf(debounce ? 'debounce.key' : 'unique', call, 'a message that always runs');
@@ -84,6 +78,16 @@ function keyOf(option: string, call: () => unknown, meaningOfNull: string): stri
   if (text !== undefined) return text;
   throw new BodyError(
     `the function ${option} has returned ${nameOf(key)}. It must return a text that is not empty, an integer, or null for ${meaningOfNull}`,
+  );
+}
+
+/** Calls one of a kind's functions. Throws a `BodyError` unless it returns an integer in this range. */
+export function integerOf(option: string, call: () => unknown, least: number, most: number): number {
+  const result = resultOf(option, call);
+  if (typeof result === 'number' && Number.isInteger(result) && result >= least && result <= most) return result;
+  const name = typeof result === 'string' ? 'a text' : nameOf(result);
+  throw new BodyError(
+    `the function ${option} has returned ${name}. It must return an integer from ${least} to ${most}`,
   );
 }
 

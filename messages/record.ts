@@ -50,7 +50,7 @@ export function recordOf(
       processing_info:
         error?.kind === 'canceled'
           ? `Canceled at the ${attempt} attempt.`
-          : infoOf(outcome, message, maxAttempts, content.step, delay > 0),
+          : infoOf(outcome, message, content.max_attempts ?? maxAttempts, content.step, delay > 0),
       processing_times: content.processing_times,
     },
     processed_at: textOfEnd(settledAt.getTime()),
@@ -202,12 +202,13 @@ function recordedByKind(
   step: string | undefined,
 ): RecordedContent | undefined {
   if ('deletion' in content) return { title: titleOfRow(content.kind.name, content.deletion.key) };
-  const { kind, message } = content;
+  const { kind, message, maxAttempts } = content;
   try {
-    if (!kind.steps || step === undefined) return kind.record(message);
+    const recorded = maxAttempts ? { ...kind.record(message), max_attempts: maxAttempts } : kind.record(message);
+    if (!kind.steps || step === undefined) return recorded;
     // Another version of the kind may have run a step that this one lacks.
     const number = kind.steps.indexOf(step) + 1;
-    return { ...kind.record(message), step, ...(number > 0 && { step_number: number, steps: kind.steps.length }) };
+    return { ...recorded, step, ...(number > 0 && { step_number: number, steps: kind.steps.length }) };
   } catch {
     return undefined;
   }

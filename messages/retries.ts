@@ -1,7 +1,8 @@
 import { ConfigurationError, isDuration, parseDuration, parseDurations } from '../runtime/configuration.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { LONGEST_DELAY } from './failure.ts';
-import type { Kinds, RetryOptions } from './message-kind.ts';
+import type { AnyKind, Kinds, RetryOptions } from './message-kind.ts';
+import { integerOf } from './placement.ts';
 import { NOT_YET_DELAY } from './steps.ts';
 
 export interface RetryPolicy {
@@ -23,11 +24,12 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
   const faults: string[] = [];
   // Keyed by the options object instead of the name, because kinds that a table pattern creates at runtime share the pattern's options.
   const policies = new Map<RetryOptions | undefined, RetryPolicy>();
-  for (const { name, retries } of kinds.values()) {
+  for (const kind of kinds.values()) {
+    const { name, retries } = kind;
     if (retries === undefined) continue;
     const fault = faultOfRetries(retries);
     if (fault !== undefined) faults.push(`kind "${name}": ${fault}`);
-    else policies.set(retries, policyOf(retries, preset));
+    else policies.set(retries, policyOf(retries, preset, kind.attemptsOf && MOST_ATTEMPTS));
   }
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
   return (kind) => policies.get(kinds.get(kind)?.retries) ?? preset;
@@ -36,16 +38,22 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
 export const faultOfRetries = (retries: RetryOptions): string | undefined =>
   faultOfOptions('retries', retries, ['attempts', 'delays', 'backoff', 'jitter']) ?? faultOf(retries);
 
-/** Completes valid options with the `preset`. */
-export function policyOf(retries: RetryOptions, preset: RetryPolicy): RetryPolicy {
+/** Completes valid options with the `preset`. Pass `most` if single messages can get more attempts than the options say. */
+export function policyOf(retries: RetryOptions, preset: RetryPolicy, most?: number): RetryPolicy {
   const { attempts = preset.maxAttempts, delays, backoff, jitter } = retries;
-  const own = backoff ? doublingsOf(backoff, attempts) : delays && parseDurations(delays.join(','));
+  const own = backoff ? doublingsOf(backoff, most ?? attempts) : delays && parseDurations(delays.join(','));
   return { maxAttempts: attempts, delays: own ?? preset.delays, jitter: jitter ?? preset.jitter };
 }
 
 /** Returns the kind's attempt limit, falling back to `preset` (`MAX_ATTEMPTS`). */
 export const maxAttemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
   kinds.get(kind)?.retries?.attempts ?? preset;
+
+/** Calls a kind's function `retries.attempts`, if it has one, with a validated message. Throws a `BodyError` if the result is invalid. */
+export const attemptsOf = (kind: Partial<AnyKind>, message: unknown): number | undefined =>
+  kind.retries?.attempts !== undefined
+    ? undefined
+    : kind.attemptsOf && integerOf('retries.attempts', () => kind.attemptsOf?.(message), 1, MOST_ATTEMPTS);
 
 type Backoff = NonNullable<RetryOptions['backoff']>;
 
@@ -67,6 +75,8 @@ function faultOfBackoff(backoff: Backoff): string | undefined {
 export const MOST_ATTEMPTS = 100;
 
 function faultOf({ attempts, delays, backoff, jitter }: RetryOptions): string | undefined {
+  if (typeof attempts === 'function')
+    return 'retries.attempts can only be a function in defineKind, and must then be synchronous. Otherwise, give it a number';
   if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= MOST_ATTEMPTS))
     return `retries.attempts must be an integer from 1 to ${MOST_ATTEMPTS}`;
   if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) return 'retries.jitter must be a number from 0 to 1';

@@ -1,5 +1,5 @@
 import { parsedOfKept } from '../../messages/body.ts';
-import { crashesReaders, DEAD_OF_READING, maskOfMessage, titleOf } from '../../messages/content.ts';
+import { crashesReaders, DEAD_OF_READING, maskOfMessage, ownAttemptsOf, titleOf } from '../../messages/content.ts';
 import type { Failure } from '../../messages/failure.ts';
 import type { Sending } from '../../messages/follow-ups.ts';
 import { maskFailure } from '../../messages/hide.ts';
@@ -21,7 +21,7 @@ export type Decide = DecideFailure & { isLastAttempt: (message: Message) => bool
 /** Retries only transient failures, up to the kind's limit. A copied row that waits for other rows gets extra attempts while copying progresses. */
 export function createDecide(kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide {
   const isLastAttempt = (message: Message) =>
-    nextAttempt(message, message.progress) >= policyOf(message.kind).maxAttempts;
+    nextAttempt(message, message.progress) >= (ownAttemptsOf(message, kinds) ?? policyOf(message.kind).maxAttempts);
   const decide: DecideFailure = (message, failure, delay, idleFor = Infinity) => {
     if (crashesReaders(message.content)) return { state: 'dead', ...DEAD_OF_READING };
     const mask = maskOfMessage(message, kinds);

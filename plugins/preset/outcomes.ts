@@ -70,7 +70,10 @@ const MESSAGE: Rule = {
 const omissible = (expected: string, accepts: Rule['accepts']) =>
   rule(expected, (value) => value === undefined || accepts(value));
 const WITH_DATA = omissible('true or false', (value) => typeof value === 'boolean');
-const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({ wait: quoting(omissible('a duration such as 10s', isDuration)), withData: WITH_DATA });
+const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({
+  wait: quoting(omissible('a duration such as 10s', isDuration)),
+  withData: WITH_DATA,
+});
 const FILTERS = {
   kind: omissible(KIND.expected, KIND.accepts),
   group: omissible('a text that is not empty, or an integer', (value) => textOfKey(value) !== undefined),
@@ -152,7 +155,9 @@ export async function outcome(client: SqlClient, message: MessageRef, options: O
   const wait = parseDuration(options.wait ?? '0s');
   if (!options.withData) return wait > 0 ? waitForOutcome(client, target, wait) : readOutcome(client, target);
   if (!target.kind)
-    throw new TypeError('outcome: options.withData needs the kind, because its schema and its hide apply. Pass { kind, id } instead of the ID');
+    throw new TypeError(
+      'outcome: options.withData needs the kind, because its schema and its hide apply. Pass { kind, id } instead of the ID',
+    );
   // The statement that all waiters share reads no data, because that takes another permission.
   if (wait > 0) await waitForOutcome(client, target, wait);
   return readOutcome(client, target, true);

@@ -3,6 +3,11 @@
  * public types in CONTRIBUTING.md. docs/upgrading.md lists the uses that need a change.
  */
 export const TYPE_CHANGES: Record<string, string[]> = {
+  '1.6.0': [
+    // `defineKind` takes a function. It passes a type parameter whose default is `number`, so types that users name are unchanged.
+    'RetryOptions.attempts is now unknown',
+    'RetryOptions.attempts now includes (data: OutputOf<Schema>, metadata: Metadata) => number',
+  ],
   '1.5.0': [
     // `defineKind` takes `Type.Unsafe`.
     'DataSchema now includes TUnsafe<unknown>',

@@ -134,7 +134,7 @@ export const sourceOf = (record: AttemptRecord): string => claimedSource(record)
 function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, kinds: Kinds): AttemptEvent {
   const { processing, outcome, error } = record;
   const { source_id, price } = orderFieldsOf(record.order);
-  const limit = kinds.get(record.kind ?? '')?.retries?.attempts;
+  const limit = record.max_attempts ?? kinds.get(record.kind ?? '')?.retries?.attempts;
   return {
     message_id: record.message_id,
     ...(record.kind !== undefined && { kind: shortened(record.kind) }),

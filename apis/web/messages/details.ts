@@ -13,11 +13,10 @@ import {
   wasCanceledWaiting,
 } from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
-import { diedReading, titleOf } from '../../../messages/content.ts';
+import { diedReading, ownAttemptsOf, titleOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
-import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
@@ -266,12 +265,18 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     error: message?.error ?? null,
     ...(stack !== undefined && { stack }),
     ...(message?.isErased && { erased: true }),
-    max_attempts: sendsBack?.retries
-      ? (sendsBack.retries.attempts ?? known.maxAttempts)
-      : maxAttemptsOf(known.kinds, (message ?? found)?.kind ?? '', known.maxAttempts),
+    max_attempts: limitOf(known, record),
     history: historyOf(known, timeline),
     timeline,
   };
+}
+
+function limitOf({ kinds, message, found, maxAttempts }: KnownMessage, record: AttemptRecord | undefined): number {
+  const kind = kinds.get((message ?? found)?.kind ?? '');
+  const own = (message && ownAttemptsOf(message, kinds)) ?? record?.max_attempts;
+  // If the data decided the limit and is gone, we only know how many attempts the message has had.
+  const otherwise = kind?.attemptsOf ? Math.max(message?.attempt ?? 0, 1) : maxAttempts;
+  return own ?? (kind?.sendsBack?.retries ?? kind?.retries)?.attempts ?? otherwise;
 }
 
 /** Omits the stack for canceled messages. Canceling replaces the error but leaves the stale stack in the row. */

@@ -92,7 +92,11 @@ const readOne = (storedId: string, withData: boolean) => `
     from (select ${storedId} as id from (select $1::text::uuid, nullif($2::text, '')::uuid) w (id, alias) offset 0) i
          ${JOIN_JOBS} ${withData ? JOIN_BODY : ''}`;
 
-export async function readOutcome(client: SqlClient, { id, alias = '', kind }: Target, withData = false): Promise<MessageOutcome> {
+export async function readOutcome(
+  client: SqlClient,
+  { id, alias = '', kind }: Target,
+  withData = false,
+): Promise<MessageOutcome> {
   const query = bindClient(client, 'outcome');
   const text = readOne(await requireView(query, 'outcome'), withData);
   if (withData) await requireData(query, 'outcome');
