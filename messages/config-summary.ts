@@ -57,6 +57,7 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
     const lane = lanes.of(kind.name);
     const { ordered, deadBlocks, total, perGroup } = lanes.all.get(lane) ?? {};
     const { attempts, delays, backoff } = kind.retries ?? {};
+    const { dead, ...finished } = retentionOf(kinds, kind);
     const options = {
       name: kind.name,
       lane,
@@ -67,7 +68,8 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
         attempts ?? (kind.attemptsOf && 'function'),
         backoff ? { first: backoff.first, max: backoff.max } : delays,
       ],
-      keep: [retentionOf(kinds, kind), keptTimesOf(kinds, kind)],
+      // Without `keep.dead`, this must equal the summary of release 1.6.0.
+      keep: [{ ...finished, ...(dead < Infinity && { dead }) }, keptTimesOf(kinds, kind)],
       hide: kind.hide?.toSorted() ?? [],
     };
     const texts = Object.entries(options).map(([option, value]) => [option, JSON.stringify(value)] as const);

@@ -93,7 +93,7 @@ export interface PassedOptions<Attempts = number> {
   timeout?: string;
   /**
    * How long finished jobs, their data and their results stay in your database, as in `{ stored: '30d', result: '7d' }`. `'forever'` is
-   * short for `{ stored: 'forever', discarded: 'forever' }`.
+   * short for `{ stored: 'forever', discarded: 'forever', dead: 'forever' }`.
    *
    * @defaultValue The config's `keep`, for each field that you omit.
    */
@@ -248,8 +248,8 @@ export interface RetryOptions<Attempts = number> {
 }
 
 /**
- * How long finished jobs stay in your database. Each time is `'forever'`, or a duration from `'1s'` to `'3650d'`. Unfinished jobs, dead
- * letters and the rows of your own tables are never deleted, and neither is a job for which another one still waits.
+ * How long finished jobs stay in your database. Each time is `'forever'`, or a duration from `'1s'` to `'3650d'`. Unfinished jobs
+ * and the rows of your own tables are never deleted, and neither is a job for which another one still waits.
  *
  * Consumers follow their current config, so a shorter time also deletes what was kept before. A kind takes each field that it omits from
  * the config. The defaults apply if neither sets the field.
@@ -271,6 +271,16 @@ export interface KeepOptions {
    * @defaultValue `'forever'`
    */
   discarded?: string | undefined;
+  /**
+   * How long a dead letter stays after it has died or was restored. It is then deleted with its data, its key is free, and totals count it
+   * as discarded. It has the same lower limits as `stored`. For `deadLettersOf`, the time starts when we read a letter.
+   *
+   * A dead letter stays while it blocks its ordered group, while a job waits for it, and while an operation such as a redrive of its kind
+   * is unfinished. The dead letters of a source table's rows never expire.
+   *
+   * @defaultValue `'forever'`
+   */
+  dead?: string | undefined;
   /**
    * How long the data of a job stays after it has succeeded, for the dashboard and `withData`. It cannot be longer than `stored`.
    * Unfinished jobs and dead letters always have their data.

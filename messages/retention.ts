@@ -9,7 +9,7 @@ import { ordinaryRouteOf } from './plugin.ts';
 const FOREVER = 'forever';
 /** The maximum retention period. Retention also sets the dead letters' TTL in RabbitMQ, which rejects anything longer. */
 export const LONGEST = '3650d';
-const KIND_FIELDS = ['stored', 'discarded'] as const;
+const KIND_FIELDS = ['stored', 'discarded', 'dead'] as const;
 const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;
 const CONTENTS = ['data', 'result'] as const;
 
@@ -24,7 +24,7 @@ const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity 
 /** Returns the kind's retention, or the project default if no kind is given. */
 export function retentionOf({ keep }: Kinds, kind?: AnyKind): Retention {
   const of = (field: keyof Retention) => millisecondsOf(textOf(kind?.keep, field) ?? textOf(keep, field));
-  return { stored: of('stored'), discarded: of('discarded') };
+  return { stored: of('stored'), discarded: of('discarded'), dead: of('dead') };
 }
 
 /** How long a kind keeps the data and the result of a success, in milliseconds. 0 means not at all. */
@@ -40,7 +40,8 @@ export function keptTimesOf(kinds: Kinds, kind: AnyKind): Record<(typeof CONTENT
 /** How long operations and the audit log are kept, in milliseconds. */
 export function auditRetentionOf(kinds: Kinds): number {
   const text = textOf(kinds.keep, 'audit');
-  return text === undefined ? Math.max(...Object.values(retentionOf(kinds))) : millisecondsOf(text);
+  const { stored, discarded } = retentionOf(kinds);
+  return text === undefined ? Math.max(stored, discarded) : millisecondsOf(text);
 }
 
 /** Returns the shortest configured retention period, or `Infinity` if everything is kept forever. */
@@ -78,10 +79,17 @@ export const faultsOfKeep = (ofProject: unknown, kinds: readonly unknown[]): str
   ...faultsOfFields(ofProject, PROJECT_FIELDS),
   ...kinds
     .map(fieldsOf)
-    .flatMap(({ name, keep }) =>
-      faultsOfFields(keep, KIND_FIELDS, ofProject).map((fault) => `kind "${String(name)}": ${fault}`),
+    .flatMap(({ name, keep, sink }) =>
+      [
+        ...faultsOfFields(keep, KIND_FIELDS, ofProject),
+        ...(sink === 'copy' && isExpiring(fieldsOf(keep).dead) ? [ROWS_STAY] : []),
+      ].map((fault) => `kind "${String(name)}": ${fault}`),
     ),
 ];
+
+const ROWS_STAY =
+  'keep.dead does not apply to a copy, because its dead letters stand for rows that it still lacks. Remove it';
+const isExpiring = (text: unknown = FOREVER) => text !== FOREVER;
 
 const isTime = (text: unknown): text is string =>
   text === FOREVER || (typeof text === 'string' && isDuration(text) && parseDuration(text) >= 1_000);
@@ -90,8 +98,6 @@ function faultsOfFields(keep: unknown, fields: readonly string[], ofProject?: un
   if (keep === FOREVER) return [];
   if (typeof keep === 'string')
     return [`keep must be '${FOREVER}', or an object such as { stored: '30d', discarded: '90d' }`];
-  if ('dead' in fieldsOf(keep))
-    return ['keep.dead is not an option, because dead letters stay until they are redriven or discarded. Remove it'];
   const fault = faultOfOptions('keep', keep, [...fields, ...CONTENTS]);
   if (fault !== undefined) return [fault];
   const stored = fieldsOf(keep).stored ?? fieldsOf(ofProject).stored;

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { type ConfigDefinition, copyOf, defineConfig, defineKind, Type } from '../index.ts';
 import { github } from '../plugins/webhooks/index.ts';
+import { summarize } from './config-summary.ts';
+import { lanesOf } from './lanes.ts';
 import { auditRetentionOf, checkRetention, keptTimesOf, expirationOf, hasRetention, retentionOf } from './retention.ts';
 import { learnKind } from './table-patterns.ts';
 
@@ -18,9 +20,9 @@ test('a project keeps everything by default, and a kind overrides the project fi
     kindOf('payment', { keep: 'forever' }),
   );
   expect([...kinds.values()].map((kind) => retentionOf(kinds, kind))).toEqual([
-    { stored: 30 * DAY, discarded: 90 * DAY },
-    { stored: 30 * DAY, discarded: 2 * DAY },
-    { stored: Infinity, discarded: Infinity },
+    { stored: 30 * DAY, discarded: 90 * DAY, dead: Infinity },
+    { stored: 30 * DAY, discarded: 2 * DAY, dead: Infinity },
+    { stored: Infinity, discarded: Infinity, dead: Infinity },
   ]);
   expect(['mail', 'payment', 'unknown'].map((name) => expirationOf(kinds, name))).toEqual([
     2 * DAY,
@@ -28,6 +30,21 @@ test('a project keeps everything by default, and a kind overrides the project fi
     30 * DAY,
   ]);
   expect([kinds, kindsWith({ stored: '30d' })].map(auditRetentionOf)).toEqual([90 * DAY, Infinity]);
+});
+
+test('keep.dead also limits the copies in the broker, has the lower limit of the others, and is refused for a copy', () => {
+  const kinds = kindsWith({ dead: '1m' }, kindOf('payment', { keep: 'forever' }));
+  expect([...kinds.values()].map((kind) => retentionOf(kinds, kind).dead)).toEqual([60_000, Infinity]);
+  expect([expirationOf(kinds, 'plain'), auditRetentionOf(kinds)]).toEqual([60_000, Infinity]);
+  expect(() => checkRetention(kinds, {}, 'consumer')).toThrow('keep.dead is 1m, but an attempt can take 90s');
+  const tables = { 'public.carts': { kind: copyOf({ keep: { dead: '7d' } }) } };
+  expect(() => defineConfig({ sources: { shop: { url: undefined, tables } } })).toThrow('does not apply to a copy');
+});
+
+test('the summary of a config only differs from that of release 1.6.0 if it has keep.dead', () => {
+  const summaryOf = (keep: object) => summarize(kindsWith(keep), lanesOf(kindsWith(keep))).kinds[0]?.options.keep;
+  expect(summaryOf({ stored: '1s' })).toBe('[{"stored":1000,"discarded":null},{"data":0,"result":0}]');
+  expect(summaryOf({ dead: '1s' })).toContain('"dead":1000');
 });
 
 test('the tables that a pattern matches get its retention', () => {
@@ -43,7 +60,7 @@ test.each([
   [{ store: '30d' }, 'keep.store is not an option. Did you mean stored?'],
   [{ data: true }, "keep.data must be false, 'forever', or a duration"],
   [{ stored: '1d', result: 'forever' }, 'keep.result is forever, but keep.stored deletes the whole message after 1d'],
-  [{ dead: '30d' }, 'dead letters stay'],
+  [{ dead: false }, "keep.dead must be 'forever', or a duration"],
   [{ stored: 30 }, "keep.stored must be 'forever', or a duration of at least 1s"],
   [{ stored: '0d' }, "keep.stored must be 'forever', or a duration of at least 1s"],
   [{ discarded: '4000d' }, "keep.discarded must be at most '3650d'"],

@@ -18,7 +18,7 @@ const OF_KINDS = {
   group: ['group'],
   timeout: ['expireInSeconds'],
   'keep.stored': ['removeOnComplete', 'deleteAfterSeconds', 'age'],
-  'keep.discarded': ['removeOnFail'],
+  'keep.dead': ['removeOnFail'],
   handle: ['processor'],
   store: ['transactional'],
   storeMany: ['batchSize'],

@@ -220,7 +220,7 @@ test('messages wait in order for a consumer with their kind, and stay counted af
   expect(ran).toEqual(['c', 'a', 'b']);
 
   await eventually(async () => expect(await rowsOf(pool, 'table ingestion.line')).toEqual([]));
-  const kinds = [{ kind: 'note', lane: 'primary', stored: 0, deleted: 0, discarded: 0, history: 0 }];
+  const kinds = [{ kind: 'note', lane: 'primary', stored: 0, deleted: 0, discarded: 0, dead: 0, history: 0 }];
   await inTransaction(pool, (client) =>
     forgetPages(client, 'messages', { kinds, unknown: null, audit: null }, { from: 0, to: 9 }),
   );

@@ -249,7 +249,7 @@ test('a wait follows earlier replacements, even if retention then deletes the re
   for (const id of [late, patient]) await until(id, { state: 'waiting', progress: 0 });
   // No erasure of the replaced message would find its key here.
   expect(await query(`select from awaited where key = 'ada'`)).toEqual([]);
-  const kinds = [{ kind: 'child', lane: 'none', stored: 0, deleted: 0, discarded: 0, history: 0 }];
+  const kinds = [{ kind: 'child', lane: 'none', stored: 0, deleted: 0, discarded: 0, dead: 0, history: 0 }];
   await inTransaction(pool, (client) =>
     forgetPages(client, 'messages', { kinds, unknown: null, audit: null }, { from: 0, to: 9 }),
   );
@@ -302,7 +302,7 @@ test('retention keeps a child and its result until the parent has finished', asy
   const child = childOf();
   const parent = parentOf((name, { send }) => waitFor([send(child.kind, { name }), randomUUID()], { timeout }));
   const { pool, untilStates, untilEmpty, runNow } = await open(parent.kind, child.kind);
-  const kinds = [{ kind: 'child', lane: 'none', stored: 0, deleted: 0, discarded: 0, history: 0 }];
+  const kinds = [{ kind: 'child', lane: 'none', stored: 0, deleted: 0, discarded: 0, dead: 0, history: 0 }];
   const expire = async () => {
     await untilEmpty('line');
     await expireKept(pool, { kind: 'child', part: 'result', hidden: 0 }, 0);
@@ -317,6 +317,36 @@ test('retention keeps a child and its result until the parent has finished', asy
   await untilEmpty('waits');
   expect(parent.seen).toMatchObject([{ timedOut: true, outcomes: [{ result: 'A' }, { state: 'unknown' }] }]);
   expect(await expire()).toBe(1);
+});
+
+test('a dead letter does not expire while it blocks its group or a parent, even a dead one', async () => {
+  const child = childOf();
+  const ordered = { ...childOf().kind, name: 'ordered', ordered: true, group: () => 'one' };
+  const parent = parentOf((name, { send }) => waitFor([send(child.kind, { name })], { timeout }));
+  const failing = defineKind({
+    ...{ name: 'failing', data },
+    steps: {
+      wait: ({ name }, { send }) => waitFor([send(child.kind, { name })], { timeout, onDead: 'pass' }),
+      finish: () => Promise.reject(new InvalidMessageError('the child has died')),
+    },
+  });
+  const { pool, query, untilStates, untilEmpty } = await open(parent.kind, child.kind, ordered, failing);
+  const times = { lane: 'none', stored: null, deleted: null, discarded: null, dead: 0, history: null };
+  async function expire(...names: string[]) {
+    const rules = { kinds: names.map((kind) => ({ kind, ...times })), unknown: null, audit: null };
+    return inTransaction(pool, (client) => forgetPages(client, 'messages', rules, { from: 0, to: 9 }));
+  }
+  await sendIn(pool, ordered, [{ name: 'bad' }, { name: 'behind' }]);
+  const id = await sendIn(pool, parent.kind, { name: 'bad' });
+  await sendIn(pool, failing, { name: 'bad' });
+  await untilStates({ waiting: 2, dead: 4 });
+  await eventually(async () => expect(await query('select from line')).toHaveLength(2));
+  expect(await expire('child', 'ordered')).toBe(0);
+  expect(await expire('failing')).toBe(1);
+  await cancelIn(pool, id);
+  await untilEmpty('waits', 'awaited');
+  expect(await expire('child', 'ordered')).toBe(2);
+  await untilStates({ waiting: 1, dead: 1, discarded: 1 });
 });
 
 test('results beyond 64 MiB are marked as too large', async () => {

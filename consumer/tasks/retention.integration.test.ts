@@ -3,12 +3,13 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { countLetters } from '../../db/destination/dead-letters/dead-letters.ts';
 import { registerIntake, registerLanes } from '../../db/destination/lanes.ts';
-import { readOperation } from '../../db/destination/dead-letters/operations.ts';
+import { changeOperation, readOperation } from '../../db/destination/dead-letters/operations.ts';
 import { advanceHorizons, noteHeartbeat } from '../../db/destination/retention/horizons.ts';
+import { forgetPages } from '../../db/destination/retention/parts.ts';
 import { takeStep } from '../../db/destination/retention/step.ts';
 import { retireMessages } from '../../db/destination/messages/retire.ts';
 import { foldTotals, readTotals } from '../../db/destination/totals.ts';
-import { rowsOf } from '../../db/pool.ts';
+import { inTransaction, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { copyOf, defineConfig, defineKind, order, Type } from '../../index.ts';
 import { FILTERED } from '../../messages/content.ts';
 import { type Name, realName } from '../../rabbitmq/topology.ts';
@@ -272,4 +273,44 @@ test('a consumer that was frozen for longer than the retention settles none of i
   vi.setSystemTime(daysAgo(-31));
   await expect(settle()).rejects.toThrow('frozen');
   await expect(settle()).rejects.toThrow('frozen');
+});
+
+test('an expired dead letter counts as discarded, but those of rows and of unfinished operations stay', async () => {
+  const expiring = defineConfig({
+    keep: { dead: '30d' },
+    kinds: ['sms', 'fax'].map((name) => defineKind({ ...handled, name })),
+  });
+  const add = (days: number, more = {}) => addMessage('dead', days, { kind: 'sms', source: 'phone', ...more });
+  const paused = { id: randomUUID(), act: 'redrive', actor: 'ada', state: 'paused', total: 1 };
+  await insert('operations', { ...paused, kinds: ['fax'], until: daysAgo(50) });
+  const staying = [
+    await add(29),
+    await add(1, { died_at: daysAgo(99) }),
+    await add(99, { version: 1, content: randomUUID() }),
+    await add(99, { version: 1, row_key: '{}' }),
+    await add(99, { kind: 'of another config' }),
+  ];
+  const needed = [await add(51, { kind: 'fax' }), await add(31, { kind: 'fax', operation: paused.id })];
+  await Promise.all([add(31), add(49, { kind: 'fax' })]);
+  async function expire() {
+    const rules = (client: PoolClient) => passOf(expiring.kinds, []).rules(client, true);
+    await pool.query('delete from ingestion.horizons');
+    await inTransaction(pool, async (client) =>
+      forgetPages(client, 'messages', await rules(client), { from: 0, to: 999 }),
+    );
+    return column(`select message_id from ingestion.messages where source = 'phone' order by 1`);
+  }
+  expect(await expire()).toEqual([...staying, ...needed].sort());
+  await changeOperation(pool, paused.id, 'cancel', 'ada');
+  expect(await expire()).toEqual(staying.sort());
+
+  const totals = async () => (await readTotals(pool)).filter(({ source }) => source === 'phone');
+  const counted = await totals();
+  await pool.query('select ingestion.recount_messages()');
+  expect(await totals()).toEqual(counted);
+  expect(counted).toMatchObject([
+    { state: 'dead', messages: 5 },
+    { state: 'discarded', messages: 4 },
+  ]);
+  expect((await countLetters(pool)).map(({ kind }) => kind)).not.toContain('fax');
 });

@@ -183,7 +183,7 @@ const finite = (time: number) => (time === Infinity ? null : time);
 function rulesOf(kinds: Kinds, lanes: Lanes, some: readonly AnyKind[], targets: readonly AttachedTable[]): Rules {
   return {
     kinds: some.flatMap((kind) => {
-      const { stored, discarded } = retentionOf(kinds, kind);
+      const { stored, discarded, dead } = retentionOf(kinds, kind);
       const stays = kind.plugins?.some(({ keepsMessages }) => keepsMessages);
       return namesOf(kind).map((name) => ({
         kind: name,
@@ -191,6 +191,7 @@ function rulesOf(kinds: Kinds, lanes: Lanes, some: readonly AnyKind[], targets: 
         stored: stays ? null : finite(stored),
         deleted: stays || keepsDeletedRows(kind, targets) ? null : finite(stored),
         discarded: stays ? null : finite(discarded),
+        dead: stays ? null : finite(dead),
         history: finite(stored),
       }));
     }),

@@ -132,7 +132,7 @@ export const KindOverview = named('KindOverview', {
   in_waits: count('Messages whose step waits or sleeps, and those behind them in an ordered group or debounce key.'),
   stored: count('It includes messages that retention has deleted.'),
   dead: Type.Integer(),
-  discarded: count('It includes messages that retention has deleted.'),
+  discarded: count('It includes messages that retention has deleted, and expired dead letters.'),
   replaced: count('Messages that debouncing has replaced. It includes those that retention has deleted.'),
   top_cause: nullable(
     Type.Object({ cause_key: Type.String(), cause: Type.String(), count: Type.Integer() }),

@@ -63,9 +63,9 @@ export function updateOf(transition: Transition<never>, condition: string, input
            where ${condition} and array_position('{${from.join()}}', m.state) is not null and (${where})`;
 }
 
-/** Returns the DELETE for the finished messages that meet `condition`. A trigger deletes their bodies and subtracts them from the totals. */
+/** Returns the DELETE for the ended messages that meet `condition`. A trigger deletes their bodies and subtracts them from the totals. */
 export const deleteOf = (condition: string): string =>
-  `delete from ingestion.messages where ${condition} and state not in ('waiting', 'dead')`;
+  `delete from ingestion.messages where ${condition} and state <> 'waiting'`;
 
 /** No-op CTEs that fail if the table is not writable. */
 export const EMPTY_WRITES = `inserted as (insert into ingestion.messages select * from ingestion.messages where false),

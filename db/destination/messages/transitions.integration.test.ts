@@ -309,10 +309,10 @@ test('the scheduler is notified of the changed messages in the order of the list
   );
 });
 
-test.each(STATES)('a %s message is only deleted if that state is final', async (state) => {
+test.each(STATES)('a %s message is deleted unless it waits', async (state) => {
   const { messageId } = await insert(pool, rowIn(state));
   await pool.query(deleteOf('message_id = $1'), [messageId]);
-  expect((await read(pool, messageId)) !== undefined).toBe(state === 'waiting' || state === 'dead');
+  expect((await read(pool, messageId)) !== undefined).toBe(state === 'waiting');
 });
 
 test.each(['orders', '', ',', 'a",', 'a","b', 'a\\', 'B ¢ 注文 😀'])(

@@ -11,7 +11,10 @@ import { deleteOf } from '../messages/change.ts';
 /** All times are in milliseconds, and null means forever. */
 export interface Rules {
   /** One entry per kind name or alias. `history` is how long actions on successful messages are kept. */
-  kinds: ({ kind: string; lane: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
+  kinds: ({ kind: string; lane: string } & Record<
+    'stored' | 'deleted' | 'discarded' | 'dead' | 'history',
+    number | null
+  >)[];
   /** How long to keep discarded messages of kinds that no consumer has ever had. */
   unknown: number | null;
   audit: number | null;
@@ -32,7 +35,7 @@ export async function forgetPages(
   const text = `
     with given as (select $3::float8 as audit, $4::float8 as unknown),
          rules as materialized (
-           select * from json_to_recordset($5) as r (kind text, lane text, stored float8, deleted float8, discarded float8, history float8)
+           select * from json_to_recordset($5) as r (kind text, lane text, stored float8, deleted float8, discarded float8, dead float8, history float8)
          ), ${STATEMENTS[part]}
     select count(*)::int as rows from gone`;
   return (await rowsOf<{ rows: number }>(client, text, values))[0]?.rows ?? 0;
@@ -63,16 +66,19 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
 /**
  * SQL for a message's retention period, where null means forever. We keep a message as long as its source row exists, or the next snapshot would
  * process and count that row again. A filtered-out row still exists too: its message is in state `deleted`, but has a digest in `content`.
+ * The dead letter of a row never expires, because it is the only sign that the destination differs from the source.
  */
 const AGE_OF_MESSAGE = `
   case when m.reason = 'replaced' then r.stored
        when m.state = 'deleted' then case when m.content is null then r.deleted end
        when m.version is not null then null
        when m.state = 'stored' then r.stored
+       when m.state = 'dead' then r.dead
        when m.state <> 'discarded' then null
        when r.kind is not null then r.discarded
        when m.kind <> all (array(select unnest(kinds) from ingestion.lanes union select name from ingestion.kinds)) then (select unknown from given) end`;
 
+/** A dead letter that blocks its group is still in `line`, and one that a parent waits for is in `awaited`. */
 const IS_OLD_MESSAGE = `
   m.changed_at < ${ago(AGE_OF_MESSAGE)}
   and not exists (select from horizons h where h.lane = coalesce(r.lane, '${PRIMARY_LANE}') and h.source in ('', replace(m.source, '${KEYED_PREFIX}', ''))
@@ -81,12 +87,15 @@ const IS_OLD_MESSAGE = `
   and (m.version is null or not exists (
         select from ingestion.message_bodies b where b.message_id = m.message_id and b.late_attempt_at >= ${ago('r.deleted')} offset 0))
   and not exists (select from ingestion.awaited a where a.message_id = m.message_id offset 0)
+  -- An unfinished operation may still have to take this dead letter, or to report that it has died again.
+  and (m.state <> 'dead' or not exists (
+        select from ingestion.operations o where o.finished_at is null and (o.id = m.operation or m.kind = any (o.kinds) and m.died_at <= o.until)))
   -- The first message of an idempotency key is the only way to find its latest one.
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
 const STATEMENTS: Record<Part, string> = {
   // Deleting messages fires a trigger that deletes their bodies and lowers the totals. The balance still needs those counts, so we add them
-  // back. We leave out the cause of failure, so that the desk does not show them.
+  // back. We leave out the cause of failure, so that the desk does not show them. An expired dead letter counts as discarded from then on.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
     gone as (${deleteOf(unlocked('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)'))} returning *),
@@ -94,7 +103,8 @@ const STATEMENTS: Record<Part, string> = {
     ${blankEdits('its_acts')}, ${WITH_MESSAGE.join(', ')},
     ${RELINK_FOLLOW_UPS},
     counted as (
-      select kind, source, state, case when state = 'stored' then attempt end as attempt, reason, operation, count(*) as messages
+      select kind, source, case when state = 'dead' then 'discarded' else state end as state,
+             case when state = 'stored' then attempt end as attempt, reason, operation, count(*) as messages
         from gone group by 1, 2, 3, 4, 5, 6
     ), added_back as (
       insert into ingestion.totals_changes (kind, source, state, attempt, reason, operation, messages) table counted
