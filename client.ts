@@ -55,6 +55,13 @@ export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
 export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
 export type { SendInArrayOptions, SendInOptions } from './db/destination/send-in.ts';
 export { cancelIn, countMessages, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
+export { findSchedules, scheduleIn, unscheduleIn } from './plugins/preset/schedules.ts';
+export type {
+  FindSchedulesOptions,
+  FoundSchedule,
+  ScheduleInOptions,
+  SchedulesPage,
+} from './db/destination/schedule-in.ts';
 export type { CancelInResult } from './db/destination/cancel-in.ts';
 export type {
   CountMessagesOptions,

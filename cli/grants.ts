@@ -8,7 +8,7 @@ import { openProject } from './project.ts';
 
 const PURPOSES: Record<Purpose, string> = {
   process: 'runs consumers, web processes and commands with MIGRATE=off',
-  sender: 'calls sendIn and cancelIn, or ingestion.send and ingestion.cancel in an attached database',
+  sender: 'calls sendIn, cancelIn and scheduleIn, or ingestion.send and ingestion.cancel in an attached database',
   reader: 'calls outcome, findMessages and countMessages, and reads the view ingestion.jobs and the data of messages',
   autoscaler: 'reads the backlog, as KEDA does',
 };

@@ -89,7 +89,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     if (kind.attemptsOf) content.maxAttempts = attemptsOf(kind, message);
     if (typeof fields.scheduled_at === 'string' && fieldsOf(origin).system === SCHEDULE_SOURCE) {
       content.metadata = { scheduledAt: timeIn('scheduled_at', fields.scheduled_at, Infinity) };
-      content.group = groupOfRuns(kind);
+      content.group = groupOfRuns(kind, fieldsOf(origin).schedule);
     }
     if (sendAt !== undefined && sendAt !== null && !isVersion) content.sendAt = timeIn('send_at', sendAt);
     return content;

@@ -25,15 +25,35 @@ export function latestTime(times: Times, after: number, until: number): number |
   return latest;
 }
 
-export function faultOfTimes({ cron, timeZone = 'UTC' }: Record<string, unknown>): string | undefined {
+/** Where a schedule stands. Its expression applies after `since`, and `nextAt` is the earliest time that has no run. */
+export interface Standing {
+  cron: string;
+  timeZone: string;
+  since: number;
+  nextAt: number;
+}
+
+/** Returns the latest time up to `until` that has no run. */
+export const dueTime = (stored: Standing, until: number): number | undefined =>
+  stored.nextAt > until
+    ? undefined
+    : (latestTime(stored, Math.max(stored.nextAt, stored.since), until) ?? stored.nextAt);
+
+/** The longer a time has waited for the previous run, the less often we check whether that has ended. */
+export const recheckDelay = (waited: number, longest: number): number => Math.min(longest, 200 + waited / 10);
+
+export function faultOfTimes(
+  { cron, timeZone = 'UTC' }: Record<string, unknown>,
+  name = 'schedule',
+): string | undefined {
   if (!isTimeZone(timeZone))
-    return `schedule.timeZone must be a name such as 'Europe/Lisbon', and not "${textOf(timeZone)}"`;
-  const expected = "schedule.cron must have five fields, such as '0 3 * * *', or six with the seconds first";
+    return `${name}.timeZone must be a name such as 'Europe/Lisbon', and not "${textOf(timeZone)}"`;
+  const expected = `${name}.cron must have five fields, such as '0 3 * * *', or six with the seconds first`;
   // Croner would read a text with a colon as a single date.
   if (typeof cron !== 'string' || cron.includes(':')) return expected;
   try {
     if (nextTime({ cron, timeZone }, Date.now()) < Infinity) return undefined;
-    return `schedule.cron "${cron}" is never due. Check its day and month`;
+    return `${name}.cron "${cron}" is never due. Check its day and month`;
   } catch (error) {
     return `${expected}. "${cron}" is invalid: ${textOf(error).replace(/^.*CronPattern: /, '')}`;
   }

@@ -124,6 +124,8 @@ export interface KindOptions extends PassedOptions {
   schemaChecker?: Checker;
   /** @internal Set by `startForTest`, whose `send` stands in for every system that this kind waits for. */
   matchesAnySystem?: boolean;
+  /** @internal Set by `startForTest`, so that the schedules of `scheduleIn` do not depend on the time of day. */
+  startsNoRuns?: boolean;
   /** @internal The options passed to `copyOf`. */
   copying?: Copying;
   /** @internal Set if the kind is a placeholder for a table pattern. Returns the target for a source table that matches the pattern. */

@@ -1,7 +1,7 @@
 // Decides which messages use the scheduler, in which group, and with which priority and debounce key.
 import { hash } from 'node:crypto';
 import { parseDuration } from '../runtime/configuration.ts';
-import { BodyError, idOfName } from './body.ts';
+import { BodyError, idOfName, isUuid } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
 import { type AnyKind, firstNameOf, hasDebounceKey } from './message-kind.ts';
 import { hasTotal, type Lanes } from './lanes.ts';
@@ -106,8 +106,9 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
-/** The group for the runs of a schedule. The SQL function `is_schedule` recognizes its prefix. */
-export const groupOfRuns = (kind: AnyKind): string => `(schedule) ${firstNameOf(kind)}`;
+/** The group for the runs of a schedule. The SQL function `is_schedule` recognizes its prefix. A keyed schedule passes its ID. */
+export const groupOfRuns = (kind: AnyKind, id?: unknown): string =>
+  `(schedule) ${firstNameOf(kind)}${isUuid(id) ? ` ${String(id)}` : ''}`;
 
 /** The group of the retries for another program's queue has this prefix, so that their waits never hold up an operator's redrive. */
 export const RETRY_GROUP = '(retries) ';

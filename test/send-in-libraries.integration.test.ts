@@ -8,10 +8,13 @@ import {
   countMessages,
   defineKind,
   findMessages,
+  findSchedules,
   outcome,
+  scheduleIn,
   sendIn,
   type SqlClient,
   Type,
+  unscheduleIn,
 } from 'order-ingestion';
 import pg from 'pg';
 import { Sequelize } from 'sequelize';
@@ -130,6 +133,10 @@ test('libraries that transform results cancel, find and wait, each in its own tr
       expect(messages[0]?.data).toHaveProperty('text');
       expect(await countMessages(client, { kind: note })).toMatchObject({ waiting: 1 });
       await cancelIn(client, { kind: note, id });
+      await scheduleIn(client, note, { way, text }, { key: text, cron: '0 0 ? * *' });
+      const { schedules } = await findSchedules(client, { kind: note, key: text, withData: true });
+      expect(schedules).toMatchObject([{ key: text, data: { way, text } }]);
+      expect(await unscheduleIn(client, note, { key: text })).toBe(true);
     });
     for (const ended of await Promise.all(waiting)) expect(ended.reason, way).toBe('canceled');
   }
@@ -140,6 +147,7 @@ test('an attached database cancels through its outbox, and has no outcomes', asy
   const id = await send(db);
   await db.transaction(async (tx) => {
     await expect(outcome(tx, id)).rejects.toThrow('outcome needs a client of the destination');
+    await expect(unscheduleIn(tx, note, { key: 'a' })).rejects.toThrow('needs a client of the destination');
     await expect(cancelIn(tx, id)).rejects.toThrow('Pass { kind, id }');
     await cancelIn(tx, { kind: note, id });
   });

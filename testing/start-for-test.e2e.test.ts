@@ -6,6 +6,7 @@ import {
   InvalidMessageError,
   outcome,
   RetryLater,
+  scheduleIn,
   sendIn,
   sleepFor,
   Type,
@@ -14,6 +15,7 @@ import {
 import { startForTest, untilWaiting } from 'order-ingestion/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connects } from '../local/services/process.ts';
+import { runTasks } from '../test/harness/tasks.ts';
 
 const data = Type.Object({ email: Type.String() });
 const mail = defineKind({
@@ -133,6 +135,12 @@ test.each([true, false])(
     await system.outcome(await system.runSchedule(digest, { scheduledAt }), slowly);
     expect(tick.mock.calls).toEqual([[scheduledAt]]);
     await expect(system.runSchedule(mail)).rejects.toThrow('no kind "mail" with a schedule');
+    await system.transaction((tx) => scheduleIn(tx, digest, {}, { key: 'a', cron: '* * * * * *' }));
+    await system.query(`update ingestion.keyed_schedules set next_at = now(), check_at = now()`);
+    await runTasks('schedules');
+    await system.outcome(await system.runSchedule(digest, { scheduledAt, key: 'a' }), slowly);
+    expect(tick.mock.calls).toEqual([[scheduledAt], [scheduledAt]]);
+    await expect(system.runSchedule(digest, { key: 'b' })).rejects.toThrow('no schedule with the key "b"');
 
     const created = await system.send(account, { email: 'ana@example.com' }, { delay: '1d' });
     await expect(system.outcome(created, slowly)).rejects.toThrow('Call runNow');

@@ -12,7 +12,6 @@ import { type AnyKind, hasBroker, KIND_OR_NAME, type Kinds, mapKinds, NAMED } fr
 import { waitingStepOf } from '../messages/waiting.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
-import { isRecurring, runOf } from '../messages/runs.ts';
 import { adaptConfig } from '../plugins/preset/adapt.ts';
 import { countDown, deadlineSignal } from '../runtime/debugger.ts';
 import { refuseMistakes, STRICT_VARIABLE } from '../runtime/options.ts';
@@ -113,8 +112,8 @@ export interface TestSystem {
    * already ended.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
-  /** Creates a job of a kind's `schedule`, and resolves with its ID. `scheduledAt` defaults to now. */
-  runSchedule(kind: AnyKind | string, options?: { scheduledAt?: Date }): Promise<string>;
+  /** Creates a job of a kind's `schedule`, or of the one that `scheduleIn` has given this `key`, and resolves with its ID. `scheduledAt` defaults to now. */
+  runSchedule(kind: AnyKind | string, options?: { scheduledAt?: Date; key?: string }): Promise<string>;
   /** Resolves with the follow-ups that a job has committed so far, in the order in which it has sent them. */
   followUps(messageId: string): Promise<{ messageId: string; kind: string }[]>;
   /** Runs SQL in this system's database, and resolves with the rows. */
@@ -141,7 +140,7 @@ const OPTIONS = objectWith<TestOptions>({
   timeout: optional(MILLISECONDS),
 });
 const WAITING = objectWith({ timeout: optional(MILLISECONDS) });
-const RUN = objectWith({ scheduledAt: optional(DATE) });
+const RUN = objectWith({ scheduledAt: optional(DATE), key: optional(STRING) });
 const MESSAGE_ID = ofString(
   rule('the ID that send resolves with', (value) => typeof value === 'string' && /^[\da-f-]{32,36}$/i.test(value)),
   () => 'not a UUID',
@@ -253,12 +252,9 @@ export async function startForTest(config: Config, options: TestOptions = {}): P
       },
       async runSchedule(kind, options = {}) {
         checkArguments('system.runSchedule', { kind: [kind, NAMED], options: [options, RUN] });
-        return runSchedule(
-          pool,
-          config.kinds,
-          typeof kind === 'string' ? kind : kind.name,
-          options.scheduledAt ?? new Date(),
-        );
+        const { runSchedule } = await import('./run-schedule.ts');
+        const name = typeof kind === 'string' ? kind : kind.name;
+        return runSchedule(pool, config.kinds, await lanesIn(pool, config.kinds), name, options);
       },
       async followUps(parentId) {
         checkArguments('system.followUps', { messageId: [parentId, MESSAGE_ID] });
@@ -329,7 +325,7 @@ function isolate(config: Config, { keepDelays = false, keepSchedules = false }: 
     return { ...kind, retries: { ...retries, delays: [SHORT_DELAY] } };
   };
   const kinds = mapKinds(config.kinds, (kind) =>
-    withShortDelays(kind.schedule && !keepSchedules ? { ...kind, schedule: undefined } : kind),
+    withShortDelays(keepSchedules ? kind : { ...kind, schedule: undefined, startsNoRuns: true }),
   );
   return { ...config, settings, sources: Object.fromEntries(sources), kinds, databasePassword: undefined };
 }
@@ -358,15 +354,6 @@ async function sendToDestination(pool: Pool, kinds: Kinds, ...[given, data, opti
 
 const lanesIn = async (pool: Pool, kinds: Kinds) =>
   (await import('../db/destination/configs.ts')).locateLanes(pool, lanesOf(kinds));
-
-async function runSchedule(pool: Pool, kinds: Kinds, name: string, at: Date): Promise<string> {
-  const kind = kinds.get(name);
-  if (!isRecurring(kind)) throw new TypeError(`the config has no kind "${name}" with a schedule`);
-  const { inTransaction } = await import('../db/pool.ts');
-  const { insertRun } = await import('../db/destination/scheduler/schedules.ts');
-  const lanes = await lanesIn(pool, kinds);
-  return inTransaction(pool, (client) => insertRun(client, runOf(kind, lanes.of(name), at)));
-}
 
 async function runNow(pool: Pool, kinds: Kinds, messageId: string, timeout: number): Promise<void> {
   const { runMessageNow } = await import('../db/destination/scheduler/later.ts');

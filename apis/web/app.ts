@@ -29,6 +29,7 @@ import { registerTotals } from './totals/totals.ts';
 import { exportSchedulerMetrics } from './scheduler/counts.ts';
 import { registerGroups } from './scheduler/groups.ts';
 import { registerScheduled } from './scheduler/scheduled.ts';
+import { registerKeyedSchedules } from './scheduler/keyed-schedules.ts';
 import { registerSchedules } from './scheduler/schedules.ts';
 import { registerHistory } from './history.ts';
 
@@ -100,6 +101,7 @@ export async function createApp(
   registerGroups(app, desk);
   registerScheduled(app, desk);
   registerSchedules(app, desk);
+  registerKeyedSchedules(app, desk);
   exportSchedulerMetrics(services);
   registerOverview(app, desk, health.readFacts);
   registerHistory(app, desk);

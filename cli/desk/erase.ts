@@ -65,7 +65,7 @@ export async function runErase(
     );
   terminal.print(report, () => linesOf(report, terminal.width));
   if (report.problems.length > 0) return EXIT.inProgress;
-  return messages.length > 0 ? EXIT.ok : EXIT.wrong;
+  return messages.length > 0 || erasure.schedules ? EXIT.ok : EXIT.wrong;
 }
 
 function selectionOf(ids: readonly string[], { kind, table, source, key, group }: EraseOptions): Selection {
@@ -106,11 +106,11 @@ const COLUMNS: Column<Erasure['messages'][number]>[] = [
 ];
 
 function linesOf(report: Report, width: number): string[] {
-  const { dry_run: isDryRun, messages, unknown, follow_ups_left: left, problems } = report;
+  const { dry_run: isDryRun, messages, unknown, follow_ups_left: left, problems, schedules = [] } = report;
   const paragraph = (isNeeded: boolean, text: string) => (isNeeded ? ['', ...wrap(text, width)] : []);
   const missing =
     'A message that is still in the queue of its lane is only known once it was processed, and retention may have deleted a finished one.';
-  if (messages.length === 0 && problems.length === 0)
+  if (messages.length + schedules.length + problems.length === 0)
     return [
       ...wrap(`No such message in the destination. Check what you have entered. ${missing}`, width),
       ...paragraph(
@@ -126,6 +126,9 @@ function linesOf(report: Report, width: number): string[] {
       isDryRun ? `Would erase the content of ${what}. Nothing was changed.` : `Erased the content of ${what}${done}.`,
       width,
     ),
+    ...(schedules.length > 0
+      ? [`${isDryRun ? 'Would remove' : 'Removed'} ${counted(schedules.length, 'schedule')}.`]
+      : []),
     ...(report.log_entries > 0
       ? [`Blanked ${report.log_entries.toLocaleString('en-US')} of the entries in the log files.`]
       : []),

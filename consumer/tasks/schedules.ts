@@ -2,7 +2,7 @@
 // that have it create runs. If none of them is left, the others restore their own.
 import { type LockedSchedule, saveSchedule, startRun, withSchedule } from '../../db/destination/scheduler/schedules.ts';
 import type { PoolClient } from '../../db/pool.ts';
-import { latestTime, nextTime, timesOf } from '../../messages/cron.ts';
+import { dueTime, nextTime, recheckDelay, timesOf } from '../../messages/cron.ts';
 import { type AnyKind, namesOf } from '../../messages/message-kind.ts';
 import { isRecurring, type RecurringKind } from '../../messages/runs.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
@@ -19,12 +19,6 @@ type Context = Needs<'pool' | 'lanes' | 'wakeUps' | 'logger'>;
 export const createSchedules = (kinds: readonly AnyKind[], context: Context) =>
   kinds.filter(isRecurring).map((kind) => createSchedule(kind, context));
 export type Schedules = ReturnType<typeof createSchedules>;
-
-/** Returns the latest time up to `until` that has no run. */
-const dueTime = (stored: LockedSchedule, until: number): number | undefined =>
-  stored.nextAt > until
-    ? undefined
-    : (latestTime(stored, Math.max(stored.nextAt, stored.since), until) ?? stored.nextAt);
 
 function createSchedule(kind: RecurringKind, { pool, lanes, wakeUps, logger }: Context) {
   const times = timesOf(kind.schedule);
@@ -52,8 +46,7 @@ function createSchedule(kind: RecurringKind, { pool, lanes, wakeUps, logger }: C
     const runId = due === undefined ? undefined : await startRun(client, stored, { kind, lane, at: new Date(due) });
     const nextAt = runId === undefined ? stored.nextAt : nextTime(times, now);
     await saveSchedule(client, { ...stored, nextAt });
-    // The longer the previous run takes, the less often we check whether it has ended.
-    return nextAt > now ? nextAt - now : Math.min(5_000, 200 + (now - nextAt) / 10);
+    return nextAt > now ? nextAt - now : recheckDelay(now - nextAt, 5_000);
   }
 
   return {

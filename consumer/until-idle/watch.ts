@@ -1,5 +1,6 @@
 // Finds out when a short run is idle, and does the periodic work whose intervals it would never reach.
 import { readDueLanes } from '../../db/destination/scheduler/due.ts';
+import { recheckKeyed, type Runner } from '../../db/destination/scheduler/keyed-schedules.ts';
 import { readProcesses } from '../../db/destination/status/presence.ts';
 import { isTemporary } from '../../db/errors.ts';
 import { pause, unlessAborted } from '../../runtime/abort.ts';
@@ -27,6 +28,7 @@ interface WatchContext extends Needs<'pool' | 'wakeUps' | 'logger'> {
   tasks: Tasks;
   pumps: ReadonlyMap<string, Pump>;
   schedules: Schedules;
+  runners: readonly Runner[];
   rules: RuleKeeper;
   tables: Pick<Tables, 'notReady'>;
   carrier: { catchUp?(): Promise<void> };
@@ -55,6 +57,7 @@ export async function watchUntilIdle(run: ShortRun, context: WatchContext): Prom
     if (!(await lanesAreIdle())) return false;
     const before = run.attempts();
     for (const schedule of context.schedules) schedule.recheck();
+    for (const runner of context.runners) await recheckKeyed(pool, runner);
     await tasks.catchUp(...FOR_WORK);
     return (await lanesAreIdle()) && run.attempts() === before;
   }

@@ -1,6 +1,7 @@
 // The one statement that a consumer runs every second. It finds all work that has no wake-up, or has lost it, so other tasks can rest.
 import { type Pool, rowsOf } from '../pool.ts';
 import type { LaneState } from './lanes.ts';
+import { SCHEDULES_WAKE_UP } from './scheduler/keyed-schedules.ts';
 import { SQL_JOBS_WAKE_UP } from './scheduler/unplaced.ts';
 import { WAITS_WAKE_UP } from './waits/waits.ts';
 
@@ -10,6 +11,7 @@ export const UNRECORDED_WAKE_UP = '(unrecorded attempts)';
 /** The condition under which each task may have work. */
 const TASKS = {
   [SQL_JOBS_WAKE_UP]: 'exists (select from ingestion.unplaced_kinds())',
+  [SCHEDULES_WAKE_UP]: 'exists (select from ingestion.kinds_with_due_schedules())',
   [WAITS_WAKE_UP]: `pg_relation_size('ingestion.waits') > 0`,
   [TOTALS_WAKE_UP]: 'exists (table ingestion.totals_changes)',
   [UNRECORDED_WAKE_UP]: 'exists (table ingestion.unrecorded)',

@@ -179,6 +179,16 @@ CREATE TABLE ingestion.kept_data (
 );
 CREATE INDEX kept_data_by_age ON ingestion.kept_data USING btree (kind, stored_at);
 
+CREATE TABLE ingestion.keyed_schedules (
+  id uuid NOT NULL, kind text NOT NULL, key text COLLATE "C" NOT NULL, cron text NOT NULL, time_zone text NOT NULL,
+  body bytea NOT NULL, group_key text, since timestamp with time zone NOT NULL,
+  next_at timestamp with time zone NOT NULL, check_at timestamp with time zone NOT NULL,
+  last_at timestamp with time zone, last_id uuid,
+  CONSTRAINT keyed_schedules_pkey PRIMARY KEY (id)
+);
+CREATE INDEX keyed_schedules_by_key ON ingestion.keyed_schedules USING btree (kind, key);
+CREATE INDEX keyed_schedules_due ON ingestion.keyed_schedules USING btree (kind, check_at);
+
 CREATE TABLE ingestion.kinds (
   name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone, first_name text,
   CONSTRAINT kinds_pkey PRIMARY KEY (name)

@@ -4,7 +4,9 @@ import {
   defineConfig,
   defineKind,
   findMessages,
+  findSchedules,
   outcome,
+  scheduleIn,
   sendIn,
   startConsumer,
   Type,
@@ -96,6 +98,13 @@ test('on a strict host, each role can do its work with its grants, and nothing e
   expect(await countMessages(reader, { group: 'a' })).toMatchObject({ waiting: 0, dead: 0 });
   const withData = { kind: note, state: 'discarded', withData: true } as const;
   expect((await findMessages(reader, withData)).messages).toMatchObject([{ data: {} }]);
+  const yearly = { key: 'a', cron: '0 0 29 2 *' };
+  await scheduleIn(sender, note, {}, yearly);
+  expect((await findSchedules(sender, { kind: note })).schedules).toMatchObject([yearly]);
+  expect((await findSchedules(reader, { kind: note, withData: true })).schedules).toMatchObject([{ data: {} }]);
+  await expect(findSchedules(sender, { kind: note, withData: true })).rejects.toThrow('permission to read data');
+  await expect(sender.query(`select ingestion.find_schedules('{note}', '', 1, true)`)).rejects.toThrow('denied');
+  await expect(scheduleIn(reader, note, {}, yearly)).rejects.toThrow('grants sender');
   await clerk.query('drop policy ingestion_reader on ingestion.message_bodies');
   await expect(findMessages(reader, withData)).rejects.toThrow('permission to read data');
   const reading = outcome(reader, { kind: note, key: 'a' }, { withData: true });

@@ -8,7 +8,10 @@ export interface Needs {
 
 /** The roles of other programs in the destination. They need so little because these functions and the view run as their owner. */
 export const CLIENTS = {
-  sender: { tables: { sends: ['insert'] }, functions: ['send_in', 'cancel_in', 'send_job', 'ids_of_key'] },
+  sender: {
+    tables: { sends: ['insert'] },
+    functions: ['send_in', 'cancel_in', 'send_job', 'ids_of_key', 'change_schedule', 'find_schedules', 'storable'],
+  },
   reader: {
     tables: { jobs: ['select'] },
     functions: ['count_jobs', 'find_jobs', 'is_uncommitted', 'phase_of', 'storable', 'stored_id', 'with_outcomes'],
@@ -16,8 +19,11 @@ export const CLIENTS = {
   autoscaler: { tables: {}, functions: ['runnable_messages'] },
 } satisfies Record<string, Needs>;
 
-/** A reader needs these only for `withData`. They contain hidden fields, so access to the view alone must not reveal them. */
-export const DATA_READER: Needs = { tables: { message_bodies: ['select'], kept_data: ['select'] }, functions: [] };
+/** A reader needs these only for `withData` and `findSchedules`. The tables contain hidden fields, so access to the view alone must not reveal them. */
+export const DATA_READER: Needs = {
+  tables: { message_bodies: ['select'], kept_data: ['select'] },
+  functions: ['find_schedules'],
+};
 
 /** A sender in an attached database. */
 export const OUTBOX_SENDER: Needs = { tables: {}, functions: ['send', 'cancel', 'complete_entry'] };

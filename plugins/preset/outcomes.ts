@@ -67,7 +67,7 @@ const MESSAGE: Rule = {
 };
 
 /** Unlike `optional`, this refuses null, because a filter that is null by mistake would match everything. */
-const omissible = (expected: string, accepts: Rule['accepts']) =>
+export const omissible = (expected: string, accepts: Rule['accepts']) =>
   rule(expected, (value) => value === undefined || accepts(value));
 const WITH_DATA = omissible('true or false', (value) => typeof value === 'boolean');
 const OUTCOME_OPTIONS = objectWith<OutcomeOptions>({
@@ -80,19 +80,22 @@ const FILTERS = {
 };
 const COUNT_OPTIONS = objectWith<CountMessagesOptions>(FILTERS);
 export const MAX_PAGE = 1_000;
-const FIND_OPTIONS = objectWith<FindMessagesOptions>({
-  ...FILTERS,
-  state: quoting(omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value))),
+export const PAGING = {
   limit: omissible(
     `an integer from 1 to ${MAX_PAGE}`,
     (n) => Number.isInteger(n) && Number(n) >= 1 && Number(n) <= MAX_PAGE,
   ),
   after: optional(STRING),
   withData: WITH_DATA,
+};
+const FIND_OPTIONS = objectWith<FindMessagesOptions>({
+  ...FILTERS,
+  state: quoting(omissible(`one of ${JOB_STATES.join(', ')}`, (value) => JOB_STATES.some((state) => state === value))),
+  ...PAGING,
 });
 
 /** A misspelled option would change the answer, so it is an error instead of a warning. */
-function checkOptions(caller: string, options: unknown, expected: Rule): void {
+export function checkOptions(caller: string, options: unknown, expected: Rule): void {
   const fault = OBJECT.accepts(options) && faultOfOptions('options', options, Object.keys(expected.options ?? {}));
   if (fault) throw new TypeError(`${caller}: ${fault}`);
   checkArguments(caller, { options: [options, expected] });

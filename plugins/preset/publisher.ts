@@ -174,7 +174,7 @@ export async function sendIn(
 }
 
 /** Orders have their own format, so consumers would dead-letter one sent in the standard envelope. */
-function refuseOrders(kind: AnyKind | string): void {
+export function refuseOrders(kind: AnyKind | string): void {
   if (typeof kind === 'string' ? kind === ORDER_TYPE : (kind.read as unknown) === readOrderMessage)
     throw new TypeError('orders have a format of their own: see demo/orders.md');
 }

@@ -40,6 +40,7 @@ export const PAGES: ApiPage[] = [
       'Defining jobs': ['defineKind'],
       'Sending jobs': ['sendIn', 'createPublisher'],
       'Reading and canceling jobs': ['outcome', 'findMessages', 'countMessages', 'cancelIn'],
+      'Schedules at run time': ['scheduleIn', 'unscheduleIn', 'findSchedules'],
       'Steps and waits': ['sleepFor', 'waitFor', 'notYet', 'Ended'],
       Errors: ['InvalidMessageError', 'TransientError', 'RetryLater', 'Unavailable', 'ConfigurationError'],
     },

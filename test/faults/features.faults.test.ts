@@ -6,6 +6,7 @@ import { expect, onTestFailed, test } from 'vitest';
 import { watchCursors } from '../../db/destination/scheduler/cursors.fixture.ts';
 import { eventually } from '../harness/eventually.ts';
 import { handoversIn } from './checker/steps.ts';
+import { startBeats } from './features/beats.ts';
 import { watchBudget } from './features/budget.ts';
 import { FAULTS, FAULTS_OF_DESTINATION } from './features/faults.ts';
 import { holdOldSnapshot } from './features/old-snapshot.ts';
@@ -59,6 +60,7 @@ for (const { title, broker, transport } of groundsHere()) {
     const expectSnapshotHeld = oldSnapshot && (await holdOldSnapshot(stage.urls.endput, oldSnapshot));
     const senders = createSenders(stage, plan.kinds);
     const background = startFamilies(stage, senders);
+    const endBeats = startBeats(stage, seed);
     const operator = startOperator(stage, senders.sent);
     const verdict = createVerdict(stage, plan.kinds, senders.sent, operator);
     const standstills = watchStandstills(stage);
@@ -108,6 +110,7 @@ for (const { title, broker, transport } of groundsHere()) {
       keepTransactionOpen(stage, senders, plan.uncommittedAtSource),
       // A consumer that starts would resume the schedule.
       stage.deploy(DEPLOYMENTS.last).then(() => Promise.all([endSchedule(stage), runJobsAhead(stage, plan.ahead)])),
+      endBeats(),
       endLongWait(stage, senders, plan.longWait),
       background.untilSent(),
     ]);

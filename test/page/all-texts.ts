@@ -5,6 +5,7 @@ import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
 import { kindTexts } from '../../apis/pages/browser/text/kind-texts.js';
 import { queueTexts } from '../../apis/pages/browser/text/queue-texts.js';
+import { scheduleTexts } from '../../apis/pages/browser/text/schedule-texts.js';
 import { schedulerTexts } from '../../apis/pages/browser/text/line-texts.js';
 
 /** All texts of the library's pages, without those of plugins. */
@@ -14,6 +15,7 @@ export const LIBRARY_TEXTS = {
   ...commandTexts,
   ...letterTexts,
   ...schedulerTexts,
+  ...scheduleTexts,
   ...liveTexts,
   ...kindTexts,
   ...queueTexts,

@@ -1,5 +1,6 @@
 // Recomputes a dead letter's lane and group for a redrive, because its body or the config may have changed since it was accepted.
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { fieldsOf, parsedOf } from '../../../messages/body.ts';
 import { contentOf, diedReading } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
@@ -22,7 +23,10 @@ export function placementOfLetter(
   kinds: Kinds,
 ): Omit<Placement, 'lane'> {
   const kind = kinds.get(letter.kind);
-  if (kind && letter.source === SCHEDULE_SOURCE) return { group: groupOfRuns(kind) };
+  if (kind && letter.source === SCHEDULE_SOURCE) {
+    const kept = body ?? letter.body();
+    return { group: groupOfRuns(kind, fieldsOf(fieldsOf(kept && parsedOf(kept)).origin).schedule) };
+  }
   if (!isPlacedByData(kind)) return { group: NO_GROUP };
   const content = contentOf(newMessage({ ...letter, body: () => body }), kinds);
   const group = groupOfContent(content, letter.version && letter.placement?.group);

@@ -1,6 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { eraseMessages, type FoundMessage, LATE_ATTEMPT_WINDOW } from '../../../db/destination/erasure/erase.ts';
 import { readProgress } from '../../../db/destination/erasure/pending.ts';
+import { findRunsOfKeyed } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { MAX_IN_LIST } from '../../../messages/body.ts';
 import { replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS } from '../../../rabbitmq/management.ts';
@@ -61,6 +62,7 @@ export const Erasure = named('Erasure', {
   ),
   unknown: Ids('IDs that the destination does not have. They are removed from the other stores all the same.'),
   follow_ups_left: Ids('Follow-ups that were not erased, because `follow_ups` was false.'),
+  schedules: Type.Optional(Ids('The removed schedules that the application had created. Missing if there are none.')),
   out_of_reach: Type.Array(Type.String(), { description: 'Where the content may still be.' }),
 });
 export type Erasure = Static<typeof Erasure>;
@@ -103,7 +105,8 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
     const outboxes = 'group' in selection ? await readOutboxes(services) : [];
     const backlogs = await readBacklogs(services);
     const backlogged = [...backlogs.keys()].flatMap((lane) => lanes.namesIn(lane));
-    const { messageIds, orphans, doubtful } = await select(selection, services);
+    const { messageIds, orphans, doubtful, schedules } = await select(selection, services, by?.actor);
+    const repeated = await onDestination(() => findRunsOfKeyed(deskPool, messageIds, schedules));
     const erasure = await onDestination(() =>
       eraseMessages(deskPool, { messageIds, orphans, backlogged, withFollowUps, by }),
     );
@@ -114,6 +117,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
         reason: why,
         message_ids: erasure.messages.flatMap((one) => (one.pending === pending ? one.messageId : [])),
       })),
+      { reason: REPEATED, message_ids: repeated },
       { reason: DOUBTFUL, message_ids: [...new Set(doubtful)].filter((id) => !found.has(id)) },
     ].filter(({ message_ids: ids }) => ids.length > 0);
     // The queues may still hold more messages of the group, or more versions of an erased row, so report any backlog for those kinds.
@@ -127,6 +131,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
       incomplete: [...left, ...[...unsearched].map((why) => ({ reason: why, message_ids: [] }))],
       unknown: messageIds.filter((id) => !found.has(id)),
       follow_ups_left: erasure.followUps,
+      ...(schedules.length > 0 && { schedules }),
       out_of_reach: [...(await readOutOfReach(queues)), ...OUT_OF_REACH],
     };
   });
@@ -158,6 +163,7 @@ const PENDING: Record<NonNullable<FoundMessage['pending']>, string> = {
     'The latest version of a row, or the key of a deleted one, was kept because it has to run again if a late attempt restores older data. ' +
     `Erase again ${LATE_ATTEMPT_WINDOW} after its last change, and after the end of any handler that still runs for it.`,
 };
+const REPEATED = 'Some messages are runs of a schedule that still has their data. Erase it by its kind and key.';
 const DOUBTFUL =
   'Some messages may belong to the group, but are invalid, or their bodies or parents are deleted. Check them with messages show, and erase them by ID.';
 

@@ -6,15 +6,18 @@ import {
   findInvalid,
   findNearGroup,
   findOrphans,
+  findRuns,
   findUntraceable,
 } from '../../../db/destination/erasure/find.ts';
 import { findExisting, possibleIdsOf } from '../../../db/destination/messages/keys.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { findKeyed, removeKeyed } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { namesFor } from '../../../messages/message-kind.ts';
-import { textOfKey } from '../../../messages/placement.ts';
+import { groupOf, textOfKey } from '../../../messages/placement.ts';
 import { hasRetention } from '../../../messages/retention.ts';
+import { idOfSchedule } from '../../../messages/runs.ts';
 import { reasonOf } from '../../../runtime/errors.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import { counted } from '../../../runtime/progress.ts';
@@ -59,16 +62,35 @@ interface Selected {
   doubtful: string[];
 }
 
-export async function select(selection: Selection, services: SelectionServices): Promise<Selected> {
+/** If `actor` is set, this first removes the selected schedules, so that they create no run after the search. */
+export async function select(
+  selection: Selection,
+  services: SelectionServices,
+  actor?: string,
+): Promise<Selected & { schedules: string[] }> {
+  const { schedules, runs } = await onDestination(() => selectSchedules(selection, services, actor));
   const selected =
     'group' in selection
       ? await selectGroup(selection, services)
       : { messageIds: await findSelected(selection, services), orphans: [], doubtful: [] };
   const ids = [...selected.messageIds, ...selected.orphans];
   // The destination may still have messages of a kind that was removed from the config.
-  if (ids.length === 0 && 'kind' in selection && !services.kinds.has(selection.kind))
+  if (ids.length + schedules.length === 0 && 'kind' in selection && !services.kinds.has(selection.kind))
     throw invalidRequest(`The config has no kind "${selection.kind}", and no such message was found. Check the name.`);
-  return selected;
+  return { ...selected, messageIds: [...new Set([...selected.messageIds, ...runs])], schedules };
+}
+
+async function selectSchedules(selection: Selection, { deskPool: pool, kinds }: SelectionServices, actor?: string) {
+  const [given, ...more] = 'group' in selection ? [selection.group] : 'key' in selection ? valuesOf(selection.key) : [];
+  if (!('kind' in selection) || !given || more.length > 0) return { schedules: [], runs: [] };
+  plainText('kind', selection.kind);
+  const [kind, names] = [kinds.get(selection.kind), namesFor(selection.kind, kinds)];
+  const by = 'key' in selection ? 'key' : 'group_key';
+  const schedules = await findKeyed(pool, names, by, textOfKey(given) ?? given);
+  if (actor !== undefined && schedules.length > 0) await removeKeyed(pool, schedules, actor);
+  // The runs of a key outlive its schedule.
+  const ids = kind && by === 'key' ? [...schedules, idOfSchedule(kind, given)] : schedules;
+  return { schedules, runs: ids.length > 0 ? await findRuns(pool, names, ids) : [] };
 }
 
 /** The batch size for reading bodies. */
@@ -87,7 +109,8 @@ function selectGroup({ kind, group: given }: OfGroup, { deskPool: pool, kinds }:
       for (const row of (await readMessages(pool, page)).values()) {
         const message = await withLargeBody(pool, row);
         const content = contentOf(message, kinds);
-        const own = 'message' in content ? content.group : undefined;
+        // A run is stored under the group of its schedule.
+        const own = 'message' in content && content.kind.group ? groupOf(content.kind, content.message) : undefined;
         if (own === group) messageIds.push(row.messageId);
         else if (own === undefined && mayName(message.body(), given)) doubtful.push(row.messageId);
       }

@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { readConfigs } from '../../../db/destination/configs.ts';
+import { hasKeyedSchedules } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
 import { pauseLane } from '../../../db/destination/pauses.ts';
 import { isRunning } from '../../../messages/config-summary.ts';
@@ -72,7 +73,12 @@ export const Lane = named('Lane', {
   waits_since: nullable(Time('When a consumer began to wait for it'), 'Null if the lane does not wait for a service.'),
   line: Type.Optional(Line),
 });
-export const LaneList = named('LaneList', { lanes: Type.Array(Lane, { description: 'Sorted by name.' }) });
+export const LaneList = named('LaneList', {
+  lanes: Type.Array(Lane, { description: 'Sorted by name.' }),
+  has_keyed_schedules: Type.Optional(
+    Type.Boolean({ description: 'Only set if the application has created schedules.' }),
+  ),
+});
 const lanesSchema = {
   tags,
   summary: 'List the lanes, with their backlog and what they wait for',
@@ -133,6 +139,7 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
     name !== PRIMARY_LANE || lanes.all.has(name) || kinds.length > 0 || pausedAt !== null;
   app.get('/v0/lanes', { onRequest: guard.reading, schema: lanesSchema }, async () => ({
     lanes: await shownLanes((await onDestination(() => readLanes(pool))).filter(isListed)),
+    ...((await onDestination(() => hasKeyedSchedules(pool))) && { has_keyed_schedules: true }),
   }));
 
   for (const change of ['pause', 'resume'] as const) {

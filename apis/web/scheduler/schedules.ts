@@ -11,38 +11,45 @@ import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
 import type { ScheduleOverview } from '../status/schema.ts';
 
-const schema = {
+export const runSchema = {
   tags: ['desk'],
   summary: 'Start an additional run of a schedule now',
   description: 'Its `scheduledAt` is the current time. The next regular run is not affected.',
   params: Type.Object({ kind: Type.String({ description: 'Name of the kind.' }) }),
   response: {
     200: Type.Object({ message_id: Type.String() }, { description: 'The run was created.' }),
-    ...errorAnswers({ 404: 'There is no such kind, or it has no schedule.', 409: 'Another run has not ended.' }),
+    ...errorAnswers({ 404: 'There is no such kind or schedule.', 409: 'Another run has not ended.' }),
   },
 };
 
+export const busyError = (what: string): ApiError =>
+  new ApiError(409, 'SCHEDULE_BUSY', `Another run of ${what} has not ended. Wait for it, or cancel it.`);
+
 export function registerSchedules(app: HttpServer, { pool, kinds, lanes, guard }: Services): void {
-  app.post('/v0/schedules/:kind/run', { onRequest: guard.requireRole('operator'), schema }, async (request) => {
-    const kind = kinds.get(request.params.kind);
-    if (!isRecurring(kind))
-      throw new ApiError(
-        404,
-        'SCHEDULE_UNKNOWN',
-        `There is no schedule for ${request.params.kind}. "order-ingestion status" lists the schedules.`,
+  app.post(
+    '/v0/schedules/:kind/run',
+    { onRequest: guard.requireRole('operator'), schema: runSchema },
+    async (request) => {
+      const kind = kinds.get(request.params.kind);
+      if (!isRecurring(kind))
+        throw new ApiError(
+          404,
+          'SCHEDULE_UNKNOWN',
+          `There is no schedule for ${request.params.kind}. "order-ingestion status" lists the schedules.`,
+        );
+      const id = await onDestination(() =>
+        withSchedule(pool, kind, async (client, stored) => {
+          const runId = await startRun(client, stored, { kind, lane: lanes.of(kind.name), at: new Date(stored.now) });
+          const actor = guard.actorOf(request).name;
+          if (runId)
+            await writeAudit(client, { actor, action: 'run_schedule', detail: { kind: kind.name, message_id: runId } });
+          return runId;
+        }),
       );
-    const id = await onDestination(() =>
-      withSchedule(pool, kind, async (client, stored) => {
-        const runId = await startRun(client, stored, { kind, lane: lanes.of(kind.name), at: new Date(stored.now) });
-        const actor = guard.actorOf(request).name;
-        if (runId)
-          await writeAudit(client, { actor, action: 'run_schedule', detail: { kind: kind.name, message_id: runId } });
-        return runId;
-      }),
-    );
-    if (id) return { message_id: id };
-    throw new ApiError(409, 'SCHEDULE_BUSY', `Another run of ${kind.name} has not ended. Wait for it, or cancel it.`);
-  });
+      if (id) return { message_id: id };
+      throw busyError(kind.name);
+    },
+  );
 }
 
 /** Resolves with the schedules of the config, by kind. */

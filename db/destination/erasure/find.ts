@@ -17,6 +17,14 @@ const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
 export const findInGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, 'select message_id from ingestion.messages where group_key = $2 and kind = any ($1)', [kinds, group]);
 
+/** Finds the runs of these keyed schedules. Their group ends with the schedule's ID. */
+export const findRuns = (pool: Pool, kinds: readonly string[], schedules: readonly string[]): Promise<string[]> =>
+  scan(
+    pool,
+    'select message_id from ingestion.messages where kind = any ($1) and ingestion.is_schedule(group_key) and right(group_key, 36) = any ($2)',
+    [kinds, schedules],
+  );
+
 const MAY_HAVE_CONTENT = `
   m.erased_cycle is distinct from m.cycle and (
     num_nonnulls(m.title, m.owner, m.row_key) > 0 or m.cycle > 0 or m.attempt > 1
@@ -24,12 +32,12 @@ const MAY_HAVE_CONTENT = `
     or exists (select from ingestion.results where message_id = m.message_id)
     or exists (select from ingestion.follow_ups where parent_id = m.message_id))`;
 
-/** Finds messages that may belong to a group without being stored under it: those with no group, and those whose body contains the group's key. */
+/** Finds messages that may belong to a group without being stored under it: those with no group, runs, and those whose body contains the group's key. */
 export const findNearGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(
     pool,
     `select message_id from ingestion.messages m left join ingestion.message_bodies b using (message_id)
-      where kind = any ($1) and case when group_key is null then ${MAY_HAVE_CONTENT} else group_key <> $2 and position($3 in b.body) > 0 end`,
+      where kind = any ($1) and case when group_key is null then ${MAY_HAVE_CONTENT} else group_key <> $2 and (position($3 in b.body) > 0 or ingestion.is_schedule(group_key) and b.body is not null) end`,
     [kinds, group, Buffer.from(group)],
   );
 

@@ -9,7 +9,7 @@ declare
   m ingestion.messages;
   result text;
 begin
-  if not has_table_privilege(coalesce(nullif(current_setting('role'), 'none')::name, session_user), 'ingestion.sends', 'insert') then
+  if not ingestion.caller_may('insert', 'ingestion.sends') then
     raise insufficient_privilege using message = 'permission denied for table sends';
   end if;
   id := ingestion.stored_id(id, null);

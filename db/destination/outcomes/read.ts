@@ -19,7 +19,7 @@ const FIND_VIEW = `
               when has_table_privilege(to_regclass('ingestion.jobs')::oid, 'select') and not ${lacksExecute(CLIENTS.reader.functions)}
                 then case when to_regproc('ingestion.stored_id') is null then 'older' else 'readable' end
               else 'forbidden' end as target`;
-const ADVICE: Record<string, string> = {
+export const ADVICE: Record<string, string> = {
   forbidden: `lacks a permission. Grant its database role usage on schema ingestion, select on ingestion.jobs and execute on the functions for reading. ${grantsAdvice('reader')}`,
   attached: 'needs a client of the destination, but this database is an attached source',
   unprepared: 'needs a migrated destination. If this database is the destination, run order-ingestion migrate',
@@ -82,7 +82,7 @@ const MAY_READ_DATA = `
            select from pg_policy, unnest(polroles) grantee where polrelid = t and (grantee = 0 or pg_has_role(grantee, 'usage')))))::text
     from unnest('{ingestion.${Object.keys(DATA_READER.tables).join(',ingestion.')}}'::regclass[]) t`;
 
-async function requireData(query: QueryValue, caller: string): Promise<void> {
+export async function requireData(query: QueryValue, caller: string): Promise<void> {
   if ((await query(MAY_READ_DATA, [])) !== 'true')
     throw new ConfigurationError(`${caller} lacks the permission to read data. ${grantsAdvice('reader')}`);
 }
@@ -211,7 +211,7 @@ export async function findThrough(client: SqlClient, options: FindMessagesOption
 }
 
 /** Returns the data as the handler gets it, without the hidden values, or null if it is missing or invalid. */
-function dataOf(kind: AnyKind, id: string, base64: string | null | undefined): unknown {
+export function dataOf(kind: AnyKind, id: string, base64: string | null | undefined): unknown {
   if (!base64) return null;
   const parsed = parsedOfKept(id, Buffer.from(base64, 'base64'));
   let message: Record<string, unknown>;

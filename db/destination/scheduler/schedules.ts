@@ -1,29 +1,26 @@
 // Stores where each schedule stands. A run is created in the transaction that locks and advances its schedule, so each time gets one.
-import { nextTime, timesOf } from '../../../messages/cron.ts';
+import { nextTime, type Standing, timesOf } from '../../../messages/cron.ts';
 import { namesOf } from '../../../messages/message-kind.ts';
 import type { Arrived, MessageState } from '../../../messages/message.ts';
+import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import { groupOfRuns } from '../../../messages/placement.ts';
 import { type RecurringKind, runOf } from '../../../messages/runs.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { CONFIRM_INTERVAL } from '../kinds.ts';
 import { countReceived, insertWaiting } from '../messages/accept.ts';
 import { escapeMessage, writeOrEscape } from '../messages/encoding.ts';
+import { milliseconds } from '../sql-times.ts';
 import { IS_IN_WAIT } from '../waits/counts.ts';
 
 /** Times are epoch milliseconds by the destination's clock. See the table `schedules` for their meaning. */
-export interface LockedSchedule {
-  cron: string;
-  timeZone: string;
-  since: number;
+export interface LockedSchedule extends Standing {
   confirmedAt: number;
-  nextAt: number;
   id: string;
   now: number;
   /** Whether consumers have gone on serving the kind without this schedule. Downtime does not count. */
   wasRemoved: boolean;
 }
 
-const milliseconds = (time: string) => `floor(extract(epoch from ${time}) * 1000)::float8`;
 const LOCK = `
   select id, cron, time_zone as "timeZone", ${milliseconds('since')} as since, ${milliseconds('next_at')} as "nextAt",
          ${milliseconds('confirmed_at')} as "confirmedAt", ${milliseconds('clock_timestamp()')} as now,
@@ -62,13 +59,16 @@ export async function saveSchedule(client: PoolClient, schedule: LockedSchedule,
   );
 }
 
-// The last run may be in another lane, and an older one may have been redriven. The group has an index with leases and one without.
-const START = `
-  update ingestion.schedules set last_id = $2, last_at = $3
-   where id = $1 and not exists (select from ingestion.messages where message_id = last_id and state = 'waiting')
-     and not exists (select from ingestion.line where message_id = last_id and lease is not null)
-     and not exists (select from ingestion.line where lane = $4 and group_key = $5 and lease is not null)
-     and not exists (select from ingestion.line where lane = $4 and group_key = $5 and lease is null)`;
+/**
+ * An SQL condition that all runs of a schedule have ended. The last run may be in another lane, and an older one may have been redriven.
+ * The group has an index with leases and one without. Trick: fence.
+ */
+export const hasNoRun = (lane: string, group: string): string => `
+         not exists (select from ingestion.messages where message_id = last_id and state = 'waiting' offset 0)
+     and not exists (select from ingestion.line where message_id = last_id and lease is not null offset 0)
+     and not exists (select from ingestion.line where lane = ${lane} and group_key = ${group} and lease is not null offset 0)
+     and not exists (select from ingestion.line where lane = ${lane} and group_key = ${group} and lease is null offset 0)`;
+const START = `update ingestion.schedules set last_id = $2, last_at = $3 where id = $1 and ${hasNoRun('$4', '$5')}`;
 
 /** Creates a run of a locked schedule and resolves with its ID, or with undefined if another run has not ended. */
 export async function startRun(
@@ -78,18 +78,22 @@ export async function startRun(
 ): Promise<string | undefined> {
   const run = runOf(kind, lane, at);
   const { rowCount } = await client.query(START, [id, run.messageId, at, lane, groupOfRuns(kind)]);
-  return rowCount ? insertRun(client, run) : undefined;
+  return rowCount ? (await insertRuns(client, [run]))[0] : undefined;
 }
 
-/** Inserts and counts a run. `client` must be in a transaction. */
-export async function insertRun(client: PoolClient, run: Arrived): Promise<string> {
-  // The database's encoding may reject the title, which is then escaped in a second try.
-  await client.query('savepoint run');
-  await writeOrEscape([run], escapeMessage, (runs) =>
-    client.query('rollback to run').then(() => insertWaiting(client, runs)),
-  );
-  await client.query(countReceived('values ($1::text, 1, 0, 0, null::jsonb)'), [run.source]);
-  return run.messageId;
+/** Inserts and counts runs, and resolves with their IDs. `client` must be in a transaction. */
+export async function insertRuns(client: PoolClient, runs: readonly Arrived[]): Promise<string[]> {
+  if (runs.length === 0) return [];
+  // The database's encoding may reject a title, which is then escaped in another try.
+  const ids = await writeOrEscape(runs, escapeMessage, async (some) => {
+    await client.query('savepoint runs');
+    return insertWaiting(client, some).catch(async (error: unknown) => {
+      await client.query('rollback to runs');
+      throw error;
+    });
+  });
+  await client.query(countReceived('values ($1::text, $2::int, 0, 0, null::jsonb)'), [SCHEDULE_SOURCE, ids.length]);
+  return ids;
 }
 
 export interface ListedSchedule extends Pick<LockedSchedule, 'cron' | 'timeZone'> {

@@ -149,3 +149,36 @@ export function* judgeSchedule({ runs, effects, timeout, count }: Recurring): Ge
   if (count !== times.size)
     yield { kind: 'wrong_count', about: 'the schedule', detail: `${count} instead of ${times.size}` };
 }
+
+/** Runs and effects are named after their key, the version in their data and their `scheduledAt`, with spaces in between. */
+export interface Keyed extends Pick<Recurring, 'runs' | 'count'> {
+  effects: readonly { name: string }[];
+  /** The committed calls, in order. Each had locked its schedule by the time `at`. */
+  changes: readonly { key: string; version: number; at: number }[];
+}
+
+export function* judgeKeyedSchedules({ runs, effects, changes, count }: Keyed): Generator<Violation> {
+  const ofKey = <Named extends { name: string }>(all: readonly Named[], key: string) =>
+    all.flatMap((one) =>
+      one.name.startsWith(`${key} `) ? { ...one, name: one.name.split(' ')[2] ?? '', takes: 0 } : [],
+    );
+  for (const key of groupBy(runs, ({ name }) => name.split(' ')[0] ?? '').keys()) {
+    const own = ofKey(runs, key);
+    const times = new Set(own.map(({ name }) => name)).size;
+    yield* judgeSchedule({ runs: own, effects: ofKey(effects, key), timeout: 0, count: times });
+  }
+  const names = new Set(runs.map(({ name }) => name));
+  for (const about of names) {
+    const [key, version, time = ''] = about.split(' ');
+    const [made, next] = changes.filter((one) => one.key === key && one.version >= Number(version));
+    if (made?.version !== Number(version)) yield { kind: 'effect_forbidden', about, detail: 'it was rolled back' };
+    else if (next && Date.parse(time) > next.at)
+      yield { kind: 'effect_forbidden', about, detail: 'its schedule was replaced or removed' };
+  }
+  if (count !== names.size || effects.length !== count)
+    yield {
+      kind: 'wrong_count',
+      about: 'keyed schedules',
+      detail: `${count} runs, ${names.size} started, ${effects.length} stored`,
+    };
+}

@@ -5,7 +5,9 @@ import {
   judgeDeaths,
   judgeDebounce,
   judgePriorities,
+  judgeKeyedSchedules,
   judgeSchedule,
+  type Keyed,
   judgeUnique,
   type Recurring,
   withReplaced,
@@ -49,6 +51,10 @@ const deaths = (storeDead: Sent['storeDead'], row: Partial<Deaths>) =>
     [{ name: 'a', state: 'dead', cycle: 0, error: 'first', writes: 0, ...row }],
   );
 const tick = { name: new Date(1_000).toISOString(), start: 1_000, messageId: 'one', takes: 0 };
+const beat = { ...tick, name: `a 1 ${tick.name}` };
+const made = { key: 'a', version: 1, at: 0 };
+const keyed = (more: Partial<Keyed>) =>
+  judgeKeyedSchedules({ runs: [beat], effects: [beat], changes: [made], count: 1, ...more });
 const schedule = (more: Partial<Recurring>) =>
   judgeSchedule({ runs: [tick], effects: [tick], timeout: 50, count: 1, ...more });
 
@@ -75,6 +81,10 @@ test.each<[string, Violation['kind'][], Iterable<Violation>]>([
   ['two effects for one time', ['effect_doubled'], schedule({ effects: [tick, tick] })],
   ['an early run', ['too_early'], schedule({ runs: [{ ...tick, start: 999 }] })],
   ['an ignored timeout', ['effect_forbidden'], schedule({ effects: [{ ...tick, takes: 90 }] })],
+  ['a run before its schedule was replaced', [], keyed({ changes: [made, { ...made, version: 2, at: 1_001 }] })],
+  ['a run after its schedule was replaced', ['effect_forbidden'], keyed({ changes: [made, { ...made, version: 2 }] })],
+  ['a run of a schedule that was rolled back', ['effect_forbidden'], keyed({ changes: [] })],
+  ['two messages for one time of a key', ['time_doubled'], keyed({ runs: [beat, { ...beat, messageId: 'two' }] })],
   ['a run that never starts', ['wrong_count'], schedule({ count: 2 })],
 ])('%s gives %j', (_, kinds, found) => {
   expect([...found].map(({ kind }) => kind)).toEqual(kinds);

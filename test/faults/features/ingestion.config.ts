@@ -4,7 +4,7 @@ import { collector } from './collector.ts';
 import { kindOf } from './kinds.ts';
 import { mirror } from './mirror.ts';
 import type { KindPlan } from './options.ts';
-import { tick } from './tick.ts';
+import { beat, tick } from './tick.ts';
 import type { Version } from './versions.ts';
 
 const broker = process.env.DRAWN_BROKER !== 'false';
@@ -16,7 +16,7 @@ const isTickFirst = version === 'new' && !plans.some(({ lane }) => lane === 'pri
 
 export default defineConfig({
   broker,
-  kinds: isTickFirst ? [tick, collector, ...drawn] : [...drawn, collector, tick],
+  kinds: isTickFirst ? [tick, collector, beat, ...drawn] : [...drawn, collector, beat, tick],
   ...(broker && {
     sources: {
       shop: {

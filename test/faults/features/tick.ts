@@ -1,4 +1,4 @@
-/** A kind that runs every second, with a short timeout and a short retention. */
+/** The kinds with schedules. `tick` runs every second, with a short timeout and a short retention. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { defineKind, Type } from 'order-ingestion';
 import { KEEP } from './kinds.ts';
@@ -23,4 +23,17 @@ export const tick = defineKind({
   },
   store: (takes, { client, scheduledAt }) =>
     client.query('insert into ticks values ($1, $2)', [scheduledAt?.toISOString(), takes]),
+});
+
+/** The kind of the schedules from transactions. Some runs last beyond the next time. */
+export const beat = defineKind({
+  name: 'beat',
+  data: Type.Object({ key: Type.String(), version: Type.Integer() }),
+  title: () => 'beat',
+  keep: KEEP,
+  handle({ key, version }, { scheduledAt, messageId }) {
+    const name = `${key} ${version} ${scheduledAt?.toISOString()}`;
+    return reporting({ name, lane: 'beat', group: key, messageId }, () => sleep(version % 3 === 0 ? 2_500 : 0, name));
+  },
+  store: (name, { client }) => client.query('insert into beats values ($1)', [name]),
 });

@@ -9,7 +9,9 @@ import {
   judgeDeaths,
   judgeDebounce,
   judgePriorities,
+  judgeKeyedSchedules,
   judgeSchedule,
+  type Keyed,
   judgeUnique,
   type Recurring,
   withReplaced,
@@ -59,6 +61,8 @@ const ATTEMPTS = `
   select message_id as id, document ->> 'step' as step, document ->> 'outcome' as outcome,
          extract(epoch from (document ->> 'processed_at')::timestamptz)::float8 * 1000 as at
     from ingestion_log.attempts order by cycle, attempt`;
+const SCHEDULE_CHANGES =
+  'select key, version, extract(epoch from at)::float8 * 1000 as at from schedule_changes order by version';
 const WAIT_TABLES = ['ingestion.waits', 'ingestion.awaited', 'ingestion.wait_changes'];
 const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
 
@@ -67,6 +71,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   const lanesIn = (version: Version) => ({
     ...Object.fromEntries(kinds.map((kind) => [kind.lane, rulesIn(version, kind)])),
     mirror: MIRROR_RULES,
+    beat: { perGroup: { concurrency: 1 } },
     tick: { total: { concurrency: 1 } },
   });
   /** The names of messages and rows, by message ID. */
@@ -84,7 +89,9 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     );
     const counts = await read<{ kind: string; count: number }>(pools.destination, DELETED);
     const ticks = await read<Recurring['effects'][number]>(pools.destination, 'table ticks');
+    const beats = await read<{ name: string }>(pools.destination, 'table beats');
     const runs = readRuns(reports);
+    const changes = await read<Keyed['changes'][number]>(pools.destination, SCHEDULE_CHANGES);
     for (const { id, name } of sent) if (id) names.set(id, name);
     for (const { messageId, name } of runs) names.set(messageId, name);
     const messages = rows.map((row) => ({ ...row, name: names.get(row.id) ?? row.title?.split(' ')[0] ?? row.id }));
@@ -124,6 +131,12 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
         timeout: TICK_TIMEOUT,
         count: rows.filter(({ kind }) => kind === 'tick').length + (deleted.tick ?? 0),
       }),
+      ...judgeKeyedSchedules({
+        runs: runs.filter(({ lane }) => lane === 'beat'),
+        effects: beats,
+        changes,
+        count: rows.filter(({ kind }) => kind === 'beat').length + (deleted.beat ?? 0),
+      }),
       ...judgeStates({ ...history, messages, deleted, readAt: Date.now() }),
       ...findShownSecrets(sent, {
         'a title or an error': rows.map(({ shown }) => shown).join(),
@@ -156,7 +169,8 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       if (kind === 'attempt_differs' && detail.includes(' at step ')) return true;
       const { keep = Infinity, isErased = false } = plannedAs(names.get(about)) ?? {};
       // Retention deletes a message, its history and its copies in `dlq_queue` at different times, and leaves the attempt log.
-      if (keep < Infinity || runs.some(({ lane, messageId }) => lane === 'tick' && messageId === about)) return true;
+      if (keep < Infinity || runs.some(({ lane, messageId }) => ['tick', 'beat'].includes(lane) && messageId === about))
+        return true;
       if (kind === 'dead_letter_not_in_queue' && stage.earlyDeaths.has(about)) return true;
       // An erased message has no body, and a record that a fault has delayed is no longer written.
       return isErased && (kind === 'wrong_content' || kind === 'attempt_missing');

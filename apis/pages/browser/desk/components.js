@@ -113,7 +113,7 @@ export const legendEntry = (name, label, number) => html`
  * Opens a dialog with a paginated table.
  * @template Item @template {{ next: string | null }} Answer
  * @param {Desk} page
- * @param {{ title: string, lead?: string, columns: readonly string[], path: string, query?: Record<string, string>,
+ * @param {{ title: string, lead?: unknown, columns: readonly string[], path: string, query?: Record<string, string>,
  *   itemsOf: (answer: Answer) => Item[], cells: (item: Item) => unknown[],
  *   said: (count: number, isAll: boolean) => string }} how `said` returns the text below the table
  */
@@ -141,4 +141,5 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
     onClose: list.clear,
   });
   void list.load();
+  return list;
 }

@@ -33,13 +33,15 @@ const page = withCommands(withSession(base, { why: base.text.text('login.why') }
 
 /** @type {LaneList['lanes']} */
 let lanes = [];
+let hasSchedules = false;
 const lanePoll = createPoll(page, {
   read: async (signal) => /** @type {LaneList} */ (await ask('/v0/lanes', {}, signal)),
   every: () => EVERY,
-  onAnswer: (answer) => (lanes = answer.lanes),
+  onAnswer: (answer) => ([lanes, hasSchedules] = [answer.lanes, answer.has_keyed_schedules === true]),
 });
 const loadPanels = whenLoaded(page, async () => (await import('./line.js')).createGroupPanels(page, () => lanes));
 const groupPanels = () => (lanes.some((lane) => lane.line) ? loadPanels()?.() : undefined);
+const loadSchedules = whenLoaded(page, async () => (await import('./schedules.js')).createSchedulePanel(page));
 
 const filter = createFilter(page, () => {
   letters.load();
@@ -77,7 +79,8 @@ startDrawing(page, () => {
   const first = [groups.view(), filter.view(), isOfQueue ? nothing : groupPanels(), letters.view()];
   const ofAll = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
   const totals = isOfQueue ? nothing : ofAll;
-  const aside = [ofQueue?.retries(), operations.view(), queue.view()];
+  const schedules = hasSchedules && !isOfQueue ? loadSchedules()?.() : nothing;
+  const aside = [ofQueue?.retries(), operations.view(), schedules, queue.view()];
   if (oneColumn.matches) return [head, first, totals, aside];
   return html`
     ${head} ${has('sources') ? totals : nothing}

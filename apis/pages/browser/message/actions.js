@@ -22,7 +22,7 @@ const nameOf = ({ title, kind }) => title ?? kind ?? '';
 const linkTo = (message) => html`<a href=${messageLink.hashOf(message.message_id)}>${foreignText(nameOf(message))}</a>`;
 
 /** Posts a change. If it succeeds, announces the given text to screen readers. @param {Desk} page @param {string} path @param {string} success */
-async function sendChange(page, path, success) {
+export async function sendChange(page, path, success) {
   await page
     .withLogin(() => post(path))
     .finally(() => {
@@ -32,7 +32,7 @@ async function sendChange(page, path, success) {
 }
 
 /** A button that acts without a confirmation. @param {Desk} page @param {string} label @param {string} of @param {() => Promise<void>} send */
-function directButton(page, label, of, send) {
+export function directButton(page, label, of, send) {
   const run = () =>
     void send().catch((/** @type {unknown} */ error) => {
       const view = () => html`<p>${whyItFailed(error, page.text)}</p>`;

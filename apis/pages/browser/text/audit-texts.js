@@ -26,6 +26,7 @@ export const auditTexts = {
   'audit.action.run_now': ['Run now', 'Execução imediata'],
   'audit.action.retry_now': ['Retry now', 'Nova tentativa imediata'],
   'audit.action.run_schedule': ['Additional run', 'Execução adicional'],
+  'audit.action.remove_schedule': ['Schedule removed', 'Agendamento removido'],
   'audit.action.release_group': ['Group released', 'Grupo liberado'],
   'audit.action.write_off': ['Difference written off', 'Diferença baixada'],
   'audit.action.pause_copy': ['Copy paused', 'Cópia pausada'],

@@ -20,3 +20,5 @@ create table cleanups (message_id uuid not null);
 create index on cleanups (message_id);
 
 create table ticks (name text not null, takes integer not null);
+create table beats (name text not null);
+create table schedule_changes (key text not null, version integer not null, at timestamptz not null);

@@ -1,0 +1,30 @@
+/** UI strings for the schedules that the application has created, loaded on demand. @satisfies {import('./texts.js').Texts} */
+export const scheduleTexts = {
+  'schedules.title': ['Schedules', 'Agendamentos'],
+  'schedules.of': ['Schedules of {kind}', 'Agendamentos de {kind}'],
+  'schedules.count': ['{n} {schedule|schedules}', '{n} {agendamento|agendamentos}'],
+  'schedules.gone': [
+    'No consumer has this kind, so its schedules do not run. Add it as a name or an alias, or remove them.',
+    'Nenhum consumidor tem este tipo, e os seus agendamentos não são executados. Adicione-o como nome ou alias, ou remova-os.',
+  ],
+  'schedules.search': ['Search by key', 'Buscar por chave'],
+  'schedules.key': ['Key', 'Chave'],
+  'schedules.key.hidden': ['Log in to see the key', 'Entre para ver a chave'],
+  'schedules.data': ['Data', 'Dados'],
+  'schedules.times': ['Times', 'Horários'],
+  'schedules.next': ['Next run', 'Próxima execução'],
+  'schedules.last': ['Last run', 'Última execução'],
+  'schedules.actions': ['Actions', 'Ações'],
+  'schedules.waiting': [' (not ended)', ' (não terminou)'],
+  'schedules.dead': [' (dead)', ' (morta)'],
+  'schedules.discarded': [' (discarded)', ' (descartada)'],
+  'schedules.run': ['Run now', 'Executar agora'],
+  'schedules.remove': ['Remove', 'Remover'],
+  'schedules.remove.title': ['Remove this schedule?', 'Remover este agendamento?'],
+  'schedules.remove.lead': [
+    'Only your application can create it again. A run that already exists goes on.',
+    'Só a sua aplicação pode criá-lo novamente. Uma execução que já existe continua.',
+  ],
+  'schedules.done.run': ['The run was created.', 'A execução foi criada.'],
+  'schedules.done.remove': ['The schedule was removed.', 'O agendamento foi removido.'],
+};
