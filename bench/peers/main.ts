@@ -17,6 +17,7 @@ import { openProgress } from './progress.ts';
 import { startServers } from './session.ts';
 import { withStage } from './stage.ts';
 import { HEAD, linesOf, type Outcome } from './table.ts';
+import { measureTypical } from './typical.ts';
 
 const plan = await prepare().catch((error: unknown) => {
   process.stderr.write(`${reasonOf(error)}\n`);
@@ -45,7 +46,11 @@ await withFolder(async (folder) => {
       const servers = await startServers(stage);
       Object.assign(progress.surroundings, servers.versions);
       const measure = (row: MessageRow) => {
-        const measureRow = row.isCounted ? measureCounts : (LONG_ROWS[row.name] ?? measureMessages);
+        const measureRow = row.isCounted
+          ? measureCounts
+          : row.slots
+            ? measureTypical
+            : (LONG_ROWS[row.name] ?? measureMessages);
         return measureRow(servers, row, plan).catch(failed(row.contenders));
       };
       // The rows that only count share their minute.

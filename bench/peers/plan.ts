@@ -6,6 +6,7 @@ export const CONTENDERS = {
   ours: 'this system',
   'no-broker': 'this system without a broker',
   bullmq: 'BullMQ',
+  'bullmq-postgres': 'BullMQ on PostgreSQL',
   'graphile-worker': 'Graphile Worker',
   'pg-boss': 'pg-boss',
   amqplib: 'amqplib',
@@ -38,6 +39,8 @@ export interface Workload {
   isOrdered?: boolean;
   /** Every 100 messages are the children of a parent, which continues after them. With `results`, it also adds up what they return. */
   joins?: 'ends' | 'results';
+  /** The consumer runs this many handlers at a time, and each waits 20 ms. */
+  slots?: number;
   /** A fixed number of messages per round. */
   messages?: number;
   /** Counts database transactions instead of timing messages. Without a `rate`, nothing is sent. */
@@ -54,14 +57,19 @@ export interface MessageRow extends Workload {
 
 const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'amqplib'];
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
-const JOBS: Contender[] = [...IN_POSTGRES, 'no-broker'];
+const JOBS: Contender[] = [...IN_POSTGRES, 'no-broker', 'bullmq-postgres'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
 const ARRAYS = { via: 'transaction', perTransaction: 1_000 } as const;
 const FLOWS = { via: 'bulk', messages: 10_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
 
+const typical = (slots: number) =>
+  row(`a backlog of jobs that wait 20 ms, ${slots} slots`, JOBS, { ...ARRAYS, slots, messages: 200 * slots });
+
 /** In the order of the published tables. */
 export const ROWS = {
+  'typical-10': typical(10),
+  'typical-100': typical(100),
   'send-in': row('20 senders, one job per transaction (`sendIn`)', JOBS, { via: 'transaction', senders: 20 }),
   'send-in-latency': row('about 40 jobs/s', JOBS, { via: 'transaction', isLowLoad: true }),
   'send-in-arrays': row('1,000 jobs per transaction (`sendIn` with an array)', JOBS, ARRAYS),
@@ -115,7 +123,7 @@ export const ROWS = {
 
 /** The headings of the published tables, by their first row. */
 export const HEADINGS: Record<string, string> = {
-  'send-in': 'jobs in PostgreSQL',
+  'typical-10': 'jobs in PostgreSQL',
   backlog: 'a backlog and an old snapshot',
   send: 'messages through RabbitMQ',
   copy: 'copying a table',

@@ -57,6 +57,7 @@ export function createLimiter<Item>(options: {
   let waiting: Item[] = [];
   let onChange: (() => void) | undefined;
   let running = 0;
+  let ended = 0;
   let bytes = 0;
   /** The memory of the follow-ups that are not committed yet. */
   let sentBytes = 0;
@@ -191,6 +192,10 @@ export function createLimiter<Item>(options: {
       const free = Math.max(0, Math.min(most, held ? Number(held.isDue) : allowed - running));
       return starts ? starts.left(free) : free;
     },
+    /** Whether only leased items wait, and each of them starts as soon as a slot is free. */
+    isFlowing: (): boolean =>
+      !(isPaused || isSuspended || isClosed || held !== undefined || rate !== undefined || allowed < concurrency) &&
+      waiting.every(isRationed),
     /** Returns the leased items that won't start soon. During a hold, one item is kept back as the next probe. */
     excess: (): Item[] =>
       isPaused || isClosed ? waiting.filter(isRationed) : held ? waiting.filter(isRationed).slice(1) : [],
@@ -199,6 +204,7 @@ export function createLimiter<Item>(options: {
     /** Call this when a handler finishes without hitting an unavailable service. If its `store` has yet to run, a probe lasts until `steady` or `holdFor`. */
     ended(item: Item, awaitsStore = false): void {
       running -= 1;
+      ended += 1;
       refusedItems.delete(item);
       if (!awaitsStore || held?.probe !== item) noteSuccess(item);
     },
@@ -267,6 +273,7 @@ export function createLimiter<Item>(options: {
     isStalled: (time: number): boolean =>
       (held !== undefined && performance.now() - held.since > time) || (starts?.nextIn() ?? 0) > time,
     running: () => running,
+    load: () => ({ running, ended }),
     /** How long the lane has been saturated, in milliseconds. */
     fullFor: (): number => (fullSince === undefined ? 0 : performance.now() - fullSince),
   };

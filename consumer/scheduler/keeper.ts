@@ -7,6 +7,7 @@ export const POLL_INTERVAL = 1_000;
 export interface Ended {
   release: ReleasedLease[];
   giveBack: Lease[];
+  unused: Lease[];
   /** Asks the lane's current session for a poll. */
   onDue?: (() => void) | undefined;
 }
@@ -29,7 +30,7 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
     /** If an attempt is still not settled this many milliseconds after its handler started, its lease is returned to the scheduler. */
     longestRun: (timeout = times.handlerTimeout): number => timeout + times.outageHold,
     endedIn(lane: string): Ended {
-      const known = ended.get(lane) ?? { release: [], giveBack: [] };
+      const known = ended.get(lane) ?? { release: [], giveBack: [], unused: [] };
       ended.set(lane, known);
       return known;
     },

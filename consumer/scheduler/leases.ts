@@ -1,6 +1,12 @@
 import pLimit from 'p-limit';
 import { leaveToExpire } from '../../db/destination/scheduler/jobs.ts';
-import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
+import {
+  type GrantedLease,
+  type Lease,
+  readClock,
+  pollLane,
+  returnUnused,
+} from '../../db/destination/scheduler/poll.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
 import type { Message } from '../../messages/message.ts';
 import { isDebugged } from '../../runtime/debugger.ts';
@@ -83,18 +89,19 @@ export function createLeases({ lane, pool, keeper, cutOff, interrupted, onDue }:
     if (isDue) onDue();
   }
   const needsPoll = (): boolean =>
-    isRenewalDue || ended.giveBack.length > 0 || (ended.release.length > 0 && !lingering);
+    isRenewalDue || ended.giveBack.length + ended.unused.length > 0 || (ended.release.length > 0 && !lingering);
 
   function add(leases: readonly GrantedLease[], confirmed: Held['confirmed']): Held[] {
     if (leases.length === 0 || isClosed) return [];
     ticks ??= setInterval(onTick, leaseTime / TICKS.perLease);
     const lost = new AbortController();
-    return leases.map(({ messageId, number, redelivered, expiries }) => {
+    return leases.map(({ messageId, number, redelivered, expiries, isAhead = false }) => {
       const lease: Held = {
         messageId,
         number,
         redelivered,
         expiries,
+        isAhead,
         lost,
         confirmed,
         endsAt: Infinity,
@@ -128,14 +135,17 @@ export function createLeases({ lane, pool, keeper, cutOff, interrupted, onDue }:
     });
   }
 
-  async function poll(room: number) {
+  async function poll(room: number, ahead = 0) {
+    const unused = [...ended.unused];
+    if (unused.length > 0) await keeper.watch(() => returnUnused(pool, lane, unused));
+    ended.unused.splice(0, unused.length);
     clockOffset ??= (await readClock(pool)).getTime() - performance.now();
     const began = { tick, time: performance.now() };
     const renew = isRenewalDue || isRenewalOverdue() ? [...all(), ...kept] : [];
     const leavesAllFresh = renew.length === count();
     stopLingering();
     const [release, giveBack] = [ended.release.splice(0), ended.giveBack.splice(0)];
-    const request = { lane, room, leaseTime, renew, release, giveBack };
+    const request = { lane, room, ahead, leaseTime, renew, release, giveBack };
     const rules = keeper.expiryRules(began.time + clockOffset);
     const { granted, rows, renewed, moment, wakeIn } = await keeper
       .watch(() => pollLane(pool, { ...request, ...rules }))
@@ -156,8 +166,8 @@ export function createLeases({ lane, pool, keeper, cutOff, interrupted, onDue }:
   }
 
   return {
-    /** Polls for up to `room` leases. On failure, the ended leases are requeued for the next poll. */
-    poll: (room: number) => oneAtATime(poll, room),
+    /** Polls for up to `room` leases, and `ahead` early ones. On failure, the ended leases are requeued for the next poll. */
+    poll: (room: number, ahead = 0) => oneAtATime(poll, room, ahead),
     needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
     all,
@@ -192,6 +202,11 @@ export function createLeases({ lane, pool, keeper, cutOff, interrupted, onDue }:
       else if (queued === 1) lingering = setTimeout(stopLingering, LINGER, true);
     },
     giveBack,
+    /** Like `giveBack`, for a lease under which nothing has happened. */
+    giveBackUnused: (lease: Held): void => {
+      if (!lease.isAhead) giveBack(lease);
+      else if (forget(lease)) ended.unused.push({ messageId: lease.messageId, number: lease.number });
+    },
     forget,
     /** Stops renewing leases. */
     close(): void {

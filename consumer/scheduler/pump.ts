@@ -1,3 +1,4 @@
+import { LONGEST_AHEAD } from '../../db/destination/scheduler/poll.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { NO_GROUP } from '../../messages/placement.ts';
@@ -9,6 +10,7 @@ import { type Feed, idOf, type Member, type Rows, type Work } from '../pipeline/
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { RunnerContext } from '../pipeline/runner.ts';
 import { isSuspect } from '../quarantine/suspicion.ts';
+import { createLookahead } from './ahead.ts';
 import { replaceCanceledJobs } from './canceled.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
@@ -49,11 +51,25 @@ export function createPump(
   let alarm: NodeJS.Timeout | undefined;
   let noAlarmUntil = 0;
 
-  function room(): number {
+  const lookahead = createLookahead(lane);
+  /** False if the last poll that asked for early leases got too few, so that asking again is not worth a poll of its own. */
+  let wantsAhead = false;
+
+  /** How many leases the pipeline could take if there were enough slots. */
+  function capacity(): number {
     if (context.blockage()) return 0;
-    const most = batchLimit();
-    const ahead = (batchSize.isRising() ? 1 : BATCHES_AHEAD) * most - Math.max(0, open - limiter.running());
-    return Math.max(0, Math.min(most, ahead, limiter.room(most + unjudged) - unjudged));
+    const batches = batchSize.isRising() ? 1 : BATCHES_AHEAD;
+    return Math.min(batchLimit(), batches * batchLimit() - Math.max(0, open - limiter.running()));
+  }
+
+  const room = (): number => Math.max(0, Math.min(capacity(), limiter.room(batchLimit() + unjudged) - unjudged));
+
+  /** How many leases to add to `granting` ones. It waits until half of the early leases are used, because fewer polls cost less. */
+  function roomAhead(granting: number): number {
+    const wanted = wantsRoom ? lookahead.wanted() : 0;
+    const missing = wanted + lane.concurrency - limiter.running() - limiter.waiting().length - unjudged - granting;
+    if (wanted === 0 || missing < wanted / 2 || !limiter.isFlowing()) return 0;
+    return Math.max(0, Math.min(missing, capacity() - granting));
   }
 
   function wakeUp(): void {
@@ -71,9 +87,8 @@ export function createPump(
     for (;;) {
       // Yield so that leases ending in the same event loop iteration are batched into one poll.
       await new Promise(setImmediate);
-      const excess = limiter.excess();
-      if (excess.length > 0) giveBack(limiter.takeBack(new Set(excess)));
-      const hasWork = !isStopping && (isWakeUpPending || (wantsRoom && room() > 0));
+      takeBack(limiter.excess());
+      const hasWork = !isStopping && (isWakeUpPending || (wantsRoom && room() > 0) || (wantsAhead && roomAhead(0) > 0));
       if (!hasWork && !leases.needsPoll()) break;
       isWakeUpPending = false;
       await hold(pollLane);
@@ -83,11 +98,13 @@ export function createPump(
 
   async function pollLane(): Promise<void> {
     const wanted = room();
-    const { granted, rows, wakeIn } = await leases.poll(wanted);
+    const ahead = roomAhead(wanted);
+    const { granted, rows, wakeIn } = await leases.poll(wanted, ahead);
     wantsRoom = granted.length >= wanted;
+    if (ahead > 0) wantsAhead = granted.length === wanted + ahead;
     clearTimeout(alarm);
     if (isStopping) {
-      for (const lease of granted) leases.giveBack(lease);
+      for (const lease of granted) leases.giveBackUnused(lease);
       return;
     }
     if (wakeIn === 0) isWakeUpPending = true;
@@ -113,13 +130,25 @@ export function createPump(
     await take(granted.map(workOf), feed, rows);
     unjudged -= granted.length;
     wake();
+    if (granted.at(-1)?.isAhead) setTimeout(takeBackLate, LONGEST_AHEAD, granted.at(-1)?.confirmed.time).unref();
+  }
+
+  /** Long jobs may have taken all slots, so another consumer should get what was leased up to this time. */
+  function takeBackLate(time: number): void {
+    const isLate = (lease: Held | undefined) => lease?.isAhead === true && lease.confirmed.time <= time;
+    if (!isStopping) takeBack(limiter.waiting().filter(({ messageId }) => isLate(leases.get(messageId))));
+  }
+
+  /** Gives back the leases of messages that wait in the limiter. */
+  function takeBack(messages: readonly Message[]): void {
+    if (messages.length > 0) giveBack(limiter.takeBack(new Set(messages)), leases.giveBackUnused);
   }
 
   /** Gives back the leases for messages whose handlers never ran or were interrupted. */
-  function giveBack(messages: readonly Message[]): void {
+  function giveBack(messages: readonly Message[], end = leases.giveBack): void {
     for (const { messageId } of messages) {
       const lease = leases.get(messageId);
-      if (lease) leases.giveBack(lease);
+      if (lease) end(lease);
     }
     done(messages.map(idOf));
   }
@@ -140,6 +169,7 @@ export function createPump(
 
   const stopListening = wakeUps.listen(lane.name, wakeUp);
   limiter.onChange(() => {
+    lookahead.note(limiter.load());
     if (wantsRoom || open > 0) wake();
   });
   // A previous session may have ended leases without reporting them.

@@ -59,7 +59,11 @@ export function createSuspectLeases({ lane, keeper, ...context }: WorkerContext 
     ...context,
     lane: lane.name,
     // Only the lane reclaims expired leases.
-    keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), expiryRules: () => ({ takesBack: false }) },
+    keeper: {
+      ...keeper,
+      endedIn: () => ({ release: [], giveBack: [], unused: [] }),
+      expiryRules: () => ({ takesBack: false }),
+    },
     // Errors are safe to ignore: if renewals keep failing, the handler is interrupted.
     onDue: () => void leases.poll(0).catch(() => undefined),
   });

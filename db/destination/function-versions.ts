@@ -9,5 +9,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '612221577e4f36ea',
   '36e7ca7ab8a16131',
   'a20268c0ace21527',
-  '824967ef9b05f584',
+  '621442ec5f80b3dc',
 ];

@@ -12,6 +12,7 @@ export async function consume(handle) {
     localQueue: { size: 500 },
     completeJobBatchDelay: 0,
     failJobBatchDelay: 0,
+    ...(workload.slots && { concurrentJobs: workload.slots }),
     // Only jobs that run at the same time can share an insert.
     ...(workload.writes === 'storeMany' && { concurrentJobs: 1_000, localQueue: { size: 1_001 } }),
   };

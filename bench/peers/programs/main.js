@@ -3,7 +3,7 @@
  *
  * - `consume(handle)`, which calls `handle(payment)` for each attempt. It resolves with `isCompleted(round)`, which is polled once all
  *   handlers have succeeded, and says whether their results are saved. A contender that uses PostgreSQL adds `stop()`.
- * - `connect()`, which resolves with `send(payment)` and `sendMany(payments)`. A contender that uses PostgreSQL adds
+ * - `connect()`, which resolves with `send(payment)` and `sendMany(payments)`. A contender that can join a transaction adds
  *   `sendIn(client, payment)` and `sendManyIn(client, payments)`.
  * - `serve()`, if it accepts HTTP requests.
  */
@@ -134,9 +134,11 @@ async function runSender() {
       : await (await (via === 'queue' ? load('amqplib') : load())).connect();
 
   function call(payments) {
-    if (isBulk) return client.sendMany(payments);
+    if (isBulk || (perTransaction && !client.sendManyIn)) return client.sendMany(payments);
     if (perTransaction) return inTransaction(client.sendManyIn, payments);
-    return via === 'transaction' ? inTransaction(client.sendIn, payments[0]) : client.send(payments[0]);
+    return via === 'transaction' && client.sendIn
+      ? inTransaction(client.sendIn, payments[0])
+      : client.send(payments[0]);
   }
 
   async function send({ first, count, pause }) {

@@ -12,6 +12,7 @@ import {
 } from '../../../dist/index.js';
 import { github } from '../../../dist/webhooks.js';
 import {
+  callService,
   centsOf,
   checkSum,
   contender,
@@ -47,6 +48,7 @@ const kindsOf = (handle) =>
       data: Payment,
       handle: async (payment) => {
         const { id, account, email, cents } = handle(payment);
+        if (workload.slots) await callService();
         return workload.joins ? { cents } : { id, account, email, cents };
       },
       ...WRITES[workload.writes],
@@ -55,6 +57,7 @@ const kindsOf = (handle) =>
         http: { path: `/${name}`, webhook: github({ secret: env.WEBHOOK_SECRET }) },
       }),
       ...(existing && { from: { queue: existing.QUEUE, key: ({ data }) => String(data.id) } }),
+      ...(workload.slots && { lane: { concurrency: workload.slots } }),
       ...(workload.hasPriorities && { priority: priorityOf }),
       ...(workload.isOrdered && { group: ({ account }) => account, ordered: true }),
       ...(workload.joins === 'results' && { keep: { result: '1d' } }),

@@ -23,7 +23,21 @@ async function consumeInTransactions(handle) {
   return { isCompleted: async ({ total }) => (await valueOf('select count(*)::int from payments')) === total };
 }
 
+/** Two workers share the slots, so that one runs its batch while the other one fetches. */
+async function consumeWithSlots(handle) {
+  const boss = await start({ useListenNotify: true });
+  const job = jobOf(handle);
+  await boss.createQueue(NAME, { notify: true });
+  const options = { batchSize: workload.slots / 2, localConcurrency: 2, burstWhenBatchFull: true };
+  await boss.work(NAME, options, (jobs) => Promise.all(jobs.map(({ data }) => job(data))));
+  return {
+    isCompleted: () => valueOf(`select not exists (select from pgboss.job where state < 'completed')`),
+    stop: () => boss.stop(),
+  };
+}
+
 export async function consume(handle) {
+  if (workload.slots) return consumeWithSlots(handle);
   if (workload.isTransactional) return consumeInTransactions(handle);
   const boss = await start({ useListenNotify: isLowLoad });
   const job = jobOf(handle);

@@ -1,5 +1,6 @@
 /** The messages and statements that all contenders share. */
 import { createHmac } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { z } from 'zod';
 
@@ -71,6 +72,8 @@ export const insertMany = (client, payments) =>
     values: [JSON.stringify(payments)],
   });
 
+export const callService = () => sleep(20);
+
 /** Returns the job function of a peer, which validates and handles a message, and inserts its row if the workload has one. */
 export function jobOf(handle) {
   const insert =
@@ -80,6 +83,7 @@ export function jobOf(handle) {
   return async (data, client = pool) => {
     // The route has already validated a request.
     const payment = handle(workload.via === 'http' ? data : Payment.parse(data));
+    if (workload.slots) await callService();
     if (workload.writes) await insert(payment, client);
     return workload.joins === 'results' ? { cents: payment.cents } : undefined;
   };

@@ -123,8 +123,8 @@ begin
 end
 $$;
 
--- Ends leases that have expired, or that a consumer gives back, for example at shutdown. `counts` adds an expiry to each, unless its
--- consumer has left it to expire, which negates `job_lease`. Even a finished message keeps its place, because its attempt may not have been recorded.
+-- Ends leases that have expired, or that a consumer gives back, for example at shutdown. `counts` adds an expiry to each, unless it was
+-- leased ahead or left to expire, which negates `job_lease`. Even a finished message keeps its place, because its attempt may not have been recorded.
 drop function if exists ingestion.give_back_leases, ingestion.take_back_leases, ingestion.end_holds;
 create or replace function ingestion.requeue_leases(l ingestion.lanes, moment timestamptz, spots tid[], counts boolean)
 returns void language plpgsql as $$

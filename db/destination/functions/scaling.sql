@@ -73,9 +73,11 @@ declare
     (select g from ingestion.groups g where lane = c.lane and ready_at >= c.ready_from order by ready_at)
     union all (select g from ingestion.groups g where lane = c.lane and ready_at is null and stamp >= c.busy_from order by stamp) limit 1000);
 begin
-  running := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity'));
+  -- A job that was leased ahead counts as queued until it reports.
+  select count(*) filter (where job_lease is distinct from -lease), count(*) filter (where job_lease = -lease) into running, queued
+    from ingestion.line where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity')));
   -- With many groups, one scan of the index is faster, even if it passes finished messages.
-  queued := (select count(*) from ingestion.due_entries(c, now())) + case
+  queued := queued + (select count(*) from ingestion.due_entries(c, now())) + case
     when cardinality(live_groups) = 1000 then (select count(*) from ingestion.line where lane = c.lane and lease is null)
     else (select count(*) from unnest(live_groups) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, null)) end;
   select min((select due_at from ingestion.messages where message_id = first.id and due_at <= now())) into ready_since from (

@@ -8,6 +8,9 @@ import { AT_BREAKPOINT } from '../messages/claims.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { MESSAGE_COLUMNS, messagesOfJson } from '../messages/messages.ts';
 
+/** A job that has not started this many milliseconds after its early lease goes back to the queue. */
+export const LONGEST_AHEAD = 200;
+
 /** The right to run a message. */
 export interface Lease {
   messageId: string;
@@ -20,6 +23,8 @@ export interface GrantedLease extends Lease {
   redelivered: boolean;
   /** How many leases have expired since the last release. */
   expiries: number;
+  /** True if it was granted beyond `room`. */
+  isAhead?: boolean;
 }
 
 /** `hold` is the group hold requested by the handler, if any. */
@@ -29,6 +34,8 @@ export interface PollRequest {
   lane: string;
   /** The maximum number of leases to grant. Leases count against rate limits immediately, so request only as many as can start. */
   room: number;
+  /** How many more leases to grant if `room` is used up. Only some messages allow that. */
+  ahead?: number;
   /** The duration of new and renewed leases, in milliseconds. */
   leaseTime: number;
   renew?: readonly Lease[];
@@ -64,22 +71,32 @@ const escapeHolds = (holds: Hold[]) =>
   holds.map((one) => (one?.service ? { service: escapeUnicode(one.service) } : one));
 
 // The driver reads one JSON value faster than thirty columns, or than arrays.
-const POLL = `
-  select json_build_array(new_lease, taken, taken_lapses, taken_again, renewed, date_part('epoch', moment) * 1000, wake_in, (
+const pollOf = (early: string) => `
+  select json_build_array(coalesce(new_lease, ingestion.turn_number()), taken, taken_lapses, taken_again, renewed,
+                          date_part('epoch', moment) * 1000, wake_in, early, (
            select json_agg(json_build_array(${MESSAGE_COLUMNS}))
-             from ingestion.read_leased(taken) r, lateral (select (r.message).*) m,
+             from ingestion.read_leased(taken || early) r, lateral (select (r.message).*) m,
                   lateral (select (r.content).*, octet_length((r.content).body) as size) b
-            where cardinality(taken) <= 10 and true <> all (taken_again))) as poll
-    from ingestion.turn($1, $2, $3 * interval '1 ms', $4 and not ${AT_BREAKPOINT}, $5, $6, $7, $8, $9, $10, $11, $12, $13)`;
+            where cardinality(taken || early) <= 10 and (true = any (taken_again)) is not true)) as poll
+    from ingestion.turn($1, $2, $3 * interval '1 ms', $4 and not ${AT_BREAKPOINT}, $5, $6, $7, $8, $9, $10, $11, $12, $13),
+         lateral (select ${early} offset 0) a (early)`;
+const POLL = { name: 'poll', text: pollOf('null::uuid[]') };
+const POLL_AHEAD = {
+  name: 'poll_ahead',
+  text: pollOf(
+    `case when coalesce(cardinality(taken), 0) = $2 then ingestion.lease_ahead($1, moment, $3 * interval '1 ms', $14) end`,
+  ),
+};
 
 type Answer = [
-  lease: number | null,
+  lease: number,
   taken: string[] | null,
   expiries: number[] | null,
   redelivered: boolean[] | null,
   renewed: string[] | null,
   moment: number,
   wakeIn: number,
+  early: string[] | null,
   rows: unknown[][] | null,
 ];
 
@@ -88,29 +105,37 @@ const MAX_ROOM = 2 ** 31 - 1;
 
 /** Polls a registered lane. A failed poll may still have taken effect, but is safe to retry: releases are idempotent, and any granted leases will expire. */
 export async function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
-  const { lane, room, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
+  const { lane, room, ahead = 0, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
   const valuesWith = (holds: readonly Hold[]) => [
     ...[lane, Math.min(room, MAX_ROOM), leaseTime, takesBack, request.countsExpiriesUntil],
     ...[...LEASES.values(renew), ...LEASES.values(release), ...HOLDS.values(holds), ...LEASES.values(giveBack)],
+    ...(ahead > 0 ? [ahead] : []),
   ];
   const holds = release.some(({ hold }) => hold) ? release.map(({ hold }) => hold) : [];
   const [row] = await writeOrEscape([holds], escapeHolds, ([some = []]) =>
-    rowsOf<{ poll: Answer }>(pool, { name: 'poll', text: POLL, values: valuesWith(some) }),
+    rowsOf<{ poll: Answer }>(pool, { ...(ahead > 0 ? POLL_AHEAD : POLL), values: valuesWith(some) }),
   );
   if (!row) throw new TypeError('a poll has returned no row');
-  const [number, taken, expiries, redelivered, renewed, moment, wakeIn, rows] = row.poll;
+  const [number, taken, expiries, redelivered, renewed, moment, wakeIn, early, rows] = row.poll;
+  const granted = [...(taken ?? []), ...(early ?? [])].map((messageId, n) => ({
+    messageId,
+    number,
+    redelivered: redelivered?.[n] ?? false,
+    expiries: expiries?.[n] ?? 0,
+    ...(n >= (taken?.length ?? 0) && { isAhead: true }),
+  }));
   return {
-    granted: (taken ?? []).map((messageId, n) => ({
-      messageId,
-      number: number ?? 0,
-      redelivered: redelivered?.[n] ?? false,
-      expiries: expiries?.[n] ?? 0,
-    })),
-    rows: rows && rows.length === taken?.length ? messagesOfJson(rows) : undefined,
+    granted,
+    rows: rows?.length === granted.length ? messagesOfJson(rows) : undefined,
     renewed: new Set(renewed),
     moment: new Date(moment),
     wakeIn,
   };
+}
+
+/** Ends early leases whose jobs have not started. Unlike `giveBack`, it leaves no trace, so they can still be canceled or replaced. */
+export async function returnUnused(pool: Pool, lane: string, leases: readonly Lease[]): Promise<void> {
+  await pool.query('select ingestion.return_unused($1, $2, $3)', [lane, ...LEASES.values(leases)]);
 }
 
 /** Makes the consumers of these lanes poll, as `sendIn` does. A failure costs only a second, because they also check for work regularly. */

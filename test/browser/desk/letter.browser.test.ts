@@ -11,7 +11,7 @@ import { fillLogin } from './parts-of-the-desk.ts';
 describeDesk((desk) => {
   test('shows the letter of another program, and keeps polling it while its history is ahead of its state', async () => {
     const original = { encoding: 'base64', text: '/wCA', bytes: 3, cut: false } as const;
-    const received = { routing_key: 'invoice.eu', headers: { tenant: 'acme' }, properties: {}, original };
+    const received = { original_routing_key: 'invoice.eu', headers: { tenant: 'acme' }, properties: {}, original };
     const redrive = { queue: 'billing', consumers: 3 };
     desk.state.letters = [fakeLetter({ message_id: ID, fate: 'stored', received, sends_back: true, redrive })];
     desk.state.tornReads = 1;
@@ -27,7 +27,7 @@ describeDesk((desk) => {
     await page.getByRole('row', { name: 'billing 3 1' }).waitFor();
     await page.getByRole('button', { name: 'Redrive 1' }).click();
     await letter.getByText('History of changes').waitFor();
-    await letter.getByText('Sent back to its queue').waitFor();
+    await letter.getByText('Sent back, and not seen again').first().waitFor();
     expect(desk.state.tornReads).toBe(0);
     expect(errors()).toEqual([]);
   });
