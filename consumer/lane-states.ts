@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type CheckedLane, checkForWork } from '../db/destination/check.ts';
+import { type Check, type CheckedLane, checkForWork } from '../db/destination/check.ts';
 import { reportBacklogs, reportCheckpoint, reportHolds } from '../db/destination/lanes.ts';
 import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
@@ -47,7 +47,7 @@ export async function openLaneStates(
   let reportedAt = -Infinity;
   const checkpoints = new Map<string, Checkpoint>();
   const session = randomUUID();
-  let withWork: string[] = [];
+  let lastCheck: Check | undefined;
 
   const followCheckpoint = async ({ name, checkpoint: number }: CheckedLane): Promise<void> => {
     const seen = checkpoints.get(name);
@@ -86,7 +86,8 @@ export async function openLaneStates(
         throw error;
       });
     }
-    const { lanes: states, due } = await keeper.watch(() => checkForWork(pool));
+    lastCheck = await keeper.watch(() => checkForWork(pool, lastCheck));
+    const { lanes: states, due } = lastCheck;
     for (const lane of served) {
       const limiter = limiters.get(lane);
       metrics.laneRunning.set({ lane }, limiter?.running() ?? 0);
@@ -98,7 +99,6 @@ export async function openLaneStates(
       logger.info({ lane }, isPaused ? 'the lane was paused at the desk' : 'the lane was resumed at the desk');
       limiter?.pause(isPaused);
     }
-    withWork = due;
     for (const name of due) wakeUps.wakeUp(name);
     const full = served.filter((lane) => (limiters.get(lane)?.fullFor() ?? 0) > BACKLOG_AFTER);
     if (full.length > 0) await reportBacklogs(pool, full);
@@ -114,7 +114,7 @@ export async function openLaneStates(
     onLimiter: (lane: string, limiter: Limiter<Message>): void => {
       limiters.set(lane, limiter);
       limiter.pause(paused.has(lane));
-      if (withWork.includes(lane)) wakeUps.wakeUp(lane);
+      if (lastCheck?.due.includes(lane)) wakeUps.wakeUp(lane);
     },
     onHold(lane: string, hold: Hold | undefined): void {
       hasChanged = true;

@@ -46,14 +46,16 @@ import { createSampler } from './sampler.ts';
 import type { ShortRun } from './until-idle/run.ts';
 
 /** Creates the state that outlives a session. */
-export function createState(context: Parameters<typeof createTables>[0] & Needs<'configuration'> & InterruptedContext) {
+export function createState(
+  context: Parameters<typeof createTables>[0] & Needs<'configuration'> & InterruptedContext & Partial<Needs<'wakeUps'>>,
+) {
   const interrupted = createInterrupted(context);
   return {
     tables: createTables({ ...context, migrates: context.configuration.migrates }),
     strays: createStrays(),
     interrupted,
     ...createSampler({ ...context, interrupted }),
-    wakeUps: createWakeUps(),
+    wakeUps: context.wakeUps ?? createWakeUps(),
     keeper: createLeaseKeeper(context.configuration),
   };
 }

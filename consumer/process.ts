@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { randomUUID } from 'node:crypto';
+import { SERVER_WAKE_UP } from '../db/destination/check.ts';
 import { consumerShares } from '../db/destination/budgets.ts';
 import { budgetOf } from '../runtime/budgets.ts';
 import { checkStores } from '../db/check-stores.ts';
@@ -50,6 +51,7 @@ import { workAlone } from './scheduler/alone.ts';
 import { createHistory } from './observers/history.ts';
 import { requireAddress } from '../db/destination/address.ts';
 import type { ShortRun } from './until-idle/run.ts';
+import { createWakeUps } from './scheduler/wake-ups.ts';
 
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
@@ -161,7 +163,8 @@ export function consumerService(
     const history = createHistory({ pool, kinds });
     const tasks = createTasks(logger);
     closers.push('tasks of observers', tasks.stop);
-    tasks.start(lostCommits.task, history.task);
+    const wakeUps = createWakeUps();
+    tasks.start(wakeUps.resting(SERVER_WAKE_UP, lostCommits.task), history.task);
     const broker = hasBroker(kinds)
       ? attachBroker({ attemptLog, ttl, rabbitmq, logger, metrics }, stop.signal)
       : undefined;
@@ -174,6 +177,7 @@ export function consumerService(
       consumeWhilePossible({
         ...{ ...setup, services, around, attached, sources, pool, shares, metrics, activity, logger, isEmbedded },
         join,
+        wakeUps,
         shortRun,
         openCarrier: broker?.openCarrier ?? ((session, ofSession) => workAlone({ ...session, attemptLog }, ofSession)),
         // Tracing starts after the services, because they may register the application's SDK.

@@ -36,6 +36,7 @@ export function watchForLostCommits({ pool, kinds, logger }: Needs<'pool' | 'kin
     task: {
       name: 'lost commits',
       interval: INTERVAL,
+      isIdle: () => samples.length <= 1,
       async runOnce() {
         server ??= (await rowsOf<{ id: string }>(pool, `select ${RUNNING_DATABASE_ID} as id`))[0]?.id;
         const checked = samples.length;

@@ -20,7 +20,7 @@ const isDamage = (error: unknown): boolean =>
   (isError(error) && isTableError(error.cause));
 
 /** The `SessionContext` fields that the circuit breaker provides. */
-type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | 'rules' | keyof State;
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | 'rules' | Exclude<keyof State, 'wakeUps'>;
 
 /**
  * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between

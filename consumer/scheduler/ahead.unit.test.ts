@@ -8,7 +8,7 @@ function fullLane(options: Partial<Lane> = {}) {
   const lookahead = createLookahead({ ...laneOf('a'), concurrency: 10, ...options }, () => time);
   lookahead.note({ running: 10, ended });
   return {
-    wanted: lookahead.wanted,
+    wanted: () => lookahead.wanted(),
     run(jobs: number, duration: number) {
       for (let n = 0; n < jobs; n += 1) {
         time += duration / 10;

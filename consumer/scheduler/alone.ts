@@ -1,9 +1,11 @@
 // Without a broker, all messages wait in the scheduler, wake-ups are notifications, and records go straight to the attempt log.
+import { OVERDUE_WAKE_UP } from '../../db/destination/check.ts';
 import { hasOverdue, sweepOverdue } from '../../db/destination/messages/messages.ts';
 import { usesBroker } from '../../db/destination/recovery/pairing.ts';
 import { notifyLanes } from '../../db/destination/scheduler/poll.ts';
 import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
+import { shareReading } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { createTasks, type Task } from '../../runtime/tasks.ts';
 import { type RecordsContext, writeRecords } from '../observers/records.ts';
@@ -33,12 +35,17 @@ export async function workAlone(context: CarrierContext & RecordsContext, closer
   const outlet = destinationOutlet(context);
   const tasks = createTasks(logger);
   closers.push('sweeper', tasks.stop);
-  tasks.start(adoptionTask({ ...context, ...outlet }));
+  tasks.start(context.wakeUps.resting(OVERDUE_WAKE_UP, adoptionTask({ ...context, ...outlet })));
+  // Retention asks about several queues in a row.
+  const hasQueues = shareReading(
+    () => usesBroker(pool),
+    () => 100,
+  );
   return {
     outlet,
     blockage: () => undefined,
     // During a switch, other processes use queues that we cannot see, so retention has to assume that they hold duplicates.
-    readQueue: async () => ({ ready: Number(await usesBroker(pool)), consumers: 0 }),
+    readQueue: async () => ({ ready: Number(await hasQueues()), consumers: 0 }),
     readHeld: () => [],
     catchUp: () => tasks.catchUp('sweeper').then(() => context.attemptLog.expire?.()),
     run() {

@@ -2,7 +2,13 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { checkForWork, TOTALS_WAKE_UP } from '../../db/destination/check.ts';
+import {
+  type Check,
+  checkForWork,
+  CONFIGS_WAKE_UP,
+  SERVER_WAKE_UP,
+  TOTALS_WAKE_UP,
+} from '../../db/destination/check.ts';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { settle } from '../../db/destination/messages/settle.ts';
@@ -219,6 +225,19 @@ describe('an idle consumer', () => {
     await pool.query(`select ingestion.send_job($1, '{}')`, [lane]);
     await foldTotals(pool);
     expect(await due()).toEqual([SQL_JOBS_WAKE_UP]);
+  });
+
+  test('learns from that statement that a config or the server has changed', async () => {
+    await openLane();
+    const first = await checkForWork(pool);
+    const changes = async (before: Check) =>
+      (await checkForWork(pool, before)).due.filter((name) => [CONFIGS_WAKE_UP, SERVER_WAKE_UP].includes(name));
+    expect(await changes(first)).toEqual([]);
+    expect(await changes({ ...first, signs: first.signs.with(1, 'another start') })).toEqual([SERVER_WAKE_UP]);
+    await pool.query(
+      `insert into ingestion.processes (id, process, has_broker, lanes, seen_at) values (gen_random_uuid(), 'old', false, '{}', now())`,
+    );
+    expect(await changes(first)).toEqual([CONFIGS_WAKE_UP]);
   });
 
   test('runs a task once for each wake-up, and otherwise rarely', async () => {

@@ -130,7 +130,8 @@ export function createPump(
     await take(granted.map(workOf), feed, rows);
     unjudged -= granted.length;
     wake();
-    if (granted.at(-1)?.isAhead) setTimeout(takeBackLate, LONGEST_AHEAD, granted.at(-1)?.confirmed.time).unref();
+    const last = granted.at(-1);
+    if (last?.isAhead) setTimeout(takeBackLate, LONGEST_AHEAD, last.confirmed.time).unref();
   }
 
   /** Long jobs may have taken all slots, so another consumer should get what was leased up to this time. */

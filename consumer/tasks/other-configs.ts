@@ -1,4 +1,5 @@
 // Cleans up after a deploy or a rollback, in which another config has put our kinds into other lanes, or has given our lanes other rules.
+import { CONFIGS_WAKE_UP } from '../../db/destination/check.ts';
 import { glanceAtConfigs, readConfigs } from '../../db/destination/configs.ts';
 import { refreshPauses } from '../../db/destination/pauses.ts';
 import { collectMessages } from '../../db/destination/scheduler/regroup.ts';
@@ -17,13 +18,14 @@ const PASSES = 2;
 
 /** `register` stores this config's lanes and kinds again, so that `sendIn` stops filling the other lanes. */
 export function otherConfigsTask(
-  { pool, kinds, lanes, rules }: Needs<'pool' | 'kinds' | 'lanes'> & { rules: RuleKeeper },
+  { pool, kinds, lanes, rules, wakeUps }: Needs<'pool' | 'kinds' | 'lanes' | 'wakeUps'> & { rules: RuleKeeper },
   served: readonly string[],
   register: (stop: AbortSignal) => Promise<unknown>,
 ): Task {
   let seen: string | null = null;
   let passesLeft = 0;
   let hadUnknown = false;
+  let isSettled = false;
 
   const moves = (config: KnownConfig, kind: AnyKind) =>
     ![undefined, lanes.of(kind.name)].includes(versionIn(config, { names: namesOf(kind) })?.lane);
@@ -49,13 +51,15 @@ export function otherConfigsTask(
     if (passesLeft > 0) await rules.watchOthers();
     if (passesLeft > 0 && !hasUnknown && (await collect(stop))) passesLeft -= 1;
     if (hasPauses) await refreshPauses(pool);
+    isSettled = passesLeft === 0 && !hasPauses;
   }
 
-  return {
+  return wakeUps.resting(CONFIGS_WAKE_UP, {
     name: 'other configs',
+    isIdle: () => isSettled,
     interval: INTERVAL,
     restFactor: 10,
     waitsFirst: true,
     runOnce: (stop) => unlessAborted(runOnce(stop), stop),
-  };
+  });
 }

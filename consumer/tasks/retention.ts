@@ -23,6 +23,7 @@ import { learnTables } from '../../tables/schema/descriptions.ts';
 import type { Needs } from '../context.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
+import { LONGEST_REST } from '../scheduler/wake-ups.ts';
 import type { ShortRun } from '../until-idle/run.ts';
 import { pause } from '../../runtime/abort.ts';
 
@@ -49,9 +50,13 @@ export function retentionTask(context: RetentionContext): Task | undefined {
   const pass = passOf(kinds, attached, context.lanes);
   const checkHorizons = createHorizonCheck(pass, context);
   for (const table of PARTS) metrics.retentionDeleted.inc({ table }, 0);
+  const idleInterval = Math.min(LONGEST_REST, shortestRetentionOf(kinds) / 100);
+  let dueAt = -Infinity;
   return {
     name: 'retention',
     interval: SHORTEST_PAUSE,
+    idleInterval,
+    isIdle: () => performance.now() < dueAt,
     maxBackoff: 60_000,
     warning: 'deleting old messages failed and will be repeated',
     async runOnce(stop) {
@@ -59,6 +64,7 @@ export function retentionTask(context: RetentionContext): Task | undefined {
         .then(() => takeStep(pool, pass))
         .catch((error: unknown) => explain(error, pool));
       const { deleted, endedAt, dueIn = 0 } = step ?? {};
+      dueAt = performance.now() + dueIn;
       if (deleted) metrics.retentionDeleted.inc({ table: deleted.part }, deleted.rows);
       if (step) metrics.retentionEnded.set((endedAt?.getTime() ?? 0) / 1_000);
       if (context.shortRun && (await skipRest(pool, pass))) {

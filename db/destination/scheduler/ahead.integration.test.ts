@@ -33,10 +33,11 @@ test('a job that is leased ahead is not shown as running, and returns to its pla
 });
 
 test('a crash does not count against it, and it is not leased ahead again, so a real culprit is still found', async () => {
-  const { accept, poll, leaseOf, pass } = await openLane();
+  const scheduler = await openLane();
+  const { accept, poll, leaseOf } = scheduler;
   await accept(NAMES);
   await poll({ room: 1, ahead: 2 });
-  await pass(2 * HOUR);
+  await scheduler.pass(2 * HOUR);
   const countsExpiriesUntil = new Date(Date.now() + HOUR);
   expect(await poll({ room: 1, ahead: 9, countsExpiriesUntil })).toEqual(['_1']);
   expect(await poll({ room: 2, ahead: 9 })).toEqual(['_2', '_3', '_4']);
