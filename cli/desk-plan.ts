@@ -10,6 +10,9 @@ export function shellWord(word: string): string {
   return `$'${word.replace(/[^\w.]/gu, (one) => Buffer.from(one).toString('hex').replace(/../g, '\\x$&'))}'`;
 }
 
+const FILLED_BY_PROGRAM =
+  'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';
+
 export function describePlan(plan: Plan & { virtual_host: string }, width: number): string {
   const { virtual_host: vhost, dead_letter_queues: found, losing, fix } = plan;
   const entry = (headline: string, details: readonly string[]) => [
@@ -30,6 +33,7 @@ export function describePlan(plan: Plan & { virtual_host: string }, width: numbe
       'QUEUES THAT LOSE REJECTED MESSAGES',
       losing.flatMap(({ queue, why }) => wrap(`${queue}: ${why}.`, width, '  ')),
     ),
+    ...(losing.length > 0 ? [...wrap(FILLED_BY_PROGRAM, width), ''] : []),
     ...(fix ? describeFix(fix, vhost, width) : []),
     `Nothing was changed.${found.some(({ obstacle }) => obstacle === null) ? ` To take these queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
   ].join('\n');

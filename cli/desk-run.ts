@@ -47,7 +47,7 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
       print(
         loginUrl
           ? `Anyone who opens this link is an operator until the desk stops: ${loginUrl}`
-          : `The desk is at ${address}/desk`,
+          : `The desk is at ${address}/`,
       );
     },
   });

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { connect } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
+import { conditionOfAction } from '../db/destination/dead-letters/operations.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
@@ -148,6 +149,10 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   }
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 0');
   expect(await states()).toEqual([...Array<string>(12).fill('discarded'), 'stored', 'stored']);
+  const restorable = conditionOfAction('restore', {}, 1);
+  expect(
+    await queryOnce(database.url, `select from ingestion.messages m where ${restorable.sql}`, restorable.values),
+  ).toEqual([]);
   const [first, second, none] = [
     await channel.get('billing.dlq'),
     await channel.get('billing.dlq'),

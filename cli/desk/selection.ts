@@ -1,6 +1,7 @@
 // Converts a command's IDs and filters to API parameters.
 import type { Static } from 'typebox';
 import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
+import type { Queue } from '../../apis/web/dead-letters/queues.ts';
 import { sourceOfTitle } from '../../messages/source-title.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
@@ -67,6 +68,7 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
   const { kind, queue, cause, source, reason, title, search, since, until, discarded } = options;
+  if (queue !== undefined && !discarded && !('again' in options)) await checkQueue(terminal, queue);
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
@@ -96,6 +98,18 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
     throw mistake(`--cause "${cause}" matches no cause, because no ${state} letter is selected.`);
   throw mistake(
     `--cause "${cause}" matches no cause of the selected letters. The most frequent are:\n${listed(causes)}`,
+  );
+}
+
+/** A misspelled queue would look like one without dead letters. */
+async function checkQueue({ web }: Terminal, name: string): Promise<void> {
+  const { queues } = await web.get<{ queues: Queue[] }>('/v0/queues');
+  if (queues.some(({ queue }) => queue === name)) return;
+  const feeders = queues.flatMap(({ queue, dead_letter_queues: fed }) => (fed.includes(name) ? queue : []));
+  throw mistake(
+    feeders.length > 0
+      ? `${name} is a dead-letter queue. --queue takes the queue in which the letters died: ${listOf(feeders)}`
+      : `We have no dead letters of queue ${name}, and don't watch it. "order-ingestion dead-letters queues" lists the queues.`,
   );
 }
 

@@ -22,7 +22,7 @@ import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
-import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
+import { redriveExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { inspectQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
 import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';

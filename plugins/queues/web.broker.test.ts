@@ -28,11 +28,12 @@ test('each queue that a pattern has accepted or names exactly has its backlog an
   }
   for (const name of ['full.dlq', 'read.dlq', 'other.dead', 'self_error', 'unfed.dlq']) await channel.assertQueue(name);
   for (const name of ['delay', 'skipped']) await channel.assertQueue(`${name}.dlq`, { ...to(name), messageTtl: 1_000 });
+  await channel.assertQueue('stopped', to('other.dead'));
   await channel.consume('read.dlq', () => undefined);
   channel.sendToQueue('full.dlq', Buffer.from('a'));
 
   const { kinds } = defineConfig({
-    kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq', 'read.dlq', 'self_error'] })],
+    kinds: [deadLettersOf('all', { patterns: ['*.dlq', 'delay.dlq', 'read.dlq', 'self_error', 'stopped'] })],
   });
   async function read(managementUrl: string) {
     const env = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: managementUrl };

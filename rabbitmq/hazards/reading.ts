@@ -91,11 +91,7 @@ function deadLettersTo(survey: Survey, queue: SurveyedQueue, name: string): bool
 export const LONGEST_DELAY = 3_600_000;
 
 /** Many services retry through a queue named `.dlq`, whose messages expire back into the queue that they came from. */
-function ofRetries(
-  survey: Survey,
-  queue: SurveyedQueue,
-  { purpose, seen }: Pick<Reading, 'purpose' | 'seen'>,
-): Hazard | undefined {
+function ofRetries(survey: Survey, queue: SurveyedQueue, { purpose, seen }: Reading): Hazard | undefined {
   const { name, ttl, deadLettering } = queue;
   if (!deadLettering || (ttl === undefined && !seen?.expiration)) return undefined;
   // A policy for all queues also gives a dead-letter queue the exchange that feeds it. The broker drops what goes around that cycle.
@@ -120,9 +116,6 @@ function ofRetries(
     'Read only the queue in which messages stay after their last retry, or remove the TTL from this one',
   );
 }
-
-const isDelayQueue = (survey: Survey, queue: SurveyedQueue): boolean =>
-  ofRetries(survey, queue, { purpose: 'dead letters' }) !== undefined;
 
 function ofOwnRetries(survey: Survey, { name, retriesOf }: Reading): Hazard | undefined {
   if (!retriesOf?.(name)) return undefined;

@@ -84,7 +84,7 @@ describeInChromium('the pages of a desk for 200 queues', (chromium) => {
     expect((await names.allInnerTexts()).slice(0, 4)).toEqual(['billing', HOSTILE, 'billing archive', 'mail']);
     const billing = page.locator('#ranking tr', { has: page.getByRole('link', { name: 'billing', exact: true }) });
     expect(await billing.innerText()).toMatch(
-      /Expired: 3 · Given up by its service: 2 \(first .* ago, last .*\s5\s+3\s+100%\s+6 of 6 in 24 hours\s+1/s,
+      /Expired: 3 · Given up by its service: 2 \(first .* ago, last .*\s5\s+3\s+100%\s+6 of 6 messages in 24 hours\s+1/s,
     );
     await page.getByRole('button', { name: 'Show 175 more queues' }).click();
     await eventually(async () => expect(await names.count()).toBe(200));

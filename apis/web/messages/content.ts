@@ -10,6 +10,7 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
 import { hideOf, mayHide } from '../../../messages/table-patterns.ts';
+import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { named, nullable } from '../schemas.ts';
 
 /** Original payloads are truncated to this size in responses. */
@@ -90,7 +91,10 @@ function shownReceived(received: Received): ReceivedDetails {
   const death = fieldsOf(fieldsOf(received).death);
   const texts = Object.entries({
     ...{ type: fullTypeOf(received), exchange, routing_key: routingKey, queue },
-    ...{ original_exchange: death.exchange, original_routing_key: death.routingKey },
+    ...{
+      original_exchange: typeof death.exchange === 'string' && originalExchangeOf(death.exchange),
+      original_routing_key: death.routingKey,
+    },
   });
   const original = originalOf(received);
   return {

@@ -4,7 +4,7 @@ import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
 import { type Action, conditionOfAction, type Operation, readOperation, TAKES } from './operations.ts';
-import { lettersOf } from './sent-back.ts';
+import { IS_GIVEN_BACK, lettersOf } from './sent-back.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
 
@@ -88,10 +88,10 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   return readOperation(client, id);
 }
 
-/** Reports canceled and erased messages as `canceled` and `erased` instead of `discarded`. */
+/** Reports canceled and erased messages as `canceled` and `erased`, and returned letters as `given back`, instead of `discarded`. */
 export async function readStates(pool: Pool, messageIds: readonly string[]): Promise<Map<string, string>> {
-  const text = `select message_id, case when reason in ('canceled', 'erased') then reason else state end as state
-                  from ingestion.messages where message_id = any ($1::uuid[])`;
+  const text = `select message_id, case when reason in ('canceled', 'erased') then reason when ${IS_GIVEN_BACK} then 'given back' else state end as state
+                  from ingestion.messages m where message_id = any ($1::uuid[])`;
   const rows = await rowsOf<{ message_id: string; state: string }>(pool, text, [messageIds]);
   return new Map(rows.map((row) => [row.message_id, row.state]));
 }

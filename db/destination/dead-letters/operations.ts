@@ -5,7 +5,7 @@ import { lookAgain } from '../scheduler/pending.ts';
 import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
-import { lettersOf, resetSending } from './sent-back.ts';
+import { IS_GIVEN_BACK, lettersOf, resetSending } from './sent-back.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
 import { countBlockedOf } from '../scheduler/blocked.ts';
@@ -22,7 +22,8 @@ export const TAKES: Record<Action, LetterState> = {
   rebuild: 'dead',
 };
 
-/** Builds the condition on `messages m` that selects an action's dead letters. `restore` excludes canceled and erased messages, which must never run. */
+/** Builds the condition on `messages m` that selects an action's dead letters. `restore` excludes canceled and erased messages, which must never run,
+ * and letters that were given back, which would be doubled. */
 export function conditionOfAction(
   action: Action,
   asked: Parameters<typeof conditionOf>[0],
@@ -30,7 +31,10 @@ export function conditionOfAction(
 ): ReturnType<typeof conditionOf> {
   const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[action] }, first);
   return {
-    sql: action === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql,
+    sql:
+      action === 'restore'
+        ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased') and not (${IS_GIVEN_BACK})`
+        : sql,
     ...rest,
   };
 }

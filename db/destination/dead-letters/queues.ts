@@ -1,6 +1,7 @@
 // Counts the letters of other programs by the queue in which they died.
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
+import { IS_GIVEN_BACK } from './sent-back.ts';
 import { change, type Identified } from '../messages/change.ts';
 import { noteDeath } from '../messages/transitions.ts';
 import { writeOrEscape, escapeForeign } from '../messages/encoding.ts';
@@ -34,7 +35,7 @@ export const countRetriesByQueue = (pool: Pool, kinds: readonly string[], window
             count(*) filter (where outcome = 'stored')::int as succeeded, count(*) filter (where outcome = 'dead')::int as failed
        from (select died_in, state as outcome from ingestion.messages where ${IS_RETRYING}
               union all
-             select died_in, coalesce(first.outcome, m.state) from ingestion.messages m left join lateral (
+             select died_in, coalesce(first.outcome, case when ${IS_GIVEN_BACK} then 'dead' end, m.state) from ingestion.messages m left join lateral (
                       select cycle, died_at, 'dead' as outcome from ingestion.acts
                        where message_id = m.message_id and m.operation is not null order by at limit 1) first on true
               where ${inPhases('retrying', 'new', 'begun', 'stored', 'dead', 'discarded')} and m.cycle > 0

@@ -101,7 +101,7 @@ export async function withdrawNote(query: Query, messageId: string, cycle: numbe
 }
 
 /** We no longer have a letter that we have given back, so it is new to us if we read it again. */
-const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
+export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
 /**
  * Finds sent-back dead letters of the given kinds, either by the IDs in `marked` or by the hashes of their AMQP message ID and body.

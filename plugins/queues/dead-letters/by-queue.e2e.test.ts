@@ -51,6 +51,8 @@ test('commands and notifications speak of queues, and not of kinds, lanes or att
   expect(status).toMatch(/^shard\.1 +2 .* 1 of 3 .* rejected 2$/m);
   const causes = await print((terminal) => listCauses(terminal, { limit: 9 }));
   expect(causes).toMatch(/ 3 .* shard\.1, shard\.2 +a consumer of queue shard\.# rejected it/);
+  const inQueue = (queue: string) => print((terminal) => listCauses(terminal, { queue, limit: 9 }));
+  await expect(inQueue('shrd.1')).rejects.toThrow('no dead letters of queue shrd.1');
   const letter = await print((terminal) => showLetter(terminal, undefined, { queue: 'short' }));
   expect(letter).toMatch(/^message_id +d\nqueue +short\ndead-letter queue +billing\.dlq\n.*^reason +queue full$/ms);
 

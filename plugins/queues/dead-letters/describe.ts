@@ -52,7 +52,11 @@ function describeIn(
     return {
       ...{ queue: name, consumers, backlog: statistics?.ready ?? null },
       deadLetterQueues: [...new Set(out.map(([deadLetterQueue]) => deadLetterQueue))],
-      hazards: standingHazards(hazards, depth),
+      // Several hazards can wait for a consumer, and all have the same remedy.
+      hazards: standingHazards(
+        hazards.filter((one) => !one.needsConsumer || one === hazards.find(({ needsConsumer }) => needsConsumer)),
+        depth,
+      ),
     };
   });
 }

@@ -17,7 +17,7 @@ import {
   redriveExchangeOf,
   siblingsOf,
   stemOf,
-} from './redrive-exchange.ts';
+} from '../../../rabbitmq/redrive-exchange.ts';
 import { resetStamps } from './symfony.ts';
 import { isShortText, keysOf, missingQueue, type Refused, type Surroundings, targetOf } from './target.ts';
 

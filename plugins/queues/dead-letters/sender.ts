@@ -17,7 +17,7 @@ import { connectTo } from '../reader.ts';
 import type { TimedDepth } from './gate.ts';
 import { type Changes, propertiesFor } from './properties.ts';
 import { createPublisher, type Publisher, refusalOf } from './publish.ts';
-import { bindRedriveExchange, patternOf, type RedriveExchange } from './redrive-exchange.ts';
+import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
 import type { Lookups, Plan, Through } from './route.ts';
 import { missingQueue, type Refused } from './target.ts';
 

@@ -8,7 +8,7 @@ import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../rabbitmq/rout
 import type { Survey } from '../../../rabbitmq/survey.ts';
 import { deadLetteringOf, deathOf, isNamedByFramework, lastDeathIn, recordedRouteOf } from './death.ts';
 import type { KeptLetter } from './kept.ts';
-import { isRedriveExchange, originalExchangeOf } from './redrive-exchange.ts';
+import { isRedriveExchange, originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 
 export interface Refused {
   refusal: string;

@@ -37,15 +37,19 @@ export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retrie
 /** The survey cannot show that a program fills a queue with its failed messages, so a pattern has to name such a queue exactly. */
 export function candidatesIn(survey: Survey, patterns: readonly string[]) {
   const { fed } = queuesIn(survey);
-  const unfed = [...new Set(patterns)].filter((name) => !fed.some(({ queue }) => queue.name === name));
-  return [...fed, ...unfed.flatMap((name) => survey.queues.get(name) ?? []).map((queue) => ({ queue, from: [] }))];
+  const named = [...new Set(patterns)].flatMap((name) => survey.queues.get(name) ?? []);
+  // A queue with a dead-letter exchange or a consumer is a service's own, and was probably named by mistake.
+  const unfed = named.filter(
+    (queue) => !queue.deadLettering && !isServed(queue) && !fed.some((one) => one.queue === queue),
+  );
+  return [...fed, ...unfed.map((queue) => ({ queue, from: [] }))];
 }
 
 export const unmatchedIn = (fed: readonly { queue: SurveyedQueue }[], patterns: readonly string[]): string[] =>
   patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
 
 export const matchesNothing = (pattern: string): string =>
-  `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them. If a program fills the queue itself, give its exact name`;
+  `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them. Name the queue that holds the failed messages, and not the service's own. If a program fills it itself, give its exact name`;
 
 export const needsManagement = (error = ''): string =>
   `patterns need the management API, but ${error}. Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring`;

@@ -99,7 +99,8 @@ export function createOperations(page, filter) {
     every: () => EVERY,
     onAnswer(answer) {
       const before = new Map(operations.map(({ id, state }) => [id, state]));
-      ({ operations } = answer);
+      const { queue } = filter.current();
+      operations = answer.operations.filter(({ filter: of }) => (of?.queue ?? queue) === (queue ?? of?.queue));
       hasMore = answer.next !== null;
       for (const operation of operations)
         if ((before.get(operation.id) ?? operation.state) !== operation.state) onState(operation);

@@ -18,7 +18,10 @@ export const queueTexts = {
   'queues.dead': ['Dead', 'Mortas'],
   'queues.retrying': ['Retrying', 'A repetir'],
   'queues.success': ['Retries succeed', 'Repetições com êxito'],
-  'queues.success.note': ['{succeeded} of {n} in 24 hours', '{succeeded} de {n} em 24 horas'],
+  'queues.success.note': [
+    '{succeeded} of {n} {message|messages} in 24 hours',
+    '{succeeded} de {n} {mensagem|mensagens} em 24 horas',
+  ],
   'queues.consumers': ['Consumers', 'Consumidores'],
   'queues.backlog': ['{n} ready', '{n} {pronta|prontas}'],
   'queues.times': ['first {first}, last {last}', 'primeira {first}, última {last}'],

@@ -3,7 +3,7 @@
 // consumers such as Celery publish retries to a delivery's exchange, possibly days later.
 import { hash } from 'node:crypto';
 import type { Channel } from 'amqplib';
-import type { Survey } from '../../../rabbitmq/survey.ts';
+import type { Survey } from './survey.ts';
 
 export interface RedriveExchange {
   name: string;
