@@ -7,6 +7,7 @@ import { watchCursors } from '../../db/destination/scheduler/cursors.fixture.ts'
 import { eventually } from '../harness/eventually.ts';
 import { handoversIn } from './checker/steps.ts';
 import { startBeats } from './features/beats.ts';
+import { watchLeasesAhead } from './features/ahead.ts';
 import { watchBudget } from './features/budget.ts';
 import { FAULTS, FAULTS_OF_DESTINATION } from './features/faults.ts';
 import { holdOldSnapshot } from './features/old-snapshot.ts';
@@ -56,6 +57,7 @@ for (const { title, broker, transport } of groundsHere()) {
     const stage = await startStage(broker, plan.kinds, plan.surroundings);
     onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
     const expectNothingBelowCursors = await watchCursors(stage.pools.destination);
+    const expectLeasesAhead = await watchLeasesAhead(stage.pools.destination);
     const { oldSnapshot } = plan.surroundings;
     const expectSnapshotHeld = oldSnapshot && (await holdOldSnapshot(stage.urls.endput, oldSnapshot));
     const senders = createSenders(stage, plan.kinds);
@@ -155,6 +157,7 @@ for (const { title, broker, transport } of groundsHere()) {
     );
     standstills.expectReported();
     expectWithinBudget();
+    if (seed === FIXED_SEED) await expectLeasesAhead();
     await expectNothingBelowCursors();
     await stage.expectPoolerUndisturbed?.();
     const injected = [...plan.earlyRounds, ...plan.lateRounds].flatMap(({ faults }) => faults);

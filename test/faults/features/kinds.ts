@@ -110,6 +110,9 @@ export function kindOf(plan: KindPlan, broker = true, version: Version = 'old') 
     migrations: new URL('migrations/', import.meta.url),
     lane: {
       name: plan.lane,
+      ...(plan.slots && { concurrency: plan.slots }),
+      // With a rate, the old version leases nothing ahead, like earlier releases.
+      ...(plan.slots && version === 'old' && { rate: '1000/s' }),
       ...(total && { total: limitOf(total) }),
       ...(perGroup && { perGroup: limitOf(perGroup) }),
     },

@@ -60,6 +60,8 @@ export type KindPlan = Dealt<typeof DEALT> & {
   lane: string;
   waits?: boolean;
   unique?: boolean;
+  /** The concurrency of each consumer. */
+  slots?: number;
   formerSteps?: (typeof FORMER_STEPS)[number] | undefined;
 };
 
@@ -106,6 +108,12 @@ export const uniqueKindOf = (random: Random): KindPlan => ({
   ...{ keep: false, keepsResult: true, steps: false, storeDead: false, hide: false },
   ...{ order: random.oneOf(['none', 'grouped']), sink: random.oneOf(KIND_OPTIONS.sink) },
   ...{ priority: random.chance(0.5), timeout: random.chance(0.5) },
+});
+
+/** Only the jobs of such a lane are leased ahead. */
+export const shortKindOf = (random: Random): KindPlan => ({
+  ...uniqueKindOf(random),
+  ...{ name: 'short', lane: 'short', slots: 2, unique: false, order: 'none', priority: false },
 });
 
 /** The kinds whose first step waits. Each shares the lane and most options of a drawn kind. */

@@ -5,7 +5,16 @@ import { createFamilyPlanner, type Family } from './families.ts';
 import { type Fault, FAULTS, FAULTS_OF_BROKER } from './faults.ts';
 import { addressOf, contentOf, type Job, outgoingOf, secretOf } from './kinds.ts';
 import type { Item } from './mirror.ts';
-import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES, uniqueKindOf, waitingKindsOf } from './options.ts';
+import {
+  drawKinds,
+  type KindPlan,
+  OPTIONS,
+  rulesOf,
+  shortKindOf,
+  TIMES,
+  uniqueKindOf,
+  waitingKindsOf,
+} from './options.ts';
 import { stepsOf } from './versions.ts';
 import { drawSurroundings } from './surroundings.ts';
 import {
@@ -52,6 +61,9 @@ export function drawPlan(seed: number) {
   const ofUnique = createRandom(seedFor(seed, 'unique'));
   const unique = uniqueKindOf(ofUnique);
   const { repeats, single: singleUnique } = createSeriesPlanner(ofUnique, [unique], () => hasBroker, 'u');
+  const ofShort = createRandom(seedFor(seed, 'short'));
+  const short = shortKindOf(ofShort);
+  const { rush } = createSeriesPlanner(ofShort, [short], () => hasBroker, 's');
   const debounced = kinds.filter(({ debounce }) => debounce !== 'none');
   const round = (faults: Fault[]): Round => ({
     series: [
@@ -59,6 +71,7 @@ export function drawPlan(seed: number) {
       ...debounced.flatMap((kind) => times(3, () => edits(kind))),
       ...kinds.filter(({ priority }) => priority).map(backlog),
       ...times(3, () => repeats(unique)).flat(),
+      rush(short),
     ],
     families: families(ROUND, isWhole || faults.length === 0 ? 'all' : 'half'),
     rows: times(hasBroker ? 40 : 0, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
@@ -121,7 +134,7 @@ export function drawPlan(seed: number) {
   hasBroker = true;
   return {
     ...firstHalf,
-    kinds: [...kinds, unique, ...Object.values(waitingKindsOf(kinds))],
+    kinds: [...kinds, unique, short, ...Object.values(waitingKindsOf(kinds))],
     surroundings,
     lateRounds: roundsOf(late),
     /** Only the new version accepts their data. */
@@ -282,6 +295,16 @@ function createSeriesPlanner(random: Random, kinds: readonly KindPlan[], hasBrok
         });
         return { after, messages, gaps: messages.map(() => random.oneOf([0, 300, 1_200])) };
       });
+    },
+    /** Many short jobs at once. The slow pairs among them take all slots, so that the jobs behind them return to the queue. */
+    rush: (kind: KindPlan): Series => {
+      const group = `${prefix}g${(groups += 1)}`;
+      const messages = Array.from({ length: 80 }, (_, n) =>
+        plan(kind, group, 'sendIn', random.chance(0.2) ? drawFate('sendIn', kind) : 'stored', {
+          takes: n % 20 < 16 ? 5 : 500,
+        }),
+      );
+      return { after: random.between(0.1, 0.5) * ROUND, messages };
     },
     /** Messages with priorities that are sure to wait together. */
     backlog: (kind: KindPlan): Series => {
