@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { openProjectForProcess } from './project.ts';
 import type { Config } from '../config/define.ts';
+import { pinSettings } from '../config/settings.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 
 export const consumer = new Command('consumer')
@@ -18,11 +19,11 @@ export const consumer = new Command('consumer')
         '--until-idle cannot run consumer/main.ts. Move your handler to the config, and delete that file',
       );
     if (untilIdle) return runUntilIdle(env, config, maxTime);
-    if (program === undefined) return (await import('../index.ts')).runConsumer(env, config);
+    if (program === undefined) return (await import('../index.ts')).runConsumer(pinSettings(env), config);
 
     // The project has its own consumer script, which reads its settings from the environment. The quarantine process reruns this command,
     // so it runs that script too.
-    Object.assign(process.env, env);
+    Object.assign(process.env, pinSettings(env));
     const { createLogger } = await import('../runtime/logger.ts');
     const logger = createLogger('consumer', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
     for (const warning of config.warnings) logger.warn(warning);

@@ -52,8 +52,7 @@ If --give-back is killed, repeat it. Up to 100 letters can then be in their queu
     if (!take && (retry ?? hide ?? printConfig))
       throw new ConfigurationError("--retry, --hide and --print-config need --take, as in --take '*'");
     if (yes && !giveBack) throw new ConfigurationError('--yes needs --give-back');
-    loadProjectSettings();
-    const { env } = process;
+    const env = loadProjectSettings();
     if (printConfig) print((await import('./desk-config.ts')).sourceOf(flags, env));
     else if (take) await (await import('./desk-run.ts')).takeQueues(flags, env);
     else if (giveBack) process.exitCode = await (await import('./desk-run.ts')).giveBack(env, yes === true);

@@ -1,6 +1,7 @@
 import { styleText } from 'node:util';
 import { Command } from 'commander';
 import type { Config } from '../config/define.ts';
+import { resolvePrefixed } from '../config/settings.ts';
 import { readDotEnv } from '../config/project-settings.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { openProject } from './project.ts';
@@ -46,7 +47,7 @@ async function examineProject(): Promise<Finding[]> {
   } catch (error) {
     if (!(isError(error) && 'code' in error && error.code === 'CONFIGURATION_INVALID')) throw error;
     const fault: Finding = { subject: 'config', check: 'config', status: 'problem', message: error.message };
-    return [fault, ...(await runDoctor(process.env, NO_CONFIG))];
+    return [fault, ...(await runDoctor(resolvePrefixed(process.env), NO_CONFIG))];
   }
 }
 

@@ -4,7 +4,7 @@ import { loadProjectSettings } from '../config/project-settings.ts';
 export const logs = new Command('logs')
   .description('follows the logs of the system that start runs')
   .action(async () => {
-    loadProjectSettings(true);
+    const env = loadProjectSettings(true);
     const { followLogs } = await import('../local/screen.ts');
-    await followLogs(process.env);
+    await followLogs(env);
   });

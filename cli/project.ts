@@ -1,4 +1,5 @@
 import type { Config } from '../config/define.ts';
+import { resolvePrefixed } from '../config/settings.ts';
 import {
   loadProjectSettings,
   printEnvWarnings,
@@ -40,9 +41,10 @@ export async function findDestination(): Promise<NodeJS.ProcessEnv> {
   const { destinationIn, settingOfDatabaseUrl } = await import('../config/database.ts');
   const { findConfig } = await import('../config/toolchain.ts');
   const { onDatabase } = await import('./connection.ts');
-  const url = destinationIn(process.env);
-  if (findConfig(ROOT) === undefined) return process.env;
-  if (url && (await onDatabase(url, () => Promise.resolve(true)).catch(() => false))) return process.env;
+  const given = resolvePrefixed(process.env);
+  const url = destinationIn(given);
+  if (findConfig(ROOT) === undefined) return given;
+  if (url && (await onDatabase(url, () => Promise.resolve(true)).catch(() => false))) return given;
   const { env } = await openProject(true, { isQuiet: true });
-  return url ? process.env : { ...process.env, ...settingOfDatabaseUrl(destinationIn(env)) };
+  return url ? given : { ...given, ...settingOfDatabaseUrl(destinationIn(env)) };
 }

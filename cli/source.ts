@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { pinSettings } from '../config/settings.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { openProjectForProcess } from './project.ts';
 
@@ -15,7 +16,11 @@ export const source = new Command('source')
         `sources.${system}.url is empty. Set the environment variable from which ingestion.config.ts reads it`,
       );
     // While the system is running locally, `running.env` provides each source's database URL.
-    const database = ownDatabase || env[`SOURCE_DATABASE_URL_${system.toUpperCase()}`];
+    const database =
+      env.INGESTION_SOURCE_DATABASE_URL || ownDatabase || env[`SOURCE_DATABASE_URL_${system.toUpperCase()}`];
     const { runSource } = await import('../index.ts');
-    await runSource({ ...env, SYSTEM: system, ...(database && { SOURCE_DATABASE_URL: database }) }, config);
+    await runSource(
+      pinSettings({ ...env, SYSTEM: system, ...(database && { SOURCE_DATABASE_URL: database }) }),
+      config,
+    );
   });

@@ -19,7 +19,7 @@ import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts
 import { overriding } from '../runtime/released-names.ts';
 import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
 import { faultsOfBroker } from './broker.ts';
-import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
+import { findSetting, resolvePrefixed, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfCheck, warningsOfDeletions, warningsOfKind, warningsOfMigrations } from './warnings.ts';
 import {
@@ -344,7 +344,7 @@ export function environmentOf(
   env: NodeJS.ProcessEnv,
 ): NodeJS.ProcessEnv {
   const apis = Object.entries(sources).flatMap(([name, { port }]) => (port ? `${name}=http://127.0.0.1:${port}` : []));
-  const given = Object.fromEntries(Object.entries(env).filter(([, text]) => text));
+  const given = Object.fromEntries(Object.entries(resolvePrefixed(env)).filter(([, text]) => text));
   // If the config names a database, its token must not go to another one that the environment names.
   bindPassword(databasePassword, destinationIn(settings) ? settings : given);
   useBreakpoints(given.BREAKPOINTS ?? settings.BREAKPOINTS);

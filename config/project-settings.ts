@@ -6,7 +6,7 @@ import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';
 import { readEnvFile } from '../runtime/env-file.js';
 import { overriding } from '../runtime/released-names.ts';
 import type { Config } from './define.ts';
-import { findSetting } from './settings.ts';
+import { findSetting, resolvePrefixed } from './settings.ts';
 
 export const readDotEnv = (file = join(ROOT, '.env')): { values: NodeJS.ProcessEnv; warnings: string[] } =>
   readEnvFile(file, keepsHash);
@@ -54,16 +54,16 @@ export const withEnvWarnings = (config: Config): Config => ({
 
 /**
  * Loads settings from `.env` and, unless `isLauncher` is set, from the locally running services. Never overwrites existing environment
- * variables. If `isQuiet` is set, the caller must report the warnings.
+ * variables. If `isQuiet` is set, the caller must report the warnings. Returns the resulting settings.
  */
-export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}): void {
+export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}): NodeJS.ProcessEnv {
   if (!isQuiet) printEnvWarnings();
   const settings = isLauncher ? readDotEnv().values : readProjectSettings(process.env);
-  Object.assign(process.env, overriding(settings, process.env));
+  return resolvePrefixed(Object.assign(process.env, overriding(settings, process.env)));
 }
 
 /** Like `loadProjectSettings`, but returns the settings instead of modifying `process.env`. `env` can override the data folder. */
 export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const own = readDotEnv().values;
-  return overriding(readRunningSettings({ ...own, ...env }), own);
+  return overriding(readRunningSettings(resolvePrefixed({ ...own, ...env })), own);
 }

@@ -2,7 +2,7 @@ import type { Static, TObject, TProperties } from 'typebox';
 import type { Kinds } from '../messages/message-kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
 import { suggest } from '../runtime/options.ts';
-import { namesOf, type RELEASED_NAMES } from '../runtime/released-names.ts';
+import { nameIn, namesOf, overriding, type RELEASED_NAMES, SETTING_PREFIX } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { FORMER_CORE_SETTINGS } from './order-settings.ts';
@@ -32,6 +32,29 @@ export const settingsFor = (kinds: Kinds): typeof CORE => ({ ...settingsOfPlugin
 export function findSetting(name: string): TProperties[string] | undefined {
   const [current = name] = namesOf(name);
   return Object.entries(KNOWN_SETTINGS).find(([known]) => known === current)?.[1];
+}
+
+/** Lists the settings that `env` has with the prefix. Skips what Kubernetes sets for a service such as `ingestion-web`: INGESTION_WEB_PORT=tcp://… */
+export const prefixedIn = (env: NodeJS.ProcessEnv): string[] =>
+  Object.entries(env)
+    .filter(([name, text]) => name.startsWith(SETTING_PREFIX) && text && !text.startsWith('tcp://'))
+    .map(([name]) => name.slice(SETTING_PREFIX.length))
+    .filter(findSetting);
+
+/** Gives each setting the value of its prefixed variable, if that is set. All other code reads the plain names. */
+export const resolvePrefixed = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  overriding(env, Object.fromEntries(prefixedIn(env).map((name) => [name, env[SETTING_PREFIX + name]])));
+
+/** Copies plain values to the prefixed variables that are set, so that changes to a resolved environment survive when it is resolved again. */
+export const pinSettings = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
+  ...env,
+  ...Object.fromEntries(prefixedIn(env).map((name) => [SETTING_PREFIX + name, env[nameIn(env, name)]])),
+});
+
+/** Prepares a resolved environment for a child process, in which handlers must find the application's own values under the plain names. */
+export function forChildProcess(env: NodeJS.ProcessEnv, original = process.env): NodeJS.ProcessEnv {
+  const shadowed = prefixedIn(env).filter((name) => original[name] && env[name] === env[SETTING_PREFIX + name]);
+  return { ...pinSettings(env), ...Object.fromEntries(shadowed.map((name) => [name, original[name]])) };
 }
 
 export const unknownSetting = (name: string): string =>

@@ -1,11 +1,12 @@
 import type { Services } from '../messages/services.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { suggest } from '../runtime/options.ts';
-import { overriding } from '../runtime/released-names.ts';
-import { type Config, type ConfigDefinition, environmentOf, environmentOfSource } from './define.ts';
+import { overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
+import { consumerSettings } from '../runtime/settings.ts';
+import { type Config, type ConfigDefinition, environmentOf, environmentOfSource, faultsIn } from './define.ts';
 import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
-import { findSetting, unknownSetting } from './settings.ts';
+import { findSetting, KNOWN_SETTINGS, pinSettings, prefixedIn, resolvePrefixed, unknownSetting } from './settings.ts';
 import { bindPassword, type DatabaseOptions, faultsOfDatabaseUrl, settingOfDatabaseUrl } from './database.ts';
 
 /** The options of {@link startWeb} and {@link startSource}. */
@@ -58,8 +59,8 @@ export const forConsumer = ({ sources, warnings, services, around }: Config) => 
 
 /** Builds the environment for a service embedded in an application. Throws a `ConfigurationError` on unknown settings. */
 export function environmentFor(config: Config, options: StartOptions): NodeJS.ProcessEnv {
-  const { files, own } = layersOf(options);
-  const env = environmentOf(config, overriding(files, own));
+  const { files, own, given } = layersOf(options);
+  const env = environmentOf(config, withGiven(overriding(files, own), given));
   bindPassword(options.databasePassword, env);
   return env;
 }
@@ -75,26 +76,59 @@ export function environmentForSource(config: Config, name: string, options: Star
     throw new ConfigurationError(
       `sources.${name}.url is empty. Set the environment variable from which the config reads it`,
     );
-  const { files, own } = layersOf(options);
+  const { files, own, given } = layersOf(options);
   // While the `start` command is running, it provides each source's database URL in `running.env`.
   const database = { ...files, ...own }[`SOURCE_DATABASE_URL_${name.toUpperCase()}`];
-  return environmentOfSource(config, {
-    ...overriding({ ...files, ...(database && { SOURCE_DATABASE_URL: database }) }, own),
-    SYSTEM: name,
-  });
+  const env = overriding({ ...files, ...(database && { SOURCE_DATABASE_URL: database }) }, own);
+  return environmentOfSource(config, withGiven(env, { ...given, SYSTEM: name }));
 }
 
-/** Adds the `.env` warnings to the config, unless the caller supplied `env`, in which case the file isn't read. */
-export const configFor = (config: Config, { env }: StartOptions): Config => (env ? config : withEnvWarnings(config));
+/**
+ * Adds warnings to the config: about the application's variables that the service would have read, and about `.env`, unless the caller
+ * supplied `env`, in which case the file isn't read.
+ */
+export function configFor(config: Config, options: StartOptions, { isConsumer = false } = {}): Config {
+  const { files, own, given } = layersOf(options);
+  const isRead = (name: string) =>
+    !(name in given) && (isConsumer || !(name in consumerSettings)) && !(options.logger && name.startsWith('LOG_'));
+  const ignored = foreignIn(overriding(files, own))
+    .filter(({ name }) => isRead(name))
+    .map(({ name, fault }) => `${fault}. The default applies instead. To choose a value, set ${SETTING_PREFIX}${name}`);
+  const warned = { ...config, warnings: [...ignored, ...config.warnings] };
+  return options.env ? warned : withEnvWarnings(warned);
+}
 
-function layersOf({ env, settings = {}, databaseUrl }: StartOptions): Record<'files' | 'own', NodeJS.ProcessEnv> {
+/** Names that an application may well use for itself. Never add a setting that guards access or data, because a typo must not turn it off. */
+const COMMON_NAMES = [
+  ...(['LOG_LEVEL', 'LOG_FORMAT', 'MIGRATE', 'BATCH_SIZE', 'BATCH_WAIT', 'MAX_ATTEMPTS', 'RETRY_DELAYS'] as const),
+  ...(['HANDLER_TIMEOUT', 'STOP_TIMEOUT', 'BREAKPOINTS', 'OTEL_TRACES_SAMPLER', 'OTEL_TRACES_SAMPLER_ARG'] as const),
+];
+
+/** Finds the common names whose values we don't accept, and which therefore belong to the application. */
+const foreignIn = (env: NodeJS.ProcessEnv) =>
+  COMMON_NAMES.filter((name) => env[name] && !prefixedIn(env).includes(name)).flatMap((name) =>
+    faultsIn(() => readConfiguration({ [name]: KNOWN_SETTINGS[name] }, env)).map((fault) => ({ name, fault })),
+  );
+
+/** Leaves out the application's own variables, and applies the settings that were `given` in code, which take precedence over all others. */
+function withGiven(env: NodeJS.ProcessEnv, given: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const foreign = Object.fromEntries(foreignIn(env).map(({ name }) => [name, undefined]));
+  return pinSettings(overriding(resolvePrefixed({ ...env, ...foreign }), given));
+}
+
+function layersOf({
+  env,
+  settings = {},
+  databaseUrl,
+}: StartOptions): Record<'files' | 'own' | 'given', NodeJS.ProcessEnv> {
   const faults = Object.keys(settings)
     .filter((name) => !findSetting(name))
     .map(unknownSetting)
     .concat(faultsOfDatabaseUrl(databaseUrl));
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
-  const given: Record<string, string | number | undefined> = { ...settings, ...settingOfDatabaseUrl(databaseUrl) };
-  const texts = Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
-  const own = overriding(env ?? process.env, Object.fromEntries(texts) as NodeJS.ProcessEnv);
-  return { files: env ? {} : readProjectSettings(own), own };
+  const values: Record<string, string | number | undefined> = { ...settings, ...settingOfDatabaseUrl(databaseUrl) };
+  const texts = Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
+  const given = Object.fromEntries(texts) as NodeJS.ProcessEnv;
+  const own = env ?? process.env;
+  return { files: env ? {} : readProjectSettings(withGiven(own, given)), own, given };
 }

@@ -3,7 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { defineConfig, defineKind, startConsumer, startSource, Type } from '../index.ts';
-import { environmentFor } from './start-options.ts';
+import { checkSettings } from '../doctor/settings.ts';
+import { createReport, type Finding } from '../doctor/finding.ts';
+import { environmentOf } from './define.ts';
+import { forChildProcess } from './settings.ts';
+import { configFor, environmentFor, type StartOptions } from './start-options.ts';
 
 const mail = defineKind({ name: 'mail', data: Type.Object({}), handle: () => undefined });
 const config = defineConfig({ kinds: [mail], settings: { MAX_ATTEMPTS: 7, BATCH_SIZE: 10, RETRY_DELAYS: '1s' } });
@@ -34,4 +38,52 @@ test('a start with a mistake rejects before it connects', async () => {
   await expect(start({ MAX_ATEMPTS: 1 })).rejects.toThrow('Did you mean MAX_ATTEMPTS?');
   await expect(start({ BATCH_SIZE: 0 })).rejects.toThrow('BATCH_SIZE is "0"');
   await expect(startSource(config, 'billing', { env: {}, signal })).rejects.toThrow('no source "billing"');
+});
+
+test('a prefixed variable takes precedence over the plain one under either name, but not over the option settings', () => {
+  const env = {
+    ...{ BATCH_SIZE: '20', INGESTION_BATCH_SIZE: '40', INGESTION_MAX_ATTEMPTS: '3', INGESTION_LANES: '', LANES: 'a' },
+    ...{ ENDPUT_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: 'postgres://two/db' },
+    ...{ INGESTION_PATH: '/not/a/setting', INGESTION_INTAKE_PORT: 'tcp://10.0.0.1:8010' },
+  };
+  const merged = environmentFor(config, { env, settings: { MAX_ATTEMPTS: 9 } });
+  expect(merged).toMatchObject({ BATCH_SIZE: '40', MAX_ATTEMPTS: '9', LANES: 'a' });
+  expect(merged.DESTINATION_DATABASE_URL).toBe('postgres://two/db');
+  expect([merged.ENDPUT_DATABASE_URL, merged.PATH, merged.INTAKE_PORT]).toEqual([undefined, undefined, undefined]);
+});
+
+test('a child process gets our settings and what its parent assigns, and its handlers keep their own variables', () => {
+  const original = { BATCH_SIZE: '50000', INGESTION_BATCH_SIZE: '40', INGESTION_RABBITMQ_URL: 'amqp://real' };
+  const child = forChildProcess({ ...environmentOf(config, original), RABBITMQ_URL: 'amqp://private' }, original);
+  expect(child.BATCH_SIZE).toBe('50000');
+  expect(environmentOf(config, child)).toMatchObject({ BATCH_SIZE: '40', RABBITMQ_URL: 'amqp://private' });
+});
+
+test("an application's own values under common names cause a warning where they are read, and the default applies", () => {
+  const env = { LOG_LEVEL: 'verbose', MIGRATE: 'true', BATCH_SIZE: '50000', MAX_ATTEMPTS: '8' };
+  const { LOG_LEVEL, MIGRATE, BATCH_SIZE, MAX_ATTEMPTS } = environmentFor(config, { env });
+  expect([LOG_LEVEL, MIGRATE, BATCH_SIZE, MAX_ATTEMPTS]).toEqual([undefined, undefined, '10', '8']);
+  const warned = (options: StartOptions, isConsumer = true) =>
+    configFor(config, { env, ...options }, { isConsumer }).warnings.flatMap(
+      (text) => /INGESTION_(\w+)$/.exec(text)?.[1] ?? [],
+    );
+  expect(warned({})).toEqual(['LOG_LEVEL', 'MIGRATE', 'BATCH_SIZE']);
+  expect(warned({ logger: {} as never }, false)).toEqual(['MIGRATE']);
+  expect(warned({ env: { ...env, INGESTION_MIGRATE: 'off' }, settings: { BATCH_SIZE: 5 } })).toEqual(['LOG_LEVEL']);
+});
+
+test.each(['INGESTION_LOG_LEVEL', 'ATTEMPT_LOG_TTL', 'ALLOWED_ORIGINS', 'DESTINATION_DATABASE_URL'])(
+  'an invalid %s keeps an embedded consumer from starting, and the error names it',
+  async (name) => {
+    const starting = startConsumer(config, { env: { [name]: 'verbose' }, signal: AbortSignal.abort() });
+    await expect(starting).rejects.toThrow(new RegExp(`^${name} `));
+  },
+);
+
+test('commands stay strict, and doctor names the variable as it was written', () => {
+  const findings: Finding[] = [];
+  const env = environmentOf(config, { LOG_LEVEL: 'verbose', INGESTION_MIGRATE: 'true' });
+  const valid = checkSettings(createReport('settings', findings), env, config.kinds);
+  expect(findings.map(({ message }) => message.split(' ', 1).join())).toEqual(['LOG_LEVEL', 'INGESTION_MIGRATE']);
+  expect(valid.MIGRATE).toBeUndefined();
 });

@@ -70,7 +70,7 @@ function installPackages() {
  */
 function isRunning() {
   try {
-    const file = resolve(root, env.LOCAL_DIR || '.local', 'launcher.json');
+    const file = resolve(root, env.INGESTION_LOCAL_DIR || env.LOCAL_DIR || '.local', 'launcher.json');
     process.kill(JSON.parse(readFileSync(file, 'utf8')).pid, 0);
   } catch {
     return false;

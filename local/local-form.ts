@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { forChildProcess, pinSettings } from '../config/settings.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasBroker, KindsByName } from '../messages/message-kind.ts';
@@ -149,7 +150,8 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
         const nodeOptions = inspector && program.main === 'consumer' ? [`--inspect=${inspector}`] : [];
         // The debugger attaches later, when the connections already exist.
         if (nodeOptions.length > 0 && all.BREAKPOINTS !== 'off') all.BREAKPOINTS = 'on';
-        const server = await startServer({ ...program, name, nodeOptions, env: all, onLine: screen.ours(name) });
+        const onLine = screen.ours(name);
+        const server = await startServer({ ...program, name, nodeOptions, env: forChildProcess(all), onLine });
         started(server);
         if (!isOptional) await server.ready(Infinity, (reason) => screen.waitsFor(name, reason));
       },
@@ -167,7 +169,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
       return;
     }
     const firstLogin = [...(await nodeProgram('first-login')), '--token'];
-    const withDestination = withBothNames(overriding(shared, settingsOf(system.running)));
+    const withDestination = pinSettings(withBothNames(overriding(shared, settingsOf(system.running))));
     const login = await outputOf(process.execPath, firstLogin, { cwd: ROOT, env: withDestination, timeout: 30_000 });
     signal.throwIfAborted();
     apiToken = apiTokenIn(login, screen.say);

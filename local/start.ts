@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { requireCompiler } from '../config/compile.ts';
+import { resolvePrefixed } from '../config/settings.ts';
 import { type Config, environmentOf } from '../config/define.ts';
 import { checkForWeb } from '../messages/plugin.ts';
 import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
@@ -38,7 +39,7 @@ interface StartOptions extends Partial<Pick<Launch, 'onReady' | 'inspect'>> {
 export async function start(given: NodeJS.ProcessEnv, config: Config, options: StartOptions = {}): Promise<number> {
   const { watch = false, inspect, onReady = () => undefined } = options;
   refuseMistakes(config.warnings, (text) => new ConfigurationError(text));
-  const { password, savePassword } = serversPassword(given);
+  const { password, savePassword } = serversPassword(resolvePrefixed(given));
   const env = launcherEnvironment(config, given, password);
   const settings = readLauncherSettings(env, config);
   const { folder } = settings;
@@ -140,7 +141,8 @@ function listenForStop(onSecondSignal: () => void): AbortController {
  * Stops the system, with or without Docker, along with any processes orphaned by a killed launcher. Keeps the data. The config is only
  * needed for Docker. It is loaded after the launcher has stopped, so that a broken config cannot prevent that.
  */
-export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>): Promise<void> {
+export async function stop(given: NodeJS.ProcessEnv, load: () => Promise<Config>): Promise<void> {
+  const env = resolvePrefixed(given);
   const wasRunning = await stopLauncher(dataFolder(env));
   const config = await load().catch((error: unknown) => {
     if (!wasRunning) throw error;

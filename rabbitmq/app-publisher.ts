@@ -138,7 +138,11 @@ const SHARED_WITH_FOLLOW_UPS = `publisher.send: the system "${FOLLOW_UP_SOURCE}"
 /** Creates a publisher for your application. It connects on first use. `url` can be a comma-separated list of cluster nodes. */
 export function createPublisher(
   url: string,
-  { system = DEFAULT_SYSTEM, timeout = 30_000, prefix = process.env.RABBITMQ_PREFIX ?? '' }: PublisherOptions = {},
+  {
+    system = DEFAULT_SYSTEM,
+    timeout = 30_000,
+    prefix = process.env.INGESTION_RABBITMQ_PREFIX || (process.env.RABBITMQ_PREFIX ?? ''),
+  }: PublisherOptions = {},
 ): Publisher {
   const fault = faultOfUrls(url, 'amqps?');
   if (fault !== undefined)

@@ -1,7 +1,7 @@
 import ms, { type StringValue } from 'ms';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import { Value } from 'typebox/value';
-import { conflictsIn, nameIn } from './released-names.ts';
+import { conflictsIn, nameIn, SETTING_PREFIX } from './released-names.ts';
 import { faultOfAddress } from './url-login.ts';
 import { recognizeAcrossCopies } from './copies.ts';
 
@@ -87,8 +87,9 @@ function describeFault(
   settings: TProperties,
   env: NodeJS.ProcessEnv,
 ): string {
-  const name = nameIn(env, current);
-  const value = env[name] ?? '';
+  const plain = nameIn(env, current);
+  const value = env[plain] ?? '';
+  const name = env[SETTING_PREFIX + plain] === value ? SETTING_PREFIX + plain : plain;
   const setting = (settings[current] ?? {}) as {
     isSecret?: boolean;
     /** Maps values that are no longer supported to the reason for their removal. */

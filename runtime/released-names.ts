@@ -7,6 +7,9 @@ export const RELEASED_NAMES = {
   WEB_PORT: 'STOREFRONT_PORT',
 } as const;
 
+/** Each setting can also be written with this prefix, for applications that use its plain name themselves. */
+export const SETTING_PREFIX = 'INGESTION_';
+
 const PAIRS = Object.entries(RELEASED_NAMES);
 
 /** Returns a setting's current name, followed by its old name, if any. */

@@ -498,6 +498,7 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     [{ 'sources.shop': {} }, 'source-shop has no SOURCE_DATABASE_URL, REDIS_URL in its settings'],
     [{ 'consumer.settings.PUBLISH': 'continuously' }, 'consumer does not read PUBLISH'],
     [{ 'env.QUEUE_MEMBERS': 1 }, 'consumer already gets QUEUE_MEMBERS as a setting'],
+    [{ 'env.INGESTION_QUEUE_MEMBERS': 1 }, 'consumer already gets INGESTION_QUEUE_MEMBERS as a setting'],
   ])('refuses %o', async (values, message) => {
     await expect(render(values)).rejects.toThrow(message);
   });

@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolClient } from 'pg';
 import { pino } from 'pino';
 import type { Config } from '../config/define.ts';
+import { readDotEnv } from '../config/project-settings.ts';
+import { prefixedIn } from '../config/settings.ts';
 import type { Settings } from '../config/settings.ts';
 import { Client, withApplicationParsers } from '../db/client.ts';
 import { inTransaction, type Pool } from '../db/pool.ts';
@@ -17,7 +19,7 @@ import { countDown, deadlineSignal } from '../runtime/debugger.ts';
 import { refuseMistakes, STRICT_VARIABLE } from '../runtime/options.ts';
 import type { ServicesContext } from '../messages/services.ts';
 import type { HostLogger } from '../runtime/logger.ts';
-import { namesOf } from '../runtime/released-names.ts';
+import { namesOf, SETTING_PREFIX } from '../runtime/released-names.ts';
 import type { TestServices } from './doubles.ts';
 import {
   type OpenTestWait,
@@ -200,13 +202,19 @@ export async function startForTest(config: Config, options: TestOptions = {}): P
   const stop = () => (stopping ??= closers.closeAll());
   try {
     const prefix = options.settings?.RABBITMQ_PREFIX ?? isolated.settings.RABBITMQ_PREFIX ?? '';
-    const env = {
+    const addresses = {
       ...servers.urls,
       ...(prefix !== '' && { RABBITMQ_PREFIX: prefix }),
       DESK_SECRETS_FOLDER: join(servers.folder, 'desk'),
       WEB_HTTP_PORT: '0',
       HTTP_PORT: '0',
     };
+    // An application under test that also has a prefixed variable would otherwise still connect to its real server.
+    const prefixed = prefixedIn({ ...readDotEnv().values, ...process.env });
+    const twins = Object.entries(addresses).flatMap(([name, text]) =>
+      prefixed.filter((one) => namesOf(one).includes(name)).map((one) => [SETTING_PREFIX + one, text] as const),
+    );
+    const env = { ...Object.fromEntries(twins), ...addresses };
     const pool = new pg.Pool({ Client, connectionString: env.DESTINATION_DATABASE_URL, max: 4 });
     // Ignore errors from idle connections, which break when the server stops. The pool discards those connections.
     pool.on('error', () => undefined);

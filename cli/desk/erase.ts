@@ -3,6 +3,7 @@ import { EXIT } from './client.ts';
 import type { Erasure, ErasureProgress } from '../../apis/web/erasure/routes.ts';
 import type { Selection } from '../../apis/web/erasure/selection.ts';
 import { readProjectSettings } from '../../config/project-settings.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 import { eraseFromLogs } from '../../local/log-files.ts';
 import { logFolder } from '../../local/settings.ts';
 import { dataFolder } from '../../runtime/data-folder.ts';
@@ -36,7 +37,7 @@ export async function runErase(
   terminal: Terminal,
   ids: readonly string[],
   options: EraseOptions,
-  logs = logFolder(dataFolder({ ...readProjectSettings(process.env), ...process.env })),
+  logs = logFolder(dataFolder(resolvePrefixed({ ...readProjectSettings(process.env), ...process.env }))),
 ): Promise<number> {
   const { reason, followUps = true, dryRun = false } = options;
   const selection = selectionOf(ids, options);

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from './client.ts';
 import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 import { pause } from '../../runtime/abort.ts';
 import { readRunningSettings } from '../../runtime/data-folder.ts';
 import { createProgress } from '../../runtime/progress.ts';
@@ -48,7 +49,7 @@ export async function runInTerminal(
 /** Loads the current project's settings, if any. Drops the local system's token if the command targets a different system. */
 export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
   printEnvWarnings();
-  const env = overriding(readProjectSettings(process.env), process.env);
+  const env = resolvePrefixed(overriding(readProjectSettings(process.env), process.env));
   const running = readRunningSettings(env);
   const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.BALANCE_URL;
   return isElsewhere && env.INGESTION_TOKEN === running.INGESTION_TOKEN ? { ...env, INGESTION_TOKEN: undefined } : env;

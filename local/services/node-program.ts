@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { compile, RUNS_TYPESCRIPT } from '../../config/compile.ts';
 import { ownIndex } from '../../config/own-copy.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { nameIn } from '../../runtime/released-names.ts';
 import { freePort } from './ports.ts';
@@ -36,9 +37,10 @@ const PORT_NAMES: Record<string, string> = {
 /** Starts one of our processes on the port from `env`, or on a free port. Call `ready()` on the result to wait until its health check passes. */
 export async function startServer(program: Program) {
   const { env = {}, portName = PORT_NAMES[program.main] ?? 'CONSUMER_HTTP_PORT' } = program;
-  const port = Number(env[nameIn(env, portName)] || (await freePort()));
+  const settings = resolvePrefixed(env);
+  const port = Number(settings[nameIn(settings, portName)] || (await freePort()));
   const child = await startProgram({ ...program, env: { ...env, [nameIn(env, portName)]: String(port) } });
-  const url = `http://${addressOf(env.HTTP_HOST)}:${port}`;
+  const url = `http://${addressOf(settings.HTTP_HOST)}:${port}`;
   // With `partly=true`, a table that cannot be published does not block startup. The source's log and the balance still report it.
   const health = `${url}/health/ready${program.main === 'source' ? '?partly=true' : ''}`;
   const ready = (deadline = 300_000, onReason?: (reason: string) => void) =>

@@ -2,6 +2,7 @@
 import type { VerifyOptions, VerifyReport } from '../../apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from '../../apis/verify/republish.ts';
 import { type Config, environmentOf } from '../../config/define.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { checkArguments, STRINGS } from '../../runtime/arguments.ts';
 import { requireFilesInBundle } from '../../runtime/package-files.ts';
@@ -174,5 +175,5 @@ export async function previewImport(
  */
 export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
   checkArguments('deskUser', { env: [env, ENV], args: [args, STRINGS] });
-  return (await import('../../apis/web/access/desk-user.ts')).runDeskUser(env, args);
+  return (await import('../../apis/web/access/desk-user.ts')).runDeskUser(resolvePrefixed(env), args);
 }

@@ -1,5 +1,6 @@
 // The public functions that take over the process. They import lazily, like `index.ts`.
 import { requireBroker } from '../../config/broker.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 import { type Config, environmentOf, environmentOfSource } from '../../config/define.ts';
 import { forConsumer } from '../../config/start-options.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
@@ -26,7 +27,7 @@ import { originOf } from './source.ts';
 export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds): Promise<void> {
   checkArguments('runConsumer', { env: [env, ENV], config: [config, CONFIG_OR_KINDS] });
   const { runConsumer: run } = await import('../../consumer/process.ts');
-  if (!('kinds' in config)) return run(env, adaptKinds(config));
+  if (!('kinds' in config)) return run(resolvePrefixed(env), adaptKinds(config));
   return run(environmentOf(config, env), adaptKinds(config.kinds), config.listeners, forConsumer(config));
 }
 
@@ -158,5 +159,5 @@ export async function clean(env: NodeJS.ProcessEnv, config: Config): Promise<voi
  */
 export async function logs(env: NodeJS.ProcessEnv): Promise<void> {
   checkArguments('logs', { env: [env, ENV] });
-  return (await import('../../local/screen.ts')).followLogs(env);
+  return (await import('../../local/screen.ts')).followLogs(resolvePrefixed(env));
 }

@@ -55,9 +55,11 @@ const OTHERS = [
   'START_ABORTED',
   'RUN_FAILED',
   'ERR_PNPM_IGNORED_BUILDS',
+  'RESPONSE_ALREADY_SENT',
 ];
 const isKnown = (name: string) =>
   settings.has(name) ||
+  settings.has(name.replace(/^INGESTION_/, '')) ||
   portsOfCompose.has(name) ||
   OTHERS.includes(name) ||
   /^(TEST|BENCH|NEXT|NODE|OTEL|SSL)_/.test(name);

@@ -125,7 +125,7 @@ that the chart determines. Arguments: root, name, process.
   {{- end -}}
   {{- $repeated := list -}}
   {{- range $variable, $_ := merge dict ($process.values.env | default dict) $root.Values.env -}}
-    {{- if hasKey $settings $variable }}{{ $repeated = append $repeated $variable }}{{ end -}}
+    {{- if or (hasKey $settings $variable) (hasKey $settings (trimPrefix "INGESTION_" $variable)) }}{{ $repeated = append $repeated $variable }}{{ end -}}
   {{- end -}}
   {{- with $repeated }}{{ $faults = append $faults (printf "%s already gets %s as a setting: remove it from `env`" $name (join ", " .)) }}{{ end -}}
 {{- end -}}
