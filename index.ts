@@ -4,6 +4,7 @@ import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
 import { requireBroker } from './config/broker.ts';
 import type { Config } from './config/define.ts';
+import { resolvePrefixed } from './config/settings.ts';
 import {
   configFor,
   type ConsumerOptions,
@@ -26,7 +27,7 @@ import type {
 import { adaptConfig, adaptKinds } from './plugins/preset/adapt.ts';
 import { originOf } from './plugins/preset/source.ts';
 import { configOfList, isList } from './plugins/preset/without-config.ts';
-import type { ConsumerHandle, HostUser, IdleResult, Running } from './runtime/embedded.ts';
+import type { ConsumerHandle, DeskHandler, HostUser, IdleResult, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 import { refuseInBundle } from './runtime/package-files.ts';
 import { checkArguments, NAME, STRING } from './runtime/arguments.ts';
@@ -37,6 +38,7 @@ import {
   DESK_OPTIONS,
   ENV,
   FASTIFY,
+  HANDLER_OPTIONS,
   IDLE_OPTIONS,
   START_OPTIONS,
   WEB_URL,
@@ -159,7 +161,10 @@ export async function consumeUntilIdle(config: Config, options: IdleOptions = {}
 async function consumerOf(config: Config, options: ConsumerOptions, shortRun?: ShortRun) {
   const { consumerService } = await import('./consumer/process.ts');
   const env = environmentFor(config, options);
-  const own = { ...forConsumer(configFor(config, options)), services: options.services ?? config.services };
+  const own = {
+    ...forConsumer(configFor(config, options, { isConsumer: true })),
+    services: options.services ?? config.services,
+  };
   return consumerService(env, adaptKinds(config.kinds), config.listeners, { ...own, shortRun });
 }
 
@@ -202,7 +207,7 @@ export async function startWeb(given: Config | readonly AnyKind[], options: Star
   return embed(webService(environmentFor(config, options), adaptKinds(config.kinds), own), options);
 }
 
-export type { HostUser };
+export type { DeskHandler, HostUser };
 /** The options of {@link deskPlugin}. You can also pass the `prefix` of Fastify. */
 export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'databaseUrl' | 'databasePassword'> {
   /** The result of {@link defineConfig}. */
@@ -212,7 +217,7 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'da
    * This function replaces passwords, single sign-on and `DESK_READING`, and also protects files and metrics. Only API tokens and webhooks
    * bypass it. For an open live feed, it is called again every 30 seconds.
    *
-   * It runs after your application's hooks. To read fields that they have added, declare `request` as a `FastifyRequest`.
+   * It runs after your application's hooks or middleware. To read fields that they have added, declare `request` with your framework's type.
    */
   authorize(
     this: unknown,
@@ -222,7 +227,7 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env' | 'da
 
 /**
  * A Fastify 5 plugin that serves the dashboard inside your application, behind your own login. It logs to `app.log`, and stops with
- * `app.close()`. Your hooks run first and must not read the body. Your parsers, error handler and `onSend` hooks do not apply.
+ * `app.close()`. Your hooks run first. Your parsers, error handler and `onSend` hooks do not apply.
  *
  * Invalid settings make `register` reject with a `ConfigurationError`. Everything else starts in the background, so an outage does not stop
  * your application. Until the dashboard is ready, requests wait up to 10 seconds and then get the status 503.
@@ -244,12 +249,41 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
   refuseInBundle('deskPlugin');
   const { mountWeb } = await import('./apis/web/mount.ts');
   // `app` is typed as `object`, so that the package's types do not depend on Fastify's.
-  mountWeb(app as Parameters<typeof mountWeb>[0], {
-    ...options,
-    config: configFor(adaptConfig(options.config), options),
-    env: environmentFor(options.config, options),
-  });
+  const host = app as Parameters<typeof mountWeb>[0];
+  mountWeb(host, forMounting({ ...options, logger: host.log }));
 }
+
+/** The options of {@link deskHandler}. */
+export interface DeskHandlerOptions extends DeskOptions, Pick<StartOptions, 'logger'> {
+  /** The whole path of the dashboard on your server, such as `/ops`, whether or not your framework removes it from requests. */
+  prefix: string;
+}
+
+/**
+ * Returns the dashboard as a request handler of Node, for Express, NestJS, Hono and others. It starts and authorizes like
+ * {@link deskPlugin}. Pass your server to `attach`, and call `stop` when your application shuts down.
+ *
+ * @example
+ * ```ts
+ * import { createServer } from 'node:http';
+ * import { deskHandler, type HostUser } from 'order-ingestion';
+ *
+ * const sessions = new Map<string, HostUser>(); // stands for the sessions of your application
+ * const desk = await deskHandler({ prefix: '/', config, authorize: ({ headers }) => sessions.get(String(headers.cookie)) });
+ * desk.attach(createServer(desk).listen(3000));
+ * ```
+ */
+export async function deskHandler(options: DeskHandlerOptions): Promise<DeskHandler> {
+  checkArguments('deskHandler', { options: [options, HANDLER_OPTIONS] });
+  refuseInBundle('deskHandler');
+  return (await import('./apis/web/mount.ts')).createHandler(forMounting(options));
+}
+
+const forMounting = <Options extends DeskOptions>(options: Options) => ({
+  ...options,
+  config: configFor(adaptConfig(options.config), options),
+  env: environmentFor(options.config, options),
+});
 
 /**
  * Starts a source, which publishes the changes of a database's tables, inside your application. `name` is its key in the config's `sources`.
@@ -295,7 +329,7 @@ const embed = async <Handle extends object>(service: Service<Handle>, options: S
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   checkArguments('balance', { env: [env, ENV], url: [url, WEB_URL] });
-  return (await import('./cli/desk/balance.ts')).askBalance(env, url);
+  return (await import('./cli/desk/balance.ts')).askBalance(resolvePrefixed(env), url);
 }
 
 /**

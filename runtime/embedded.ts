@@ -1,3 +1,4 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { inTime } from './abort.ts';
 import { type Address, createClosers, type Service } from './lifecycle.ts';
 import { CodedError, isError } from './errors.ts';
@@ -40,6 +41,18 @@ export interface HostUser {
   name: string;
   /** A `viewer` can only read, an `operator` can also act on jobs, and a `sender` can only send jobs over HTTP. */
   role: 'viewer' | 'operator' | 'sender';
+}
+
+/** The dashboard as a request handler, for `app.use` or `createServer`. */
+export interface DeskHandler {
+  (request: IncomingMessage, response: ServerResponse, next?: () => void): void;
+  /**
+   * Connects the dashboard to your HTTP server, such as the result of `app.listen()`. Until then, requests get the status 500. The dashboard
+   * needs the server for live updates, and to see the exact bytes of a body that your parser reads first.
+   */
+  attach(server: object): void;
+  /** Ends live updates and closes all connections of the dashboard. Call it before you wait for your server to close. */
+  stop(): Promise<void>;
 }
 
 /**

@@ -78,6 +78,7 @@ const WRONG: Record<string, Calls> = {
   countMessages: { 'options.kind': [database, { kind: 'note' }], 'options.group': [database, { group: null }] },
   ...each('startConsumer consumeUntilIdle startWeb startForTest', { config: [], options: [config, null] }),
   startSource: { config: [{ kinds: [note] }], name: [config], 'options.signal': [config, 'a', { signal: 1 }] },
+  deskHandler: { 'options.config': [{}], 'options.prefix': [{ config, prefix: 'ops' }] },
   deskPlugin: { app: [{}], 'options.config': [{ addHook: vi.fn() }, {}] },
   ...each(
     'runConsumer runSource runWeb runStorefront runKafkaRelay runDoctor start clean migrate planMigrations',

@@ -18,6 +18,14 @@ export function withoutBase(raw: IncomingMessage, base: string): string {
   return `/${rest}`;
 }
 
+export const segmentsOf = (url = ''): string[] => (url.split('?', 1)[0] ?? '').split('/').filter(Boolean);
+
+/** Whether the URL begins with these segments. A route parameter, such as `:tenant`, matches any segment. */
+export function isUnder(segments: readonly string[], url: string | undefined): boolean {
+  const asked = segmentsOf(url);
+  return segments.every((segment, n) => n < asked.length && (segment.includes(':') || segment === asked[n]));
+}
+
 /** For requests addressed to the host of the configured public URL, holds that URL's pathname. */
 const configured = new WeakMap<IncomingMessage, string>();
 

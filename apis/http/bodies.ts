@@ -1,9 +1,10 @@
 // Caps the memory used by request bodies. A request reserves memory twice: to read its body, and then to handle it, which takes many times
 // the body's size. Small bodies have separate budgets, so they never wait for large ones.
-import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
+import { bodyOf } from './body-copies.ts';
 import { type Budget, busyError, createBudget } from './budget.ts';
 import { invalidRequest } from './errors.ts';
 
@@ -32,7 +33,7 @@ export function limitBodyMemory(app: FastifyInstance): void {
     const { bodyLimit } = request.routeOptions;
     const declared = Number(request.headers['content-length'] ?? NaN);
     if (declared > bodyLimit) throw new errorCodes.FST_ERR_CTP_BODY_TOO_LARGE();
-    const body = openBody(request.raw);
+    const body = openBody(bodyOf(request.raw));
     let release: (() => void) | undefined;
     try {
       let isComplete = await body.readUpTo(Math.min(CHUNK, bodyLimit));
@@ -63,7 +64,7 @@ export function limitBodyMemory(app: FastifyInstance): void {
   });
 }
 
-function openBody(stream: IncomingMessage) {
+function openBody(stream: Readable) {
   const chunks: Buffer[] = [];
   let [size, limit] = [0, 0];
   let failure: Error | undefined;

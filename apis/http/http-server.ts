@@ -143,7 +143,7 @@ function answerUnknownRequests(app: FastifyInstance): void {
 /** Closes the connection if a body takes too long. Node's `requestTimeout` would also apply to imports, which may take hours. */
 function limitBodyTime({ raw, routeOptions }: FastifyRequest, reply: FastifyReply, timeout: number): void {
   const hasBody = raw.headers['content-length'] !== undefined || raw.headers['transfer-encoding'] !== undefined;
-  if (!hasBody) return;
+  if (!hasBody || raw.readableEnded) return;
   const { bodyPause } = routeOptions.config;
   let read = 0;
   let timer: NodeJS.Timeout;

@@ -1,32 +1,29 @@
-// Lets a route in another application's Fastify server accept WebSockets, whether or not that application uses WebSockets itself.
+// Lets a route in another application's server accept WebSockets, whether or not that application uses WebSockets itself.
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
-import type { FastifyInstance } from 'fastify';
+import { isUnder, segmentsOf } from './base-path.ts';
 
 /** The WebSocket paths of each server. Several mounted desks may share one server. */
 const pathsOf = new WeakMap<Server, (readonly string[])[]>();
 
-const matches = (path: readonly string[], asked: readonly string[]): boolean =>
-  path.length === asked.length && path.every((segment, n) => segment.includes(':') || segment === asked[n]);
-
 /** Passes upgrade requests for `path` (an array of segments) through the app's router and hooks. */
-export function routeUpgrades(app: Pick<FastifyInstance, 'server' | 'routing'>, path: readonly string[]): void {
-  const { server } = app;
+export function routeUpgrades(server: Server, path: readonly string[]): void {
   const known = pathsOf.get(server);
   const paths = known ?? [];
   paths.push(path);
   if (known) return;
   pathsOf.set(server, paths);
   server.on('upgrade', (request: IncomingMessage, _socket, head: Buffer) => {
-    const asked = (request.url?.split('?', 1)[0] ?? '').split('/').slice(1);
+    const { length } = segmentsOf(request.url);
     // Defer routing until the other listeners have run, because @fastify/websocket, if present, routes all upgrades itself.
-    if (paths.some((one) => matches(one, asked))) process.nextTick(route, app, request);
+    if (paths.some((one) => one.length === length && isUnder(one, request.url)))
+      process.nextTick(route, server, request);
     else if (server.listenerCount('upgrade') === 1) treatAsPlain(server, request, head);
   });
 }
 
-function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage): void {
+function route(server: Server, request: IncomingMessage): void {
   const { socket } = request;
   const response = new ServerResponse(request);
   try {
@@ -38,7 +35,7 @@ function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage):
   socket.on('error', () => socket.destroy());
   // If the route sends a normal HTTP response, it has rejected the upgrade, so close the socket.
   response.once('finish', () => socket.destroySoon());
-  app.routing(request, response);
+  server.emit('request', request, response);
 }
 
 /**

@@ -115,6 +115,9 @@ test('the desk and the plugins of its host leave each other alone', async () => 
     await host.register(helmet);
     await host.register(compress);
     await host.register(swagger);
+    host.addHook('preValidation', async ({ raw, url }) => {
+      if (url === '/ops/notes') await text(raw);
+    });
     host.setErrorHandler((_error, _request, reply) => reply.code(418).send());
     host.get('/ws', { websocket: true }, (socket) => socket.send('of the host'));
   });
@@ -123,6 +126,7 @@ test('the desk and the plugins of its host leave each other alone', async () => 
   expect(await firstFrame('/ops/ws', VIEWER)).toContain('"snapshot"');
   expect((await call('GET', '/ops/', VIEWER)).headers['content-security-policy']).toContain(`default-src 'none'`);
   expect((await call('POST', '/ops/notes', { cookie: 'sender' }, { text: 1 })).body).toContain('INVALID_REQUEST');
+  expect((await call('POST', '/ops/notes', { cookie: 'sender' }, { text: 'a' })).status).toBe(202);
   expect((await call('POST', '/echo', {}, { a: 1 })).body).toBe('{"a":1}');
   expect(Object.keys(app.swagger().paths ?? {})).toEqual(['/echo']);
 });

@@ -46,17 +46,18 @@ export const CONSUMER_OPTIONS = objectWith<ConsumerOptions>({ ...START, services
 const DURATION = rule('a duration, such as 50s', STRING.accepts);
 export const IDLE_OPTIONS = objectWith<IdleOptions>({ ...START, services: SERVICES, maxTime: optional(DURATION) });
 
+// `startMounted` checks `authorize`.
+const DESK = { config: CONFIG, ...DATABASE, settings: START.settings, env: START.env, authorize: ANYTHING };
 export const DESK_OPTIONS = objectWith({
-  config: CONFIG,
-  ...DATABASE,
-  settings: START.settings,
-  env: START.env,
-  // `mountWeb` checks the first of these. Fastify passes on the others from `register`.
-  authorize: ANYTHING,
+  ...DESK,
+  // Fastify passes these on from `register`.
   prefix: ANYTHING,
   logLevel: ANYTHING,
   logSerializers: ANYTHING,
 });
+
+const PREFIX = rule('a path, such as /ops', (value) => typeof value === 'string' && /^(\/[^?#*]*)?$/.test(value));
+export const HANDLER_OPTIONS = objectWith({ ...DESK, prefix: PREFIX, logger: LOGGER });
 
 export const VERIFY_OPTIONS = objectWith<VerifyOptions>({
   tables: optional(STRINGS),

@@ -56,7 +56,14 @@ export const PAGES: ApiPage[] = [
       'works with `require`. A wrong argument causes an error that names it, and an unknown option causes an error or a warning.',
     groups: {
       Configuring: ['defineConfig', 'slack', 'webhook'],
-      'Running inside your application': ['startConsumer', 'consumeUntilIdle', 'startWeb', 'deskPlugin', 'startSource'],
+      'Running inside your application': [
+        'startConsumer',
+        'consumeUntilIdle',
+        'startWeb',
+        'deskHandler',
+        'deskPlugin',
+        'startSource',
+      ],
       'Migrating and checking': ['migrate', 'planMigrations', 'runDoctor'],
       'Copying tables': ['copyOf', 'verify', 'republish', 'balance'],
       'Dead letters of other programs': ['deadLettersOf', 'importQueue', 'previewImport'],
