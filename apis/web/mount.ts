@@ -188,7 +188,7 @@ const refuse = (response: ServerResponse, error: ApiError): void =>
   void response
     .writeHead(error.statusCode, {
       'content-type': 'application/json; charset=utf-8',
-      ...(error === NOT_RUNNING && { 'retry-after': 5 }),
+      ...(error === NOT_RUNNING && { 'retry-after': '5' }),
     })
     .end(JSON.stringify(errorAnswer(error)));
 
