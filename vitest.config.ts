@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config';
 import { MIN_TIMEOUT_VARIABLE } from './runtime/response-timeout.ts';
 import { AT_ONCE, QUICK_AT_ONCE } from './test/harness/at-once.ts';
-import { LongestFirst } from './test/longest-first.ts';
+import { LongestFirst } from './test/runners/longest-first.ts';
 
 const ANYWHERE =
   '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,site,test}/**/*';
@@ -15,13 +15,14 @@ const CORE = [
   'db/destination/scheduler/{poll,reuse,timing,tricks,waits}.integration.test.ts',
   'apis/web/{accept,dead-letters/dead-letters}.integration.test.ts',
   '{apis/source/publish,rabbitmq/messaging}.broker.test.ts',
-  'test/{outcomes,schema,send-in}.integration.test.ts',
+  'db/schema/schema.integration.test.ts',
+  'test/sending/{outcomes,send-in}.integration.test.ts',
   'test/journeys/*.test.ts',
 ];
 /** These unit tests check the build, the deployment files and the fault checker. Most of them run a compiler, Helm or another program. */
 const TOOLING = [
   'build/build.unit.test.ts',
-  'test/{chart,compose,releases/types}.unit.test.ts',
+  'test/{deployment/chart,deployment/compose,releases/types}.unit.test.ts',
   'test/faults/checker/*.unit.test.ts',
 ];
 /** These install the software of others, and depend more on its versions than on our changes. */
@@ -64,7 +65,7 @@ const project = (name: string, include: string[], more: object) => ({
   },
 });
 
-/** A test file belongs to one project. `test/run-tests.ts` says which command runs which projects. */
+/** A test file belongs to one project. `test/runners/run-tests.ts` says which command runs which projects. */
 export default defineConfig({
   test: {
     sequence: { sequencer: LongestFirst },

@@ -19,7 +19,7 @@ function linesOf(err: unknown): string {
   return JSON.stringify([lines, host.lines]);
 }
 
-// The clients that are development dependencies run against a server in test/library-errors.integration.test.ts.
+// The clients that are development dependencies run against a server in test/sending/library-errors.integration.test.ts.
 test.each<[string, Error, string]>([
   ['Postgres.js', errorOf(CHECK, { ...OF_SERVER, query: "select 'secret'", parameters: ['secret'] }), CHECK],
   ['TypeORM', errorOf(CHECK, { ...OF_SERVER, parameters: ['secret'], driverError: errorOf(CHECK, OF_SERVER) }), CHECK],

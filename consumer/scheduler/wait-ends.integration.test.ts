@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { runMessageNow } from '../../db/destination/scheduler/later.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { createStage } from '../../test/schedules.fixture.ts';
+import { createStage } from '../../test/schedules/schedules.fixture.ts';
 
 const data = Type.Object({ key: Type.String() });
 const approval = defineKind({ name: 'approval', data, handle: () => undefined });

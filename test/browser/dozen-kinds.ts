@@ -2,7 +2,7 @@ import { onTestFinished } from 'vitest';
 import { addHistory, addTime, emptySums } from '../../db/destination/history.ts';
 import type { Pool } from '../../db/pool.ts';
 import { defineKind, RetryLater, sendIn, Type } from '../../index.ts';
-import { createStage } from '../schedules.fixture.ts';
+import { createStage } from '../schedules/schedules.fixture.ts';
 import { follow } from '../../runtime/abort.ts';
 
 const data = Type.Object({ number: Type.Integer(), customer: Type.String(), iban: Type.String() });

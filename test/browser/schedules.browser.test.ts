@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { defineKind, RetryLater, scheduleIn, Type } from '../../index.ts';
 import { OPERATOR } from '../harness/secret.ts';
-import { createStage, digest } from '../schedules.fixture.ts';
+import { createStage, digest } from '../schedules/schedules.fixture.ts';
 import { expectAccessible } from './browser.ts';
 import { logIn } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';

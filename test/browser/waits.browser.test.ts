@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { OPERATOR } from '../harness/secret.ts';
-import { startWaits } from '../waits.fixture.ts';
+import { startWaits } from '../jobs/waits.fixture.ts';
 import { expectAccessible } from './browser.ts';
 import { logIn } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';

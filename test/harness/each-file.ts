@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeEach } from 'vitest';
 import { findProcess } from '../../local/services/process.ts';
-import type { FileTimes } from '../times-reporter.ts';
+import type { FileTimes } from '../runners/times-reporter.ts';
 import { takeRecentLogs } from './service-logs.ts';
 
 // Property-based tests try the same values in every run, so that a failure can be repeated and no change fails by chance.

@@ -48,7 +48,7 @@ const SHARED = { verdict: 'wait', text: 'it has another consumer', remedy: DETAI
 /** `key` is that of the notification. In the state `unsure`, the problem is invisible, but may still exist. */
 type Case = [verdict: 'ok' | 'unknown' | 'warning' | 'problem', key: string | null, state: Changes, unsure?: Changes];
 
-// An outage of the destination and the digests of dead letters need servers. See test/problems.integration.test.ts.
+// An outage of the destination and the digests of dead letters need servers. See test/status/problems.integration.test.ts.
 const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blocked'>, Case> = {
   check_failed: ['unknown', 'check_failed', { drift: undefined }, { scheduler: undefined }],
   broker_unavailable: ['problem', 'broker_unavailable', noBroker],

@@ -113,7 +113,7 @@ const CASES: Record<string, Case> = {
     setUp: `insert into arrivals (lane, message_id) values ('?old', $1)`,
     changes: { ...from(STATES, { notified: ['new'] }), waiting: { lane: 'new', notified: ['new'] } },
   },
-  // test/keys.integration.test.ts covers the deletion.
+  // test/sending/keys.integration.test.ts covers the deletion.
   'drop_repeated_follow_up 1, for an ID that is not an alias': {
     run: sql('insert into follow_ups values ($1, $1, 0, 1, 0)'),
     changes: {},

@@ -4,7 +4,7 @@ import type { AnyKind } from '../../../messages/message-kind.ts';
 import { hashOfRules } from '../../../messages/result.ts';
 import { eventually, LONGEST_WAIT } from '../../../test/harness/eventually.ts';
 import { runTasks } from '../../../test/harness/tasks.ts';
-import { createStage } from '../../../test/schedules.fixture.ts';
+import { createStage } from '../../../test/schedules/schedules.fixture.ts';
 import { eraseMessages } from '../erasure/erase.ts';
 import { expireKept, maskResults } from '../messages/kept.ts';
 
