@@ -26,7 +26,7 @@ RUN [ -e dist ] || node --input-type=module -e 'await (await import("/build/pack
 FROM base AS order-ingestion
 ARG VERSION=1.6.0
 LABEL org.opencontainers.image.title="order-ingestion" \
-      org.opencontainers.image.description="Orders from source databases to a destination through RabbitMQ: bounded retries, a dead-letter ledger, every attempt on record, books that balance." \
+      org.opencontainers.image.description="Runs background jobs on PostgreSQL, processes messages from RabbitMQ, and copies tables, with bounded retries and a dashboard for dead letters." \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.licenses="MIT"
 COPY --link --from=packages /build/package/node_modules ./node_modules

@@ -353,7 +353,7 @@ services:
     depends_on:
       endput: { condition: service_healthy }
       rabbitmq: { condition: service_healthy }
-      # Orders are processed without the attempt log too, so consumers do not wait until MongoDB is healthy.
+      # Messages are processed without the attempt log too, so consumers do not wait until MongoDB is healthy.
       mongo: { condition: service_started }
 
   # Simulates payments, for trying out purchases. It accepts every payment unless configured otherwise.

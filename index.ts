@@ -92,20 +92,23 @@ export type RunningServer = Running & Address;
 export type RunningWeb = RunningServer & { intake?: Address };
 
 /**
- * Starts a consumer for a list of kinds, without a config. This consumer runs on PostgreSQL alone, keeps data and results for 7 days, and logs
- * only warnings and errors. It does not wait for the database at the start, but rejects with a `ConfigurationError` if the database cannot be
- * used. Its handle also has `query`, so you can pass it as the client to `sendIn` and `outcome`. That client uses one more connection, and
- * refuses transactions.
+ * For scripts and first steps, you can pass a list of kinds instead of a config. The consumer then differs in these ways:
+ *
+ * - It runs on PostgreSQL alone, keeps data and results for 7 days, and logs only warnings and errors.
+ * - If it cannot use the database at the start, it rejects with a {@link ConfigurationError} instead of waiting.
+ * - Its handle has `query`, so you can pass it as the client to {@link sendIn} and {@link outcome}. That client opens one more connection,
+ *   and does not support transactions.
  */
 export function startConsumer(
   kinds: readonly AnyKind[],
   options?: ConsumerOptions,
 ): Promise<RunningConsumer & { query(text: string, values?: unknown[]): Promise<{ rows: Record<string, unknown>[] }> }>;
 /**
- * Starts a consumer, which runs your jobs, inside your application. Resolves once the consumer is ready, and waits for as long as a server is
- * unavailable or refuses the login. To limit that wait, pass `signal`. If the settings are invalid, it rejects with a `ConfigurationError`.
+ * Starts a consumer, which runs your jobs, inside your application. Resolves with a handle once the consumer is ready. Call the handle's
+ * `stop` when your application shuts down, because the consumer never handles signals or exits the process.
  *
- * The consumer never handles signals or exits the process, so call `stop` when your application shuts down.
+ * While a server is unavailable or refuses the login, the call keeps waiting. Pass `signal` to limit that time. If a setting is invalid,
+ * the call rejects with a {@link ConfigurationError}.
  *
  * @example
  * ```ts

@@ -24,15 +24,18 @@ export interface StartOptions extends DatabaseOptions {
    */
   logger?: HostLogger;
   /**
-   * Aborts a start that is still waiting, for example with `AbortSignal.timeout(30_000)`. The call then rejects with the code `START_ABORTED`.
-   * After the start, the signal has no effect.
+   * Limits how long the start may take, as in `AbortSignal.timeout(30_000)`. If it aborts, the call rejects with the code `START_ABORTED`.
+   * It does not stop a process that has started.
    */
   signal?: AbortSignal;
 }
 
 /** The options of {@link startConsumer}. */
 export interface ConsumerOptions extends StartOptions {
-  /** What handlers get as `context.services`, from an application that is already running. The config's function `services` is then not called. */
+  /**
+   * The objects that handlers get as `context.services`. Pass them if your application has already created them. The config's function
+   * `services` is then not called.
+   */
   services?: Services | undefined;
 }
 

@@ -73,15 +73,14 @@ const ENVELOPE = {
 
 // Use a single signature, because overloads produce confusing compiler errors.
 /**
- * Defines a kind of job: its name, the schema of its data, and the code that runs it. Pass the kind to {@link sendIn} to send a job, and
- * list it in your config or in `startConsumer` to run its jobs. {@link KindDefinition} describes all options.
+ * Defines a kind of job: its name, the schema of its data, and the code that runs it. Pass the kind to {@link sendIn} to send a job. To run
+ * its jobs, list it in your config or pass it to {@link startConsumer}.
  *
- * A duration is a string with a unit, such as `'250ms'`, `'30s'`, `'1h30m'` or `'2 days'`. The units are `ms`, `s`, `m`, `h`, `d`, `w` and
- * `y`.
+ * Most kinds need only `name`, `data`, `handle` and a limit in `lane`. By default, a job gets 5 attempts of up to 30 seconds each, and then
+ * becomes a dead letter.
  *
- * Throws a `TypeError` if the name, the schema or the handler is missing. Most other options are checked when a config or a consumer gets
- * the kind. A misspelled option is an error in tests, `start` and `doctor`. In production, `status` reports it as a problem, but one inside
- * an option such as `lane` or `retries` is an error there, too.
+ * Throws a `TypeError` if the name, the schema or the handler is missing. Most other options are checked when the config is loaded or a
+ * consumer starts.
  *
  * @example
  * ```ts

@@ -16,7 +16,25 @@ type TypeHandler<Data, Result> = { handle(data: Data, context: JobContext): Resu
 /** The awaited result type of a kind's handler. For kinds that use the `on` option, `Results` maps each event type to its handler's result. */
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
 
-/** The options of {@link defineKind}. A kind needs a `name`, usually `data`, and one of `handle`, `steps`, `on`, `store` and `storeMany`. */
+/**
+ * The options of {@link defineKind}. A kind needs a `name`, usually `data`, and one of `handle`, `steps`, `on`, `store` and `storeMany`.
+ *
+ * | to | use |
+ * | --- | --- |
+ * | do the work | `handle`, `steps`, `on` |
+ * | write to your database exactly once | `store`, `storeMany`, `storeDead`, `table` |
+ * | retry and limit jobs | `retries`, `timeout`, `lane` |
+ * | decide which job runs next | `group`, `ordered`, `priority` |
+ * | avoid duplicate work | `unique`, `debounce` |
+ * | get jobs from cron, HTTP or a queue | `schedule`, `http`, `from` |
+ * | decide what is kept and shown | `keep`, `hide`, `title` |
+ * | change a kind that is in production | `upgrade`, `aliases`, `formerSteps` |
+ *
+ * A duration is a string such as `'250ms'`, `'30s'`, `'1h30m'` or `'2 days'`. The units are `ms`, `s`, `m`, `h`, `d`, `w` and `y`.
+ *
+ * A misspelled option is an error in tests, `start` and `doctor`. In production, it is only reported by `status`, unless it is nested in
+ * another option such as `lane` or `retries`.
+ */
 export interface KindDefinition<
   Schema,
   Column extends string,
@@ -34,41 +52,47 @@ export interface KindDefinition<
   name: string;
   /**
    * Fields whose values appear as `[hidden]` in the dashboard, commands, notifications, logs and kept results, such as
-   * `['email', 'card.number']`. Handlers and listeners still get the values, and the job's data in your database still contains them.
+   * `['email', 'card.number']`. Handlers and listeners still get the values, and your database still stores them in the job's data.
    *
-   * A name matches at any depth and in any case, also in arrays, headers and the results of steps. `card.number` matches `number` only
-   * inside `card`. The values are also masked in titles, errors and the lines of the context's `log`.
+   * A name matches at any depth and ignores case, also in arrays, headers and the results of steps. `card.number` matches `number` only
+   * inside `card`. If the data is a string, or a body is not JSON, all of it is hidden.
    *
-   * In such texts, a value is recognized regardless of case, accents, punctuation or truncation, and under up to five layers of escapes,
-   * including one of Base64 or hexadecimal. In a kept result, values inside other words and numbers below 100 are masked only in the listed
-   * fields. If you add a field, consumers mask the kept results when they start. They find its values under other names only while the
-   * job's data is kept, too.
+   * The values are also masked in titles, errors and the context's `log`. This works even if a value is truncated, differs in case, accents
+   * or punctuation, or is escaped up to five times, one of which may be Base64 or hexadecimal.
    *
-   * Data that is a text, or a body that is not JSON, is masked as a whole. The original payload cannot be downloaded. A search finds a hidden
-   * value only if it is the whole key of a job or a group. A lane shows no keys of groups if one of its kinds hides fields. In an array with
-   * hidden values, an edit can change only one item.
+   * These places still show a value:
    *
-   * Hiding does not cover other fields that repeat a value, values that your code has changed, or the output of `console` and your own
-   * logger. It also misses follow-ups whose kind does not list the field, and titles and errors from before you added it. The copies in
-   * RabbitMQ's `dlq_queue` have the values. If the dashboard's config lacks a kind, its fields are only hidden until a week after the last
-   * process that had the kind has stopped.
+   * - other fields of the data that repeat it, and follow-ups whose kind does not hide it
+   * - text in which your code has changed it, and the output of `console` or your own logger
+   * - titles and errors that were saved before you hid the field
+   * - the copies in RabbitMQ's `dlq_queue`
+   * - other fields of a kept result, if the value is part of a longer word or is a number below 100
+   * - a dashboard whose config lacks the kind, from a week after the last process with that kind has stopped
+   *
+   * Hiding also limits operators. They cannot download the original payload, and can find a job by a hidden value only if that is its whole
+   * key or group. An edit can change only one item of an array with hidden values. The lane shows no group keys.
+   *
+   * When you add a field, consumers mask it in existing results as they start. If a result has the value under another name, they can only
+   * find it while the job's data is still kept.
    */
   hide?: readonly Hidden[] | readonly string[];
   /**
-   * The schema of a job's data. Use a synchronous Standard Schema, such as one from Zod, Valibot or ArkType, or a TypeBox schema from
-   * `Type`. It is required unless the kind has `on`, `from` or `http.webhook`. Those kinds accept any JSON without it.
+   * The schema of a job's data, which also gives your functions their types. Use TypeBox through `Type`, or a synchronous Standard Schema
+   * from a library such as Zod, Valibot or ArkType. It is required, except that a kind with `on`, `from` or `http.webhook` accepts any JSON
+   * without it.
    *
-   * You send the schema's input, which must be JSON, so use `z.coerce.date()` for dates. Your functions get the schema's output. The schema
-   * runs again for each attempt, so pass a value such as the current time instead of making it a default. A transformation should report an
-   * issue instead of throwing. TypeBox and `z.looseObject` keep unknown fields, while `z.object` removes them.
+   * You send the schema's input, and your functions get its output. The input must be JSON, so use `z.coerce.date()` for dates.
    *
-   * If a number has more digits than JavaScript can hold, such as a 64-bit ID, your functions get a string with the exact digits. If the
-   * field allows only a number, the job is invalid. The exception is a fraction below 10^13 with more than six decimal places, which is
-   * rounded. A fallback such as `z.number().catch(0)` counts as allowing a string. From a trillion on, PostgreSQL gives an average too few
-   * decimal places to be rounded, so cast it to `float8` or allow a string.
+   * - The schema runs again for each attempt, so a default such as the current time would change. Send such a value instead.
+   * - A transformation should report an issue instead of throwing.
+   * - TypeBox and `z.looseObject` keep unknown fields, while `z.object` removes them.
+   * - To reuse a TypeScript type and a JSON Schema, write `Type.Unsafe<Invoice>(jsonSchema)`. Its `default` keywords have no effect.
+   * - Do not nest another library's schema in a TypeBox schema, because it would validate nothing.
    *
-   * If you already have a TypeScript type and a JSON Schema, use `Type.Unsafe<Invoice>(jsonSchema)`. A `default` has no effect in such a
-   * schema. A schema of another library validates nothing if you nest it in a TypeBox schema.
+   * A number with more digits than JavaScript can hold, such as a 64-bit ID, arrives as a string. The job is invalid unless the field
+   * allows a string or has a fallback such as `z.number().catch(0)`. Long fractions, such as averages, are rounded instead if they are
+   * below 10^13 and have more than six decimal places. PostgreSQL gives averages above a trillion fewer places than that, so cast them to
+   * `float8` or allow a string.
    */
   data?: Schema;
   /**
@@ -94,19 +118,20 @@ export interface KindDefinition<
    */
   check?: (data: OutputOf<Schema>) => void;
   /**
-   * Returns the group of a job, such as its tenant or account, or null for no group. Groups take turns, so a few jobs of one tenant do not
-   * wait for a burst of another. A group can also be `ordered`, or have limits in `lane.perGroup`.
+   * Returns the group of a job, such as its tenant or account, or null for no group. Groups take turns, so one tenant's burst does not
+   * delay the others. A group can also be `ordered`, or have limits in `lane.perGroup`.
    *
    * The function must be synchronous and depend only on its arguments. If it throws or returns anything but a {@link GroupKey}, even
    * undefined, the job is invalid. `metadata` is empty unless the job is a webhook or comes from an existing queue.
    *
-   * Turns count starts, not time, and all jobs without a group share one turn. Kinds with `group` that share a lane also share its groups,
-   * and need the same `ordered` and `onDead`. A kind without `group` has no order, even in such a lane. The deletion of a source table's
-   * row keeps that row's group, or joins the group `(deleted rows)` if that is unknown.
+   * - Each turn starts a job, however long that job runs. All jobs without a group share one turn.
+   * - Kinds that share a lane also share its groups, so those with `group` need the same `ordered` and `onDead`. The others are never
+   *   ordered.
+   * - The deletion of a source table's row joins that row's group, or the group `(deleted rows)` if that is unknown.
    *
-   * If you change the function, the first new consumer moves the unfinished jobs to their new groups, which delays its start. It notices
-   * the change by trying the function on a few hundred waiting jobs, so let the lane drain first if only a few keys change. Jobs that old
-   * processes send after that start keep their old groups.
+   * If you change the function, the first new consumer moves unfinished jobs to their new groups, which delays its start. It detects the
+   * change by sampling a few hundred waiting jobs, and can miss one that affects only a few keys. In that case, let the lane drain first.
+   * Jobs that old processes send afterward keep their old groups.
    */
   group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /**
@@ -150,20 +175,22 @@ export interface KindDefinition<
    */
   unique?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
   /**
-   * Runs the kind at the times of a cron expression, as in `{ cron: '0 3 * * *', timeZone: 'Europe/Lisbon' }`. Each time creates one job,
-   * however many consumers there are. The context has that time as `scheduledAt`.
+   * Runs the kind on a cron schedule, as in `{ cron: '0 3 * * *', timeZone: 'Europe/Lisbon' }`. Each scheduled time creates one job, called
+   * a run, however many consumers there are. The handler gets that time as `scheduledAt`. For a schedule per tenant, use
+   * {@link scheduleIn}.
    *
-   * Runs never overlap. If times are missed, because the previous run has not ended or all consumers are down, the latest one runs once.
-   * The schedule continues after a run has died or been canceled, and a redriven run waits for the current one. Jobs of the kind that you
-   * send yourself can overlap with its runs.
+   * - Runs never overlap, and a redriven run waits for the current one. Jobs that you send yourself can overlap with a run.
+   * - If a slow run or an outage makes the schedule miss several times, only the latest one runs.
+   * - The schedule continues after a run has died or been canceled.
    *
-   * A new or changed schedule applies from the moment when its first consumer starts, but a time that the old one has already missed still
-   * runs. During a deploy, the consumer that started last decides. If all consumers with its schedule stop, the others restore their own
-   * within two minutes. A removed schedule stops with the last consumer that has it. A renamed kind keeps its schedule through `aliases`.
-   * If you remove the whole kind and add it again later, the latest missed time runs.
+   * A new or changed schedule applies when its first consumer starts. A time that the old schedule has already missed still runs. While
+   * consumers with different schedules run side by side, the one that started last decides. After a rollback, the remaining consumers
+   * restore their schedule within two minutes.
    *
-   * It cannot be combined with `group`, `ordered`, `priority`, `debounce` or `unique`. For a job per tenant, send follow-ups of another
-   * kind.
+   * A removed schedule stops with the last consumer that has it. A renamed kind keeps its schedule through `aliases`. If you remove the
+   * whole kind and add it again later, the latest missed time runs.
+   *
+   * It cannot be combined with `group`, `ordered`, `priority`, `debounce` or `unique`.
    */
   schedule?:
     | NoInfer<Schedule<InputOf<Schema>> & (Record<string, never> extends InputOf<Schema> ? unknown : { data: unknown })>
@@ -175,14 +202,14 @@ export interface KindDefinition<
    */
   later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
   /**
-   * Does the work of a job. The attempt succeeds when the function returns. If it throws, the job is retried as `retries` says, and then
-   * becomes a dead letter. To decide otherwise, throw {@link InvalidMessageError}, {@link RetryLater} or {@link Unavailable}.
+   * Does the work of a job. The job succeeds when the function returns. If it throws, the job is retried, and becomes a dead letter after
+   * its last attempt. To skip or postpone the retry, throw {@link InvalidMessageError}, {@link RetryLater} or {@link Unavailable}.
    *
-   * An attempt runs again if its consumer dies, so calls to other services must be idempotent. Pass them the context's `messageId` and
-   * `signal`.
+   * A handler can run twice, for example after a crash. When you call another service, pass the context's `messageId` as an idempotency
+   * key, and its `signal` to abort the call.
    *
-   * The result goes to `store` or `storeMany`, and is kept if `keep.result` is set. With a `table`, it must be a row with exactly the
-   * `columns`. Returning an error instead of throwing it makes the job a dead letter.
+   * The result goes to `store` or `storeMany`, and {@link outcome} returns it if `keep.result` is set. With a `table`, it must be a row
+   * with exactly the `columns`. Returning an error instead of throwing it makes the job a dead letter.
    */
   handle?: (
     data: OutputOf<Schema>,
@@ -223,9 +250,10 @@ export interface KindDefinition<
    * Maps each renamed step to its current name, and each removed step to null, as in `{ charge: 'pay', survey: null }`. You also need it to
    * roll back a deploy that has added a step. Remove an entry once the earlier jobs have finished.
    *
-   * Without an entry, a consumer leaves a job to others if a version with steps that it lacks has worked on the job. A wait that has begun
-   * stays in effect. If no step is left to run, the saved result of the last one is the result of the job. Jobs no longer run a removed
-   * step, so keep a step that guards a later one, such as an approval, until its jobs have finished.
+   * Without an entry, a job that the other version has begun waits for a consumer that has all of that version's steps.
+   *
+   * Unfinished jobs skip a removed step. So if a step guards a later one, as an approval does, keep it until its jobs have finished. A wait
+   * that has already begun stays in effect. If no step is left to run, the job succeeds with the saved result of the last step.
    */
   formerSteps?: Readonly<Record<string, string | null>>;
   /**
@@ -260,8 +288,8 @@ export interface KindDefinition<
    */
   storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
   /**
-   * Cleans up after the last failure, in the transaction that makes the job a dead letter. It gets the job's data, and the rules of
-   * {@link Store} apply. The writes commit once for each death, so again if a redriven job fails.
+   * Writes to your database in the transaction that makes the job a dead letter, for example to mark a row as failed. It gets the job's
+   * data, and the rules of {@link Store} apply. It runs again if a redriven job dies again.
    *
    * If the function throws, its writes are rolled back, and the job still dies with both errors. If it throws {@link Unavailable}, the last
    * attempt runs again. It is not called for a job that is canceled or erased, or for one without valid data, such as the deletion of a

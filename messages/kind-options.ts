@@ -26,32 +26,37 @@ export interface PassedOptions<Attempts = number> {
   lane?: string | LaneOptions;
   /**
    * Runs the jobs of each `group` one at a time, in the order in which they were accepted, even across retries, steps and crashes. Other
-   * groups continue meanwhile. It requires `group`. For one order of all jobs, use `group: () => 'all'`. Each job waits for several
-   * commits, so a single group is slow, and throughput comes from having many groups.
+   * groups continue meanwhile. By default, a dead letter blocks its group, which `onDead` can change.
    *
-   * Job A is accepted before job B in these cases:
+   * It requires `group`. To order all jobs, use `group: () => 'all'`. A single group is slow, because each job waits for several commits.
+   * The option cannot be combined with `priority`, `debounce`, `unique` or `schedule`, or used for the rows of a source table.
    *
-   * - With `sendIn` or SQL, A was sent earlier in the same transaction, or had committed before B was sent. So lock the group's row first.
-   * - With a handler's `send`, A was sent earlier in the same attempt, or by an attempt that committed earlier.
-   * - With HTTP or a webhook, A had its response before B was sent. Stripe and GitHub do not promise to send in order.
-   * - With a publisher, `send` had resolved for A before it was called for B, or A is ahead of B in `sendMany`.
-   * - With another AMQP client, RabbitMQ had confirmed A before B was published, or A is ahead of B in a list.
-   * - With `from`, A is ahead of B in the queue.
+   * Send all jobs of a group in the same way, because one way can overtake another:
    *
-   * Send all jobs of a group in the same way, because one way can overtake another. `sendIn` and SQL count as one way. A duplicate keeps the
-   * position of the first job. A delayed job joins its group behind the jobs that were sent before its time. A handler that ignores its
-   * `signal` can overlap with the next attempt. A job that was accepted without a check and fails the schema, as from SQL, has no group, so it
-   * blocks nothing. If it should block its group, keep the schema loose, and throw an `InvalidMessageError` in the handler.
+   * | sent with | job A runs before job B if |
+   * | --- | --- |
+   * | `sendIn` or SQL | A was sent earlier in the same transaction, or had committed before B was sent. So lock the group's row first |
+   * | a handler's `send` | A was sent earlier in the same attempt, or by an attempt that committed earlier |
+   * | HTTP or a webhook | A had its response before B was sent. Stripe and GitHub do not promise to send in order |
+   * | a publisher | `send` had resolved for A before it was called for B, or A is ahead of B in `sendMany` |
+   * | another AMQP client | RabbitMQ had confirmed A before B was published, or A is ahead of B in a list |
+   * | `from` | A is ahead of B in the queue |
    *
-   * With RabbitMQ, a delayed job also waits for earlier jobs that are still in our queues, which can take about 10 seconds after a restart.
-   * It does not wait for sends that are not confirmed yet, or for messages in an existing queue or in the outbox of a stopped source.
+   * These cases are special:
+   *
+   * - A duplicate keeps the position of the first job.
+   * - A handler that ignores its `signal` can overlap with the next attempt.
+   * - A job from SQL, or another sender that does not validate, has no group if it fails the schema. To make it block its group, keep the
+   *   schema loose and throw an `InvalidMessageError` in the handler.
+   * - A delayed job runs after the jobs that were sent before it became due. With RabbitMQ, that includes jobs in our queues, which can
+   *   delay it by about 10 seconds after a restart. It does not include unconfirmed sends, or messages in an existing queue or in the
+   *   outbox of a stopped source.
    *
    * When you add the option, it covers the jobs that are accepted once all processes have it. When you remove it, the lane stays ordered
-   * until the earlier jobs have finished, so redrive or discard the dead letters that block them. To change the `group` function, the lane
-   * or the name of an ordered kind, stop all old processes instead of deploying one by one. That includes those that call `sendIn`. With
-   * RabbitMQ, first stop the senders and let the old lane drain.
+   * until the earlier jobs have finished, so redrive or discard the dead letters that block them.
    *
-   * It cannot be combined with `priority`, `debounce`, `unique` or `schedule`, or used for the rows of a source table.
+   * To change the `group` function, the lane or the name of an ordered kind, first stop all old processes, including those that call
+   * `sendIn`. With RabbitMQ, stop the senders before that, and let the old lane drain.
    *
    * @defaultValue `false`
    */
@@ -77,16 +82,18 @@ export interface PassedOptions<Attempts = number> {
    * How long each attempt or step may take, such as `'5m'`, up to `'48h'`. At the timeout, the context's `signal` aborts and the attempt
    * fails. `query` and `store` keep their own time limits.
    *
-   * A handler that ignores the signal continues, but its result is dropped. It keeps its slot, and holds up its retry, its ordered group
-   * and its schedule, for up to another `HANDLER_TIMEOUT`.
+   * A handler that ignores the signal keeps running, but its result is dropped. For up to another `HANDLER_TIMEOUT`, it keeps its slot and
+   * delays its retry, its ordered group and its schedule.
    *
-   * A long job starts over in another consumer if its own one dies, or stops and cannot finish it within `STOP_TIMEOUT`. That uses no
-   * attempt, and `steps` keep the finished work. Move work that blocks the event loop for more than half of `LEASE_TIME` to a worker
-   * thread. The job survives an outage of your database for at least half of `LEASE_TIME`, or for `OUTAGE_HOLD` if that is shorter.
+   * A long job starts over in another consumer, without using an attempt, in the cases below. Use `steps` to keep the finished work.
    *
-   * With RabbitMQ, the jobs of a kind with a timeout wait in PostgreSQL. So do all jobs of its lane if that has a `concurrency`. They are
-   * not affected by a restart of RabbitMQ or by its `consumer_timeout`. If RabbitMQ delivers a message straight to its handler, a retry
-   * does not wait for a handler that has timed out.
+   * - Its consumer crashes, or is stopped and cannot finish the job within `STOP_TIMEOUT`.
+   * - It blocks the event loop until its lease expires. Move work that takes over half of `LEASE_TIME` to a worker thread.
+   * - Your database is down for too long. A job survives at least half of `LEASE_TIME`, or `OUTAGE_HOLD` if that is shorter.
+   *
+   * With RabbitMQ, jobs with a timeout wait in PostgreSQL, so a restart of the broker or its `consumer_timeout` does not affect them. If
+   * their lane has a `concurrency`, its other kinds wait there, too. Messages that RabbitMQ delivers straight to a handler differ in one
+   * way: their retry does not wait for a handler that has timed out.
    *
    * @defaultValue The setting `HANDLER_TIMEOUT`, which is 30 seconds.
    */

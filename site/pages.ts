@@ -49,7 +49,7 @@ export function headingsOf(text: string): [heading: string, anchor: string][] {
   const seen = new Map<string, number>();
   const withoutBlocks = text.replaceAll(/^ *```[\s\S]*?^ *```$/gm, '');
   return [...withoutBlocks.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => {
-    const anchor = anchorOf(heading);
+    const anchor = anchorOf(heading.replaceAll(/\]\([^)]*\)/g, ''));
     const earlier = seen.get(anchor) ?? 0;
     seen.set(anchor, earlier + 1);
     return [heading, earlier === 0 ? anchor : `${anchor}-${earlier}`];

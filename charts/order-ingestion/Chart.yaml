@@ -1,6 +1,6 @@
 apiVersion: v2
 name: order-ingestion
-description: Runs an order-ingestion project on Kubernetes, with consumers that scale with the length of their queue.
+description: Runs the background jobs, RabbitMQ consumers and table copies of an order-ingestion project, with consumers that scale with their backlog.
 type: application
 # Both are the version of the package.
 version: 1.6.0

@@ -17,20 +17,22 @@ import { grantsAdvice, lacksExecute } from '../schema/roles.ts';
 /** The options of {@link sendIn}. */
 export interface SendInOptions<Key = string> extends When {
   /**
-   * Makes the job run only once: the first job with this kind and key wins, and later calls return its ID. For an array, pass a function
-   * that returns the key of each entry.
+   * An idempotency key. If a job of this kind already has the key, the call adds no job and returns that job's ID. For an array, pass a
+   * function that returns the key of each entry.
    *
-   * The key stays taken after the job has finished, until retention deletes the job. After a cancel, you can use the key again, and the
-   * new job has the same ID. Handlers, `ingestion.send_job` and publishers without a `system` share these keys. For a publisher, an
-   * operator's cancel does not free the key.
+   * The key stays taken after the job has finished, until retention deletes the job. For a key that is free as soon as its job ends, use
+   * the kind's option `unique`. Canceling a job also frees its key, and the next job with that key gets the same ID.
+   *
+   * A handler's `send`, `ingestion.send_job` and publishers without a `system` share these keys. However, a publisher cannot reuse the key
+   * of a job that an operator has canceled.
    *
    * @defaultValue Each call adds a job.
    */
   key?: Key | undefined;
   /**
-   * The W3C Trace Context that the job continues. The outbox of a source database does not keep it.
+   * The W3C `traceparent` of the trace that the job continues. It is lost if the job goes through the outbox of a source database.
    *
-   * @defaultValue That of the active OpenTelemetry span.
+   * @defaultValue The active OpenTelemetry span.
    */
   traceparent?: string | undefined;
 }

@@ -37,16 +37,19 @@ import { faultOfOptions } from '../../runtime/options.ts';
 export interface OutcomeOptions {
   /**
    * How long to wait for the job to end, such as `'10s'`. When the time is up, the call resolves with the current state, so check `state`.
-   * It also waits for an `unknown` job. All waiting calls on a pool share one repeated statement, and hold no connection in between.
    *
-   * Wait outside transactions. The call rejects if its own transaction has sent the job, or is repeatable read or serializable. To let one
-   * job wait for another, use {@link waitFor}, which holds no slot.
+   * Wait outside transactions. The call rejects if its own transaction has sent the job, or is repeatable read or serializable. Inside a
+   * job, use {@link waitFor} instead, which holds no slot.
+   *
+   * The call also waits for a job that does not exist yet. Waiting is cheap: all calls on a pool share one polling query, and hold no
+   * connection between polls.
    *
    * @defaultValue The call does not wait.
    */
   wait?: string | undefined;
   /**
-   * Adds `data`, as in {@link MessagesPageWithData}. It requires the kind, so name the job by `{ kind, id }` or `{ kind, key }`.
+   * Also returns the job's `data`, as {@link MessagesPageWithData} describes. After a success, that needs `keep.data`. You must identify
+   * the job by `{ kind, id }` or `{ kind, key }`.
    *
    * @defaultValue `false`
    */
@@ -118,7 +121,7 @@ function targetOf(caller: string, message: MessageRef): Target {
 }
 
 /**
- * Reads the state, the result and the `data` of a job.
+ * With `withData`, the call also returns the job's `data`.
  *
  * @example
  * ```ts
@@ -133,10 +136,14 @@ export function outcome<Of extends AnyKind>(
   options: OutcomeOptions & { withData: true },
 ): Promise<MessageOutcome<ResultOfKind<Of>> & { data: DataOfKind<Of> | null }>;
 /**
- * Reads the state and the result of a job, and can wait for the job to end. A job only has a result if `keep.result` is set.
+ * Reads the state, the result and the error of a job. Identify the job by its ID, by `{ kind, id }` or by `{ kind, key }`. With `wait`, the
+ * call first waits for the job to end.
  *
- * The database role needs the grants of a reader. They cover all jobs, so check that a job belongs to your user before you show it. Reading
- * also works on a standby. Rejects with a `TypeError` if the job is of another kind than the one you name.
+ * A job that has succeeded has the state `stored`. Its `result` is null unless the kind or the config sets `keep.result`. A job that does
+ * not exist has the state `unknown`. If you name a kind and the job has another one, the call rejects with a `TypeError`.
+ *
+ * Your database role needs the grants of a reader, which cover all jobs. So check that a job belongs to your user before you show it. The
+ * call also works on a standby.
  *
  * @example
  * ```ts

@@ -103,11 +103,11 @@ export function createPublisher(url: string, options: PublisherOptions = {}): Co
 }
 
 /**
- * Sends a job for each entry of an array in the transaction of `client`, and resolves with their IDs in the same order. If an entry is
- * invalid, no job is sent. To send an array as the data of one job, wrap it in another array.
+ * With an array, `sendIn` sends one job for each entry, and resolves with their IDs in the same order. If any entry is invalid, no job is
+ * sent. To send an array as the data of a single job, wrap it in another array.
  *
- * A call takes up to 64 MiB, including about 100 bytes for each entry. It blocks the event loop while it validates the entries, so prefer a
- * few thousand at a time.
+ * Validation blocks the event loop, so send a few thousand entries at a time. The limit for one call is 64 MiB, including about 100 bytes
+ * of overhead for each entry.
  *
  * @example
  * ```ts
@@ -123,7 +123,7 @@ export function sendIn<Input>(
   data: readonly NoInfer<Input>[],
   options?: SendInArrayOptions<NoInfer<Input>>,
 ): Promise<string[]>;
-/** Sends a job for each entry of an array, with the same `delay` or `at` for all. */
+/** Unless `delay` or `at` is a function, it applies to all entries. */
 export function sendIn<Input>(
   client: SqlClient,
   kind: Kind<DataMessage<unknown, Input>, unknown>,
@@ -132,18 +132,21 @@ export function sendIn<Input>(
   options?: SendInOptions<(data: NoInfer<Input>) => string>,
 ): Promise<string[]>;
 /**
- * Sends a job in the transaction of `client`, and resolves with its ID. The job exists if and only if that transaction commits. Pass the
- * transaction itself, and await the call before the transaction ends. With a pool, the job commits at once.
+ * Sends a job as part of your transaction, and resolves with the job's ID. If the transaction rolls back, there is no job. Pass the
+ * transaction itself as `client`, and await the call before you commit. If you pass a pool, the job commits immediately.
  *
- * Rejects with an {@link InvalidMessageError} if the data or the options are invalid, or if the job exceeds 256 KiB. Nothing is written
- * then, so the transaction stays usable. Rejects with a {@link ConfigurationError} if the database is not migrated, or if its role lacks
- * the grants of a sender. If no consumer has the kind yet, the job waits for one.
+ * The job waits in your database until a consumer with its kind runs it. Use {@link outcome} to read its result.
  *
- * An open transaction blocks no other sender or consumer, even with the same key, unless you run `set constraints all immediate` after the
- * call. At repeatable read or serializable, a commit with keys can fail with a serialization error, so repeat the transaction as usual.
- * Two-phase commit is not supported.
+ * The call rejects with:
  *
- * In a source database, the job goes through the outbox, and its data can have at most 250,000 bytes.
+ * - an {@link InvalidMessageError} if the data or the options are invalid, or if the job exceeds 256 KiB. Your transaction stays usable.
+ * - a {@link ConfigurationError} if the database is not migrated, or if your role lacks the grants of a sender.
+ *
+ * An open transaction blocks no consumer and no other sender, even with the same key, unless you run `set constraints all immediate` after
+ * the call. At repeatable read or serializable, committing jobs with keys can cause a serialization failure, so retry the transaction as
+ * usual. Two-phase commit is not supported.
+ *
+ * If `client` is connected to a source database, the job goes through the outbox, which limits its data to 250,000 bytes.
  *
  * @example
  * ```ts

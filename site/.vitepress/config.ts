@@ -13,8 +13,9 @@ const linkOf = (path: string) => `/${path.replace(/README\.md$|\.md$/, '')}`;
 // Without this, a link to settings.env would be treated as a link to a page.
 process.env.VITE_EXTRA_EXTENSIONS = 'env';
 
-/** Old releases and signposts would push the answers out of the first results. */
-const isSearched = (path: string) => !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index)/.test(path);
+/** Old releases, signposts and the lists of exports would push the answers out of the first results. */
+const isSearched = (path: string) =>
+  !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index|docs\/reference\/api\/(client|main))/.test(path);
 
 export default {
   title: 'order-ingestion',
@@ -43,7 +44,7 @@ export default {
       { text: 'Jobs', link: '/docs/jobs/', activeMatch: '^/docs/jobs/' },
       { text: 'RabbitMQ', link: '/docs/rabbitmq/', activeMatch: '^/docs/rabbitmq/' },
       { text: 'Tables', link: '/docs/tables/', activeMatch: '^/docs/tables/' },
-      { text: 'Reference', link: '/docs/reference/api/client', activeMatch: '^/docs/reference/' },
+      { text: 'Reference', link: '/docs/reference/api/kinds', activeMatch: '^/docs/reference/' },
       { text: 'llms.txt', link: '/llms.txt', target: '_self' },
     ],
     sidebar: sections.map(({ title, pages }, index) => ({

@@ -3,25 +3,117 @@
 export interface ApiPage {
   /** The name of the Markdown file, without its extension. */
   name: string;
-  entryPoint: string;
   title: string;
-  importLine: string;
   introduction: string;
   /** The functions, classes and constants under each heading. */
   groups: Record<string, string[]>;
-  /** These groups come after the types. */
-  lastGroups?: Record<string, string[]>;
+  /** These types belong here. Any other is described on the first page that links to it. */
+  types?: string[];
 }
 
-/** An export of several entry points is described on the first of their pages. */
-export const PAGES: ApiPage[] = [
+export interface EntryPoint extends ApiPage {
+  entryPoint: string;
+  importLine: string;
+  /** A large entry point has a page for each topic. Its own page then lists the exports as headings, so that older links keep working. */
+  topics?: ApiPage[];
+}
+
+const CLIENT_TOPICS: ApiPage[] = [
+  {
+    name: 'kinds',
+    title: 'Kinds',
+    introduction: 'For a guide, see [Defining jobs](../../jobs/defining.md).',
+    groups: { 'Defining jobs': ['defineKind'] },
+    types: ['Kinds', 'TableKind', 'DataOfKind', 'ResultOfKind'],
+  },
+  {
+    name: 'handlers',
+    title: 'Handlers',
+    introduction:
+      'This page describes what a handler gets, returns and throws. For guides, see [Failures](../../jobs/failures.md) and ' +
+      '[Steps and waits](../../jobs/steps.md).',
+    groups: {
+      'Steps and waits': ['sleepFor', 'waitFor', 'notYet', 'Ended'],
+      Errors: ['InvalidMessageError', 'TransientError', 'RetryLater', 'Unavailable', 'ConfigurationError'],
+    },
+    types: [
+      ...['JobContext', 'Handler', 'HandlerContext', 'AttemptContext', 'Step', 'StepDone', 'Send', 'FollowUpOptions'],
+      ...['Store', 'StoreMany', 'StoreContext', 'StoreDeadContext', 'Row', 'Query', 'Log', 'Services'],
+    ],
+  },
+  {
+    name: 'sending',
+    title: 'Sending',
+    introduction:
+      'For guides, see [Sending jobs](../../jobs/sending.md) and [Delays and cron](../../jobs/schedules.md).',
+    groups: {
+      'Sending jobs': ['sendIn', 'createPublisher'],
+      'Schedules at run time': ['scheduleIn', 'unscheduleIn', 'findSchedules'],
+    },
+    types: ['SqlClient', 'When', 'Publisher', 'HttpRoute', 'HttpEntrance'],
+  },
+  {
+    name: 'results',
+    title: 'Results',
+    introduction: 'For a guide, see [States, results and canceling](../../jobs/results.md).',
+    groups: { 'Reading and canceling jobs': ['outcome', 'findMessages', 'countMessages', 'cancelIn'] },
+    types: ['MessageRef', 'MessageOutcome', 'JobState'],
+  },
+];
+
+const MAIN_TOPICS: ApiPage[] = [
+  {
+    name: 'config',
+    title: 'The config',
+    introduction: 'The config lists your kinds, and says what all processes of a project share.',
+    groups: { Configuring: ['defineConfig', 'slack', 'webhook'] },
+    types: ['ProjectKeepOptions', 'Around', 'ServicesContext'],
+  },
+  {
+    name: 'running',
+    title: 'Running',
+    introduction: 'For a guide, see [Inside your application](../../embedding.md).',
+    groups: {
+      'Running inside your application': [
+        'startConsumer',
+        'consumeUntilIdle',
+        'startWeb',
+        'deskHandler',
+        'deskPlugin',
+        'startSource',
+      ],
+      'Migrating and checking': ['migrate', 'planMigrations', 'runDoctor'],
+      'Running a whole process': ['runConsumer', 'runWeb', 'runSource', 'runKafkaRelay', 'runStorefront', 'kindsOf'],
+      'Other commands as functions': ['init', 'start', 'stop', 'clean', 'logs', 'deskUser'],
+      'For the demonstration': ['order', 'orderRow', 'Order', 'OrderMessage'],
+    },
+  },
+  {
+    name: 'queues',
+    title: 'Queues of other programs',
+    introduction:
+      'For guides, see [Dead letters of other programs](../../rabbitmq/dead-letters.md) and [Existing queues](../../rabbitmq/queues.md).',
+    groups: { 'Dead letters of other programs': ['deadLettersOf', 'importQueue', 'previewImport'] },
+    types: ['From', 'FromOptions', 'QueueDelivery', 'Program'],
+  },
+  {
+    name: 'tables',
+    title: 'Tables',
+    introduction: 'For a guide, see the [quick start for tables](../../tables/README.md).',
+    groups: { 'Copying tables': ['copyOf', 'verify', 'republish', 'balance'] },
+    types: ['Source', 'SourceTable'],
+  },
+];
+
+/** An export of several entry points belongs to the first. */
+export const ENTRY_POINTS: EntryPoint[] = [
   {
     name: 'webhooks',
     entryPoint: 'plugins/webhooks/index.ts',
     title: 'order-ingestion/webhooks',
     importLine: "import { github, stripe } from 'order-ingestion/webhooks';",
     introduction:
-      'These functions verify the signatures of webhooks. Pass the result of one as the option `http.webhook` of [`defineKind`](client.md#definekind). ' +
+      'These functions verify the signatures of webhooks. Pass the result of one as the option `http.webhook` of [`defineKind`](kinds.md#definekind). ' +
       'For a guide, see [Webhooks](../../webhooks.md).',
     groups: {
       'Built-in senders': ['stripe', 'github', 'shopify', 'standardWebhooks'],
@@ -36,14 +128,8 @@ export const PAGES: ApiPage[] = [
     introduction:
       'This entry point defines kinds, sends jobs and reads their results. It loads no server code, so your application can bundle it. ' +
       '`Type` and `Static` come from TypeBox, and describe the data of a kind. Some names in the API say "message" for a job.',
-    groups: {
-      'Defining jobs': ['defineKind'],
-      'Sending jobs': ['sendIn', 'createPublisher'],
-      'Reading and canceling jobs': ['outcome', 'findMessages', 'countMessages', 'cancelIn'],
-      'Schedules at run time': ['scheduleIn', 'unscheduleIn', 'findSchedules'],
-      'Steps and waits': ['sleepFor', 'waitFor', 'notYet', 'Ended'],
-      Errors: ['InvalidMessageError', 'TransientError', 'RetryLater', 'Unavailable', 'ConfigurationError'],
-    },
+    groups: {},
+    topics: CLIENT_TOPICS,
   },
   {
     name: 'main',
@@ -54,23 +140,8 @@ export const PAGES: ApiPage[] = [
       'The main entry point configures and runs the system. It also exports everything in [`order-ingestion/client`](client.md), ' +
       'such as `defineKind` and `sendIn`. Importing it loads no driver or server until a function needs one, and every entry point also ' +
       'works with `require`. A wrong argument causes an error that names it, and an unknown option causes an error or a warning.',
-    groups: {
-      Configuring: ['defineConfig', 'slack', 'webhook'],
-      'Running inside your application': [
-        'startConsumer',
-        'consumeUntilIdle',
-        'startWeb',
-        'deskHandler',
-        'deskPlugin',
-        'startSource',
-      ],
-      'Migrating and checking': ['migrate', 'planMigrations', 'runDoctor'],
-      'Copying tables': ['copyOf', 'verify', 'republish', 'balance'],
-      'Dead letters of other programs': ['deadLettersOf', 'importQueue', 'previewImport'],
-      'Running a whole process': ['runConsumer', 'runWeb', 'runSource', 'runKafkaRelay', 'runStorefront', 'kindsOf'],
-      'Other commands as functions': ['init', 'start', 'stop', 'clean', 'logs', 'deskUser'],
-    },
-    lastGroups: { 'For the demonstration': ['order', 'orderRow', 'Order', 'OrderMessage'] },
+    groups: {},
+    topics: MAIN_TOPICS,
   },
   {
     name: 'testing',
@@ -137,6 +208,7 @@ export const FIRST_MEMBERS: Record<string, string[]> = {
   ConfigDefinition: ['kinds', 'broker', 'databaseUrl', 'databasePassword', 'keep', 'settings'],
   ConsumerOptions: ['databaseUrl', 'databasePassword', 'signal', 'logger'],
   CopyOptions: ['create', 'table', 'columns', 'except', 'where', 'map'],
+  DeadLettersOptions: ['retries', 'watch', 'url', 'errorHeader', 'returnTo', 'hide', 'keep', 'patterns'],
   JobContext: ['messageId', 'attempt', 'isLastAttempt', 'signal', 'log', 'send', 'query', 'services'],
   TimedSenderOptions: ['secret'],
   UntimedSenderOptions: ['secret'],

@@ -10,7 +10,7 @@ import {
   TSConfigReader,
 } from 'typedoc';
 import { headingsOf } from '../pages.ts';
-import { type ApiPage, FIRST_MEMBERS, OPAQUE, PAGES, SHARED } from './api-layout.ts';
+import { type ApiPage, ENTRY_POINTS, type EntryPoint, FIRST_MEMBERS, OPAQUE, SHARED } from './api-layout.ts';
 import { literalMembersOf, nameOf, parametersOf, textOf, textOfMember } from './api-types.ts';
 import { block, code, page as pageOf } from './text.ts';
 
@@ -20,11 +20,11 @@ interface Api {
   /** By name. If a value and a type share a name, this has the type. */
   declarations: Map<string, DeclarationReflection>;
   /** `all` includes what comes from `export *`, and `named` does not. */
-  exports: Map<ApiPage, { all: string[]; named: string[] }>;
+  exports: Map<EntryPoint, { all: string[]; named: string[] }>;
 }
 
 async function readApi(): Promise<Api> {
-  const entryPoints = PAGES.map(({ entryPoint }) => ROOT + entryPoint);
+  const entryPoints = ENTRY_POINTS.map(({ entryPoint }) => ROOT + entryPoint);
   const app = await Application.bootstrap(
     {
       entryPoints,
@@ -46,7 +46,7 @@ async function readApi(): Promise<Api> {
   for (const one of all)
     if (!one.isReference() && !(declarations.has(one.name) && one.kindOf(ReflectionKind.Variable)))
       declarations.set(one.name, one);
-  const exports = PAGES.map((page) => {
+  const exports = ENTRY_POINTS.map((page) => {
     const entry = entries.find(({ sourceFile }) => sourceFile.fileName === ROOT + page.entryPoint);
     const checker = entry?.program.getTypeChecker();
     const module = entry && checker?.getSymbolAtLocation(entry.sourceFile);
@@ -114,7 +114,9 @@ class Writer {
       const summary = markdownOf(comment?.summary);
       const links = !isLink && this.#linksIn(type, ['Kind', ...linksOf(summary)]);
       const notes = [byDefault && `Default: ${byDefault}.`, links].filter(Boolean).join(' ');
-      const body = [summary, notes].filter(Boolean).join(/\n\n[-`|][^]*$/.test(summary) ? '\n\n' : ' ');
+      // The default belongs to the first paragraph, unless that introduces a list.
+      const [lead = '', ...rest] = summary.split('\n\n');
+      const body = lead.endsWith(':') ? paragraphs(summary, notes) : paragraphs(`${lead} ${notes}`.trim(), ...rest);
       const parameters = signaturesOf(member)[0]?.parameters ?? [];
       const inner = [member, ...parameters].flatMap((one) => literalMembersOf(one.type)).filter(commentOf);
       const text = paragraphs(summary ? `${head}\\\n${body}` : head, examplesOf(comment), this.#members(inner));
@@ -204,7 +206,11 @@ class Writer {
 }
 
 function resolveLinks(pages: { name: string; text: string }[]): Record<string, string> {
-  const anchors = pages.map(({ name, text }) => ({ name, all: new Map(headingsOf(text)) }));
+  // A heading that is a link only points to the description.
+  const anchors = pages.map(({ name, text }) => ({
+    name,
+    all: new Map(headingsOf(text.replaceAll(/^#+ \[.*/gm, ''))),
+  }));
   const resolve = (from: string) => (_: string, label: string, target: string) => {
     const [exported = ''] = target.split('.');
     const page = anchors.find(({ all }) => all.has(exported));
@@ -227,59 +233,92 @@ export async function apiPages(): Promise<Record<string, string>> {
     if (!found) throw new Error(`${name} is not exported. Remove it from site/reference/api-layout.ts`);
     return found;
   };
-  const write = (groups: ApiPage['groups'] = {}) =>
-    Object.entries(groups).flatMap(([title, names]) => [
-      `## ${title}`,
-      ...names.map((name) => writer.value(declarationOf(name))),
-    ]);
-  const drafts = PAGES.map((page) => {
-    const { all = [], named = [] } = exports.get(page) ?? {};
-    return { page, all, named, first: write(page.groups), last: write(page.lastGroups), types: [] as string[] };
-  });
+  const entries = ENTRY_POINTS.map((entry) => ({
+    entry,
+    all: [] as string[],
+    named: [] as string[],
+    ...exports.get(entry),
+  }));
+  const entryOf = (name: string) =>
+    (entries.find(({ named }) => named.includes(name)) ?? entries.find(({ all }) => all.includes(name)))?.entry;
+  const drafts = ENTRY_POINTS.flatMap((entry) =>
+    (entry.topics ?? [entry]).map((page) => ({
+      entry,
+      page,
+      values: Object.entries(page.groups).flatMap(([title, names]) => [
+        `## ${title}`,
+        ...names.map((name) => writer.value(declarationOf(name))),
+      ]),
+      types: new Map<string, string>(),
+    })),
+  );
 
   // A type gets a section if an entry point exports it by name, or if another section links to it.
-  const describe = (name: string) => {
-    const home = drafts.find(({ named }) => named.includes(name)) ?? drafts.find(({ all }) => all.includes(name));
+  const describe = (name: string, from?: (typeof drafts)[number]) => {
+    const entry = entryOf(name);
+    const home =
+      drafts.find(({ page }) => page.types?.includes(name)) ??
+      (from?.entry.topics && entry?.topics ? from : drafts.find((draft) => draft.entry === entry));
     const one = declarations.get(name);
     if (!home || !one || writer.described.has(name)) return;
     if (!one.kindOf(ReflectionKind.TypeAlias | ReflectionKind.Interface))
       throw new Error(`${name} has no place in the reference. Add it to site/reference/api-layout.ts`);
     const text = writer.type(one);
-    home.types.push(text);
-    follow(text);
+    home.types.set(name, text);
+    for (const linked of linksOf(text)) describe(linked, home);
   };
-  const follow = (text: string) => {
-    for (const name of linksOf(text)) describe(name);
-  };
-  for (const { named, first, last } of drafts) {
-    for (const name of named) describe(name);
-    follow(paragraphs(...first, ...last));
-  }
+  for (const draft of drafts) for (const name of linksOf(paragraphs(...draft.values))) describe(name, draft);
+  for (const name of entries.flatMap(({ named }) => named)) describe(name);
+
+  const bodyOf = ({ page, values, types }: (typeof drafts)[number]) => [
+    Object.entries(page.groups)
+      .map(([title, names]) => `- ${title}: ${names.map(link).join(', ')}`)
+      .join('\n'),
+    'A `?` marks an optional parameter or property. `Data` stands for the data of a kind, and `Result` for what its handler returns.',
+    ...values,
+    '## Types',
+    ...[...types.values()].toSorted(),
+  ];
+  const indexOf = (entry: EntryPoint) => [
+    (entry.topics ?? []).map(({ name, title }) => `- [${title}](${name}.md)`).join('\n'),
+    ...drafts
+      .filter((draft) => draft.entry === entry)
+      .flatMap(({ values }) => paragraphs(...values).match(/^#+ .+/gm) ?? [])
+      .map((heading) => heading.replace(/(?<=^#{3,} )\w+/, link)),
+    '## Types',
+    ...drafts
+      .flatMap(({ types }) => [...types.keys()])
+      .filter((name) => entryOf(name) === entry)
+      .toSorted()
+      .map((name) => `### ${link(name)}`),
+  ];
+  const write = ({ name, title }: ApiPage, ...blocks: (string | false)[]) => ({
+    name,
+    text: pageOf('the comments of the exports', title, ...blocks),
+  });
 
   return resolveLinks(
-    drafts.map(({ page, all, first, last, types }) => {
-      const isHere = (name: string) => drafts.find((draft) => draft.all.includes(name))?.page === page;
+    entries.flatMap(({ entry, all }) => {
+      const own = drafts.filter((draft) => draft.entry === entry);
+      const isHere = (name: string) => entries.find((other) => other.all.includes(name))?.entry === entry;
       const others = all.filter(
-        (name) => !writer.described.has(name) && isHere(name) && !page.introduction.includes(code(name)),
+        (name) => !writer.described.has(name) && isHere(name) && !entry.introduction.includes(code(name)),
       );
-      const text = pageOf(
-        'the comments of the exports',
-        page.title,
-        block('ts', page.importLine),
-        page.introduction,
-        Object.entries(page.groups)
-          .map(([title, names]) => `- ${title}: ${names.map(link).join(', ')}`)
-          .join('\n'),
-        'A `?` marks an optional parameter or property. `Data` stands for the data of a kind, and `Result` for what its handler returns.',
-        ...first,
-        '## Types',
-        ...types.toSorted(),
-        others.length > 0 && '## Types for the compiler',
-        others.length > 0 &&
-          `These types are exported so that TypeScript can name them in your declaration files: ${others.toSorted().map(code).join(', ')}.`,
-        ...last,
-      );
-      return { name: page.name, text };
+      const origin = `Import the functions on this page from [${code(entry.title)}](${entry.name}.md).`;
+      return [
+        write(
+          entry,
+          block('ts', entry.importLine),
+          entry.introduction,
+          ...(entry.topics ? indexOf(entry) : own.flatMap(bodyOf)),
+          others.length > 0 && '## Types for the compiler',
+          others.length > 0 &&
+            `These types are exported so that TypeScript can name them in your declaration files: ${others.toSorted().map(code).join(', ')}.`,
+        ),
+        ...(entry.topics ? own : []).map((draft) =>
+          write(draft.page, `${draft.page.introduction} ${origin}`, ...bodyOf(draft)),
+        ),
+      ];
     }),
   );
 }

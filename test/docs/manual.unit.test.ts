@@ -38,6 +38,12 @@ test('the index, which is also the navigation of the site, lists every page once
   expect(['docs/README.md', ...inDocs].toSorted()).toEqual(manual.map(({ path }) => path).toSorted());
 });
 
+const wordsIn = ({ text }: Document) => text.trim().split(/\s+/).length;
+
+test.each(byPath(manual.filter(isGenerated)))('%s has at most 7,000 words', (_, page) => {
+  expect(wordsIn(page), 'Split the page by topic').toBeLessThanOrEqual(7_000);
+});
+
 const inFolder = (pattern: RegExp) => byPath(written.filter(({ path }) => pattern.test(path)));
 
 test.each(inFolder(/^docs\/(?!README|performance)/))('%s begins with code', (_, { text }) => {

@@ -23,17 +23,19 @@ const OPTIONS = optionsOf<DeadLettersOptions>({
 const CONCURRENCY = 200;
 
 /**
- * Creates a kind that moves everything from another program's dead-letter queue to the dashboard. A redrive sends a message back to the queue
- * in which it died, at least once. Up to 200 messages are sent at a time, so their order can change. Throws a
- * `TypeError` if an option is invalid.
+ * Creates a kind that moves the messages of another program's dead-letter queue to your database. Add it to `kinds` in your config. You can
+ * then search the messages in the dashboard, and redrive them to the queue in which they died. With `retries`, rejected messages go back
+ * automatically first. Throws a `TypeError` if an option is invalid.
  *
- * The title of a dead letter contains its queue, its task or type, and its ID, so you can search for these. Two deliveries are duplicates
- * only if they have a message ID and the same body, properties and routing keys. Messages that only share an ID, as after a fanout, are
- * separate dead letters.
+ * A redrive delivers each message at least once. It sends up to 200 at a time, so their order can change. While RabbitMQ is unavailable or
+ * the queue is full, it waits without using up attempts.
  *
- * While RabbitMQ is unavailable or a queue is full, a redrive waits without using up attempts. If your messages came through the default
- * exchange, the RabbitMQ user only has to read the dead-letter queue and write to `amq.default`. If their exchange also leads to other queues,
- * we declare one such as `billing.ingestion-redrive.events`, which stays until its queue is deleted.
+ * Each dead letter's title contains its queue, its task or type, and its ID. A delivery counts as a duplicate only if it has a message ID,
+ * and its body, properties and routing keys all match. So messages that only share an ID, as after a fanout, stay separate.
+ *
+ * If your messages came through the default exchange, the RabbitMQ user only needs to read the dead-letter queue and write to
+ * `amq.default`. If their exchange also routes to other queues, we declare an exchange such as `billing.ingestion-redrive.events`, so that
+ * those queues get no second copy. It stays until your queue is deleted.
  *
  * @example
  * ```ts

@@ -10,8 +10,10 @@ export interface DeadLettersOptions {
    */
   name?: string;
   /**
-   * Takes all dead-letter queues that match one of these, including those that appear later. `*` matches any text, and the first argument
-   * then only names the kind. This needs the management API, and leaves out the queues that `order-ingestion desk` would leave alone.
+   * Reads all dead-letter queues whose names match one of these patterns, such as `['*.dlq']`, including queues that appear later. `*`
+   * matches any text. The first argument of `deadLettersOf` then only names the kind.
+   *
+   * This needs the management API. Like `order-ingestion desk`, it skips queues that are not safe to read.
    */
   patterns?: readonly string[];
   /** The kind's previous names, oldest first. */
@@ -27,34 +29,48 @@ export interface DeadLettersOptions {
    */
   source?: string;
   /**
-   * The header in which the other program writes its error. Its first line becomes the cause, or its last line for a Python traceback. The
-   * headers of common frameworks are recognized without this option, and this header takes precedence over them. For Dramatiq, the cause is
-   * the error of its last retry.
+   * The header in which the other program writes its error, such as `x-error`. You don't need it for common frameworks, whose headers are
+   * recognized. If a message has both, this header wins.
+   *
+   * The first line of the error becomes the cause, or the last line of a Python traceback. For Dramatiq, the cause is the error of its last
+   * retry.
    */
   errorHeader?: string;
   /**
-   * The queue for dead letters whose own queue is unknown or only guessed. A function is called for every dead letter, and gets the queue that
-   * the headers name as `diedIn`. Return undefined to use that queue. A change also applies to existing dead letters. With a fixed
-   * name, a letter stays dead if the bindings show that it came from another queue.
+   * The queue to which a redrive sends a message whose headers do not reliably say where it died. If the bindings show that the message
+   * came from another queue, it stays dead.
+   *
+   * To choose a queue for each message, pass a function. It is called for every dead letter, and gets the queue that the headers name as
+   * `diedIn`. Return undefined to use that queue.
+   *
+   * A change of this option also applies to existing dead letters.
    */
   returnTo?: ReturnTo;
   /**
-   * How long a message must survive after a redrive to count as `stored`, up to 49 days. Whether the other program has processed it cannot be
-   * seen, so cover that program's backlog and retries. A later death still makes the message dead again. Each step of a canary takes at
-   * least this long, and goes on until the program has taken its messages.
+   * How long to watch for a redriven message to die again, up to 49 days. After that time, it counts as `stored`. We cannot see whether the
+   * other program has processed a message, so choose a time that covers its backlog and its retries.
+   *
+   * A message that dies later still becomes a dead letter again. Each step of a canary takes at least this long, and also waits until the
+   * program has taken its messages.
+   *
    * @defaultValue `'10s'`
    */
   watch?: string;
   /**
-   * Sends a message that its service has rejected back after a delay, until it has had `attempts` deliveries, including the first. Missing
-   * parts have the same defaults as for other kinds. Messages that have expired, overflowed or been given up by their framework are not
-   * retried, and neither are those that were imported, rejected over an hour ago, or redriven by an operator.
+   * Sends rejected messages back automatically, as in `{ attempts: 4, delays: ['10s', '1m', '10m'] }`. `attempts` counts all deliveries,
+   * including the first. Fields that you omit have the same defaults as for other kinds.
+   *
+   * A message is not retried if it has expired, overflowed its queue or reached a delivery limit, or if its framework has given up. Neither
+   * is one that was imported, rejected over an hour before we read it, or redriven by an operator.
+   *
    * @defaultValue no retries
    */
   retries?: RetryOptions;
   /**
-   * How long dead letters are kept after they were sent back or discarded. They can be sent again for as long as `keep.stored` says here, or
-   * else for 7 days.
+   * How long messages stay in your database: `stored` applies after a redrive, `discarded` after a discard, and `dead` while they are dead.
+   *
+   * You can resend a redriven message for 7 days, or for the `stored` time if you set it here.
+   *
    * @defaultValue the config's `keep`
    */
   keep?: AnyKind['keep'];
