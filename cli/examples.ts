@@ -19,6 +19,7 @@ export const EXAMPLES: Record<string, readonly string[]> = {
   status: ['--kind welcome'],
   'dead-letters causes': ['--since 1h'],
   'dead-letters list': ['--kind welcome --search timeout'],
+  'dead-letters queues': [''],
   'dead-letters show': [`${ID} --body > body.json`],
   'dead-letters export': ['--kind welcome > letters.jsonl'],
   'dead-letters redrive': ['--kind welcome --canary --wait', '--all --dry-run'],

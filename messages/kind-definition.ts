@@ -58,7 +58,7 @@ export interface KindDefinition<
    * inside `card`. If the data is a string, or a body is not JSON, all of it is hidden.
    *
    * The values are also masked in titles, errors and the context's `log`. This works even if a value is truncated, differs in case, accents
-   * or punctuation, or is escaped up to five times, one of which may be Base64 or hexadecimal.
+   * or punctuation, or is escaped up to five times, including once as Base64 or hexadecimal.
    *
    * These places still show a value:
    *
@@ -310,7 +310,7 @@ export interface KindDefinition<
    * @defaultValue Each job gets its own row.
    */
   key?: readonly NoInfer<Column>[];
-  /** Makes consumers read the kind's messages from a RabbitMQ queue or exchange to which another program publishes. */
+  /** Reads the kind's messages from another program's RabbitMQ queue or exchange. */
   from?: From<InputOf<Schema>>;
   /** Lets clients send jobs of this kind with a `POST` request, or receives a webhook. The dashboard's server serves the route. */
   http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;

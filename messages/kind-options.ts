@@ -48,7 +48,7 @@ export interface PassedOptions<Attempts = number> {
    * - A handler that ignores its `signal` can overlap with the next attempt.
    * - A job from SQL, or another sender that does not validate, has no group if it fails the schema. To make it block its group, keep the
    *   schema loose and throw an `InvalidMessageError` in the handler.
-   * - A delayed job runs after the jobs that were sent before it became due. With RabbitMQ, that includes jobs in our queues, which can
+   * - A delayed job runs after the jobs that were sent before it became due. With RabbitMQ, this includes jobs in our queues, which can
    *   delay it by about 10 seconds after a restart. It does not include unconfirmed sends, or messages in an existing queue or in the
    *   outbox of a stopped source.
    *

@@ -48,7 +48,7 @@ export interface OutcomeOptions {
    */
   wait?: string | undefined;
   /**
-   * Also returns the job's `data`, as {@link MessagesPageWithData} describes. After a success, that needs `keep.data`. You must identify
+   * Also returns the job's `data`, as {@link MessagesPageWithData} describes. After a success, this needs `keep.data`. You must identify
    * the job by `{ kind, id }` or `{ kind, key }`.
    *
    * @defaultValue `false`

@@ -13,7 +13,7 @@ export interface DeadLettersOptions {
    * Reads all dead-letter queues whose names match one of these patterns, such as `['*.dlq']`, including queues that appear later. `*`
    * matches any text. The first argument of `deadLettersOf` then only names the kind.
    *
-   * This needs the management API. Like `order-ingestion desk`, it skips queues that are not safe to read.
+   * This needs the management API. It skips the same queues as `order-ingestion desk`.
    */
   patterns?: readonly string[];
   /** The kind's previous names, oldest first. */
@@ -37,8 +37,8 @@ export interface DeadLettersOptions {
    */
   errorHeader?: string;
   /**
-   * The queue to which a redrive sends a message whose headers do not reliably say where it died. If the bindings show that the message
-   * came from another queue, it stays dead.
+   * Where a redrive sends a message if its headers do not reliably name its queue. If the bindings show that the message came from another
+   * queue, it stays dead.
    *
    * To choose a queue for each message, pass a function. It is called for every dead letter, and gets the queue that the headers name as
    * `diedIn`. Return undefined to use that queue.
