@@ -23,7 +23,7 @@ const installed = packagesOf(join('node_modules', '.package-lock.json'));
 const mustBeNew = ['start', 'packages', 'requirements'].includes(command);
 if (!installed || (mustBeNew && !areNew() && !isRunning())) installPackages();
 
-// npm runs the `packages` command before any script that needs dependencies. See package.json.
+// The scripts in package.json begin with this command, or with `requirements` if they also need servers.
 if (command === 'packages') process.exit(0);
 
 const program = join(root, 'dist', 'cli.js');

@@ -35,29 +35,22 @@ test('on Windows itself, the only output is a sentence that recommends WSL2', ()
   expect(stderr).toMatch(/^This does not run on Windows itself: use WSL2, [^.]*\.\n$/);
 });
 
-/** Used by developers only, after npm ci. */
-const FOR_DEVELOPERS = [
-  'build',
-  'check:package',
-  'docs:site',
-  'bench-figures',
-  'release-dump',
-  'env-example',
-  'schema-dump',
-  'reliability-table',
-];
+/** Returns the first command that a script runs, also through other scripts. */
+function firstCommandOf(name: string): string {
+  const [first = ''] = (scripts[name] ?? '').split(' && ');
+  const [, other] = /^npm (?:run --silent )?(?!ci|pack)(\S+)/.exec(first) ?? [];
+  return other === undefined ? first : firstCommandOf(other);
+}
 
 test('each npm script first installs missing packages, and missing servers if it runs any', () => {
   for (const [name, command] of Object.entries(scripts)) {
-    if (name.startsWith('pre') || FOR_DEVELOPERS.includes(name) || command.includes('local/bootstrap.js')) continue;
-    const wanted =
-      /bench\/(main|pages|peers|copy|dead-letters|groups|soak|sizing|survey|triggers|jobs)|vitest|run-tests.ts test(?!-docker)|keep-servers.ts start/.test(
-        command,
-      )
-        ? 'requirements'
-        : 'packages';
-    expect([name, scripts[`pre${name}`]]).toEqual([name, `node local/bootstrap.js ${wanted}`]);
+    // `npm ci` itself runs these two, and the commands of the launcher install what they need.
+    if (['prepare', 'build'].includes(name) || /^node local\/bootstrap.js \w+$/.test(command)) continue;
+    const needsServers = /^(bench(?!-figures)|test(?!-docker)|soak|servers$)/.test(name) || command.includes('vitest');
+    const wanted = needsServers ? 'requirements' : 'packages';
+    expect([name, firstCommandOf(name)]).toEqual([name, `node local/bootstrap.js ${wanted}`]);
   }
+  expect(Object.keys(scripts).filter((name) => name.startsWith('pre'))).toEqual(['prepare']);
 });
 
 test('each make target runs the launcher or such a script', () => {
@@ -67,7 +60,7 @@ test('each make target runs the launcher or such a script', () => {
     const [script] = /(?<=npm run --silent )[\w-]+/.exec(recipe) ?? [];
     if (script === undefined)
       expect([name, recipe]).toEqual([name, `$(LOCAL) ${name === 'start_with_logs' ? 'start' : name}`]);
-    else expect(scripts, name).toHaveProperty(`pre${script}`);
+    else expect(scripts, name).toHaveProperty([script]);
   }
 });
 
