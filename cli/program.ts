@@ -32,16 +32,21 @@ import { token } from './token.ts';
 import { verify } from './verify.ts';
 import { storefront, web } from './web.ts';
 
-/** The reference shows these groups. The help keeps their order in one list, which scripts can read. */
+/** The help and the reference show these groups, with the everyday commands first. */
 export const GROUPS = {
   'On your machine': [init, start, stop, logs, clean],
-  Processes: [consumer, web, desk, source, kafkaRelay],
   'On call': [status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
+  Processes: [consumer, web, desk, source, kafkaRelay],
   'Tables and queues': [attach, detach, verify, republish, balance, retire, importQueue],
   Administration: [doctor, migrate, grants, notify, deskUser, token, recovery, libraries],
 };
 
 export const program = new Command('order-ingestion').description(manifest.description).version(manifest.version);
-for (const command of Object.values(GROUPS).flat()) program.addCommand(command);
-program.addCommand(storefront, { hidden: !isDemonstration() });
+for (const [title, commands] of Object.entries(GROUPS)) {
+  program.commandsGroup(`${title}:`);
+  for (const command of commands) program.addCommand(command);
+}
+// This puts `help` into the last group. Otherwise, it would get a heading of its own.
+program.helpCommand(true);
+program.addCommand(storefront.helpGroup('Processes:'), { hidden: !isDemonstration() });
 for (const command of [firstLogin, describeConfig]) program.addCommand(command, { hidden: true });
