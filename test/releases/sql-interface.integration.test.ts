@@ -1,0 +1,76 @@
+// Applications, KEDA and the processes of earlier releases call our SQL functions and read our views.
+import { expect, onTestFinished, test } from 'vitest';
+import { createAttached } from '../../tables/read/attached.fixture.ts';
+import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
+import { releasesWith } from './released-files.ts';
+import { readDump } from './restore.ts';
+import { SQL_CHANGES } from './sql-changes.ts';
+import { findBreaks, readInterface } from './sql-interface.ts';
+
+/** Runs the scripts in a new database, and returns its interface after each. */
+async function interfacesAfter(...scripts: string[]) {
+  const { url, drop } = await createDatabase();
+  onTestFinished(drop);
+  const found = [];
+  for (const script of scripts) found.push(await queryOnce(url, script).then(() => readInterface(url)));
+  return found;
+}
+
+async function readDestination() {
+  const { url, drop } = await createDestination();
+  return readInterface(url).finally(drop);
+}
+
+/** Some functions of a source are named after its tables, so these are the tables of the dumps. */
+async function readSource() {
+  const tables = 'create table invoices (id integer primary key); create table overdue (invoice integer primary key)';
+  const { url, attach } = await createAttached(tables, {});
+  await attach('invoices', 'overdue');
+  return readInterface(url);
+}
+
+test.each([
+  { database: 'destination', dump: 'endput', readCurrent: readDestination },
+  { database: 'source', dump: 'billing', readCurrent: readSource },
+] as const)('the functions and views that each release had in a $database still work alike', async (row) => {
+  const current = await row.readCurrent();
+  const lastReleases = new Map<string, string>();
+  for (const release of releasesWith(`${row.dump}.sql`).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))) {
+    const [released = []] = await interfacesAfter(readDump(release).sql(row.dump));
+    for (const change of findBreaks(released, current)) lastReleases.set(change, release);
+  }
+  const found: Record<string, string[]> = {};
+  for (const [change, release] of [...lastReleases].sort(([a], [b]) => (a < b ? -1 : 1)))
+    (found[release] ??= []).push(change);
+  expect(found).toEqual(SQL_CHANGES[row.database]);
+});
+
+const scriptOf = ({
+  inputs = 'a int, b text default null',
+  result = 'table (x int, y text)',
+  view = '1 as x, 2 as y',
+}) => `
+  drop schema if exists ingestion cascade; create schema ingestion;
+  create function ingestion.f(${inputs}) returns ${result} language plpgsql as 'begin end';
+  create view ingestion.v as select ${view};`;
+const F = 'ingestion.f(integer, text)';
+
+test('only additions pass the comparison', async () => {
+  const overload = `create function ingestion.f(a int, b text, c int default 0) returns void language sql as ''`;
+  const cases: [script: string, ...breaks: string[]][] = [
+    [scriptOf({ inputs: 'a int default 0, b text default null, c int default 0' })],
+    [scriptOf({ result: 'table (x int, y text, z int)', view: '1 as x, 2 as y, 3 as z' })],
+    ['drop function ingestion.f; drop view ingestion.v', `${F} is gone`, 'ingestion.v is gone'],
+    [scriptOf({ inputs: 'a bigint, b text default null' }), `${F} takes other arguments`],
+    [scriptOf({ inputs: 'a int, b text, c int' }), `${F} takes other arguments`],
+    [scriptOf({ inputs: 'c int, b text default null' }), `${F} has lost the argument a integer`],
+    [scriptOf({ inputs: `a int, b text default ''` }), `${F} has lost the default of b text`],
+    [scriptOf({}) + overload, `${F} is ambiguous`],
+    [scriptOf({ result: 'table (x int, y int)' }), `${F} has lost the column y text`],
+    [scriptOf({ result: 'table (x int)' }), `${F} no longer returns setof record`, `${F} has lost the column y text`],
+    [scriptOf({ view: '1 as x' }), 'ingestion.v has lost the column y integer'],
+    [scriptOf({ view: '2 as y, 1 as x' }), 'ingestion.v has its columns in other positions'],
+  ];
+  const [released = [], ...changed] = await interfacesAfter(scriptOf({}), ...cases.map(([script]) => script));
+  expect(changed.map((current) => findBreaks(released, current))).toEqual(cases.map(([, ...breaks]) => breaks));
+});
