@@ -82,6 +82,14 @@ const EXCERPTS: Record<string, Excerpt> = {
   },
 };
 
+const TYPICAL: Excerpt = {
+  columns: { 'order-ingestion': 'no-broker', 'with RabbitMQ': 'ours', ...IN_POSTGRES, 'BullMQ on PostgreSQL': 'bullmq-postgres' },
+  rows: {
+    '10 slots, jobs/s (at most 500)': rateOf(ROWS['typical-10']),
+    '100 slots, jobs/s (at most 5,000)': rateOf(ROWS['typical-100']),
+  },
+};
+
 const excerptOf = (peers: TableResult, { columns, rows }: Excerpt): string =>
   tableOfResult({
     head: ['', ...Object.keys(columns)],
@@ -91,21 +99,21 @@ const excerptOf = (peers: TableResult, { columns, rows }: Excerpt): string =>
     ]),
   });
 
-const IN_README: [label: string, row: string, ours: Contender][] = [
-  ['one job per transaction, jobs/s', rateOf(ROWS['send-in']), 'no-broker'],
-  ['latency p50, ms', `${LATENCY}, p50, ms`, 'no-broker'],
-  ['arrays of 1,000, jobs/s', rateOf(ROWS['send-in-arrays']), 'no-broker'],
-  ['writing with the job (`store`), jobs/s', rateOf(ROWS['store-transactional']), 'no-broker'],
-  ['100 senders, ours through RabbitMQ, jobs/s', rateOf(ROWS.send), 'ours'],
+const IN_README: [label: string, row: string, result?: 'typical'][] = [
+  ['jobs that wait 20 ms, 100 slots, jobs/s', rateOf(ROWS['typical-100']), 'typical'],
+  ['one job per transaction, jobs/s', rateOf(ROWS['send-in'])],
+  ['latency p50, ms', `${LATENCY}, p50, ms`],
+  ['arrays of 1,000, jobs/s', rateOf(ROWS['send-in-arrays'])],
+  ['writing with the job (`store`), jobs/s', rateOf(ROWS['store-transactional'])],
 ];
 
 export function withSummary(readme: string, results: Results = readLatest()): string {
   const peers = resultOf(results, 'peers');
-  const rows = IN_README.map(([label, row, ours]) => [
+  const rows = IN_README.map(([label, row, name]) => [
     label,
     // The README has no room to explain the bold figures.
-    ...[ours, ...Object.values(IN_POSTGRES)].map(
-      (contender) => String(cellOf(peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
+    ...(['no-broker', ...Object.values(IN_POSTGRES)] as const).map(
+      (contender) => String(cellOf(name ? resultOf(results, name) : peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
     ),
   ]);
   return between('figures', readme, [
@@ -153,7 +161,9 @@ const factorsOf = (triggers: TableResult): string =>
 
 export function withPerformance(document: string, results: Results = readLatest()): string {
   const peers = resultOf(results, 'peers');
+  const typical = resultOf(results, 'typical');
   const blocks = {
+    typical: paragraphs(excerptOf(typical, TYPICAL), `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a run of its own.`),
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),
     sizes: sizesOf(results),
@@ -170,6 +180,7 @@ function restOf(result: TableResult): Pick<TableResult, 'head' | 'rows'> | undef
     const shown = Object.values(EXCERPTS).flatMap((excerpt) => Object.values(excerpt.rows));
     return { head, rows: rows.filter(([label]) => !shown.includes(String(label))) };
   }
+  if (name === 'typical') return { head, rows: [] };
   const without = (...columns: string[]) => ({
     head,
     rows: rows

@@ -23,9 +23,10 @@ const plan = await prepare().catch((error: unknown) => {
   process.stderr.write(`${reasonOf(error)}\n`);
   process.exit(2);
 });
-const FILE = 'latest-peers';
+const NAME = plan.isTypical ? 'typical' : 'peers';
+const FILE = `latest-${NAME}`;
 const measured = new Set<string>(plan.rows.flatMap(({ contenders }) => contenders));
-const versions: Record<string, string> = { ...manifest.dependencies, debezium: DEBEZIUM };
+const versions: Record<string, string> = { ...manifest.dependencies, 'bullmq-postgres': manifest.dependencies.bullmq, debezium: DEBEZIUM };
 const of = Object.entries(CONTENDERS)
   .flatMap(([name, title]) => (measured.has(name) && versions[name] ? `${title} ${versions[name]}` : []))
   .join(', ');
@@ -74,7 +75,7 @@ await withFolder(async (folder) => {
     }
   }
 });
-await keepResult(resultSoFar(), { name: FILE, isLatest: plan.isFull });
+await keepResult(resultSoFar(), { name: FILE, isLatest: plan.isFull || plan.isTypical });
 if (!plan.rows.every(({ name }) => progress.hasSucceeded(name))) process.exit(1);
 await progress.remove();
 process.exit(0);
@@ -116,7 +117,7 @@ function resultSoFar(): TableResult & { details: Record<string, string | undefin
     rows.push(...linesOf(name, outcomes));
     for (const outcome of outcomes) details[`${name}, ${outcome.contender}`] = outcome.error ?? outcome.details;
   }
-  return { name: 'peers', of, surroundings: progress.surroundings, head: HEAD, rows, details };
+  return { name: NAME, of, surroundings: progress.surroundings, head: HEAD, rows, details };
 }
 
 /** Prints a finished row, and saves the rows so far in case the run is interrupted. */

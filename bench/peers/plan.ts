@@ -123,11 +123,14 @@ export const ROWS = {
 
 /** The headings of the published tables, by their first row. */
 export const HEADINGS: Record<string, string> = {
-  'typical-10': 'jobs in PostgreSQL',
+  'send-in': 'jobs in PostgreSQL',
   backlog: 'a backlog and an old snapshot',
   send: 'messages through RabbitMQ',
   copy: 'copying a table',
 };
+
+/** These rows have a result of their own, and are not part of a run without options. */
+const TYPICAL = ['typical-10', 'typical-100'];
 
 /** The rows that the column without a broker has replaced since release 1.5.0. */
 const FORMER_ROWS = ['send-in-no-broker', 'send-in-latency-no-broker'];
@@ -164,7 +167,8 @@ export function planOf(args: string[]) {
     if (unknown !== undefined) throw new RangeError(`--${option}: "${unknown}" is not one of ${all.join(', ')}`);
     return names;
   };
-  const names = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
+  const asked = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
+  const names = values.rows === undefined ? asked.filter((name) => !TYPICAL.includes(name)) : asked;
   const only = namesOf('only', Object.keys(CONTENDERS));
   const isSelected = (name: string, contender: Contender) =>
     (names.includes(name) || names.includes(`${name}-${contender}`)) &&
@@ -186,6 +190,7 @@ export function planOf(args: string[]) {
     tableRows: size,
     /** Only a run without options replaces the table in the manual. */
     isFull: args.length === 0,
+    isTypical: args.join() === `--rows=${TYPICAL.join()}`,
   };
 }
 export type Plan = ReturnType<typeof planOf>;
