@@ -134,6 +134,8 @@ export interface MessageBase extends Arrived, Position {
   followsFailure?: boolean | undefined;
   /** True if the current cycle's content was erased. */
   isErased?: boolean | undefined;
+  /** @internal True if it was canceled while an attempt ran. */
+  wasAborted?: boolean | undefined;
   /** The stored message that this newer version will overwrite once its first attempt is settled. Only set for copied rows in the state `new`. */
   replaces?: KeptMessage | undefined;
 }
@@ -292,6 +294,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     progress: undefined as Message['progress'],
     followsFailure: undefined as Message['followsFailure'],
     isErased: undefined as Message['isErased'],
+    wasAborted: undefined as Message['wasAborted'],
     replaces: undefined as Message['replaces'],
     state: 'new' as Message['state'],
     settledAt: undefined as Message['settledAt'],

@@ -17,6 +17,8 @@ export interface Outgoing {
   /** The data as JSON text. It is not parsed, so numbers keep all their digits. */
   json?: string | undefined;
   notice?: Notice;
+  /** Set if a row was refused because `map` threw. Not included in the body. */
+  mapError?: string;
   /** The complete body, for plugin kinds with a custom format. */
   body?: string;
   /** Only set if the message came from another program. */

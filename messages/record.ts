@@ -115,8 +115,8 @@ export const recordsOnlyFailures = (kind: AnyKind | undefined): boolean => kind?
 export const ABORTED_BY = 'aborted by ';
 
 /** The row of such a message no longer describes its last attempt. That of an aborted job does. */
-export const wasCanceledWaiting = ({ reason, error }: KeptMessage): boolean =>
-  reason === 'canceled' && !error.message.startsWith(ABORTED_BY);
+export const wasCanceledWaiting = ({ reason, wasAborted }: KeptMessage): boolean =>
+  reason === 'canceled' && !wasAborted;
 
 export interface RecordContext {
   kinds: Kinds;

@@ -35,7 +35,6 @@ import {
 import { republish, tableNamed, targetNamed } from './republish.ts';
 import { BODY_ERRORS } from './routes/rows.ts';
 import type { SourceServices } from './source.ts';
-import { thrownIn } from '../../tables/read/map.ts';
 import type { PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
@@ -175,7 +174,6 @@ export function localSource(
           const { digest, columns } = (stamp === null ? undefined : digests?.[n]) ?? state;
           const message = target.messageOf(row);
           const body = fieldsOf(parsedOf(Buffer.from(writeEnvelope(message)), MAX_KEPT_BYTES));
-          const thrown = thrownIn(fieldsOf(message.notice).refused);
           return {
             key: [...row.key],
             ...(row.successor && { successor: [...row.successor] }),
@@ -184,7 +182,7 @@ export function localSource(
             is_pending: isPending,
             content: row.isFiltered ? FILTERED : stamp === null ? null : digestOf(body),
             earlier: withEarlier ? earlierDigestsOf(body) : [],
-            ...(thrown !== undefined && { map_error: thrown }),
+            ...(message.mapError !== undefined && { map_error: message.mapError }),
             digest,
             columns,
           };

@@ -38,7 +38,7 @@ export function countCanceledAttempts(context: RecordContext & Needs<'pool' | 'h
         // The retry of a letter begins a cycle without an operation, too.
         if (context.kinds.get(attempt.message.kind)?.sendsBack) continue;
         if (await hold(() => hasRow(pool, IS_REUSED, [messageId])))
-          await recordLastAttempts([messageAfter({ ...attempt, outcome: ABORTED })], context);
+          await recordLastAttempts([{ ...messageAfter({ ...attempt, outcome: ABORTED }), wasAborted: true }], context);
       }
     },
   };

@@ -9,5 +9,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '612221577e4f36ea',
   '36e7ca7ab8a16131',
   'a20268c0ace21527',
-  '621442ec5f80b3dc',
+  '5f415fc87e3df0c1',
 ];

@@ -3,8 +3,8 @@ import { fieldsOf } from '../../messages/body.ts';
 import type { TextRow } from '../../messages/message-kind.ts';
 import { isError } from '../../runtime/errors.ts';
 
-/** Either the mapped row's JSON or an error text. The text continues a sentence about the row: "was not published, because ...". */
-type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };
+/** Either the mapped row's JSON or an error text. The text begins with "map", and does not name the row. */
+type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string; hasThrown?: true };
 
 /** Runs `map` on a row. `json` contains the published columns, and `key` contains the values for `keyNames`. Never throws. */
 export function mapRow(
@@ -43,7 +43,8 @@ export function mapRow(
     }
     return { json: JSON.stringify(data) };
   } catch (error) {
-    return refused(`threw ${describeThrown(error)}. The text of the error is not shown, because it may quote a value`);
+    const what = `threw ${describeThrown(error)}. The text of the error is not shown, because it may quote a value`;
+    return { ...refused(what), hasThrown: true };
   }
 }
 
@@ -53,11 +54,7 @@ export function asText(value: unknown): unknown {
   return isSafeNumber || typeof value === 'boolean' || typeof value === 'bigint' ? String(value) : value;
 }
 
-const refused = (what: string): Mapped => ({ fault: `was not published, because map ${what}` });
-
-/** If a row was refused because `map` threw, returns that part of the reason, which does not name the row. */
-export const thrownIn = (reason: unknown): string | undefined =>
-  typeof reason === 'string' ? /.* was not published, because (map threw .*)/s.exec(reason)?.[1] : undefined;
+const refused = (what: string) => ({ fault: `map ${what}` });
 
 /** Returns the error's class name and the file and line of its top stack frame. */
 function describeThrown(error: unknown): string {

@@ -98,7 +98,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
 
 /** Appends a hint about excluding the table. Use only for tables matched by a pattern rather than by name. */
 export const withAdvice = (stopped: StoppedTable): StoppedTable =>
-  ['unusable', 'permission', 'policy', 'not_attached'].includes(stopped.problem) && !stopped.reason.includes("': []")
+  ['unusable', 'permission', 'policy', 'not_attached'].includes(stopped.problem) && !stopped.advisesLeavingOut
     ? {
         ...stopped,
         reason: `${stopped.reason}. To do without the table, leave it out with '${stopped.table}': [] in the config`,

@@ -38,8 +38,11 @@ export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string, 
   const row = description === undefined ? { table, key } : { table, key, description };
   const mapped = stamp.map && read.text !== undefined ? mapRow(stamp.map, read.text, stamp.key, read.key) : undefined;
   const json = mapped ? mapped.json : read.text;
-  const refused =
-    mapped?.fault === undefined ? refusalOfRow(read, json, stamp) : `${nameOfRow(read, stamp)} ${mapped.fault}`;
+  if (mapped?.fault !== undefined) {
+    const notice = { refused: `${nameOfRow(read, stamp)} was not published, because ${mapped.fault}` };
+    return { kind, id, source, row, notice, ...(mapped.hasThrown && { mapError: mapped.fault }) };
+  }
+  const refused = refusalOfRow(read, json, stamp);
   if (refused !== undefined) return { kind, id, source, row, notice: { refused } };
   if (json !== undefined) return { kind, id, source, row, json };
   const deleted = read.hasBadKey ? 'keep' : stamp.deletes;

@@ -35,6 +35,8 @@ export interface StoppedTable {
   problem: Problem;
   /** Includes the table name, the problem and the fix. */
   reason: string;
+  /** True if `reason` already says how to leave the table out. */
+  advisesLeavingOut?: boolean;
   /** Undefined unless the table exists and is attached. */
   attached?: Attached;
   /** True if the table is locked, but not yet for long enough to report. */
@@ -46,8 +48,10 @@ export interface StoppedTable {
 /** Thrown while opening a table to mark that table as stopped. */
 export class TableProblem extends ConfigurationError {
   readonly problem: Problem;
-  constructor(problem: Problem, reason: string) {
+  readonly advisesLeavingOut: boolean;
+  constructor(problem: Problem, reason: string, { advisesLeavingOut = false } = {}) {
     super(reason);
+    this.advisesLeavingOut = advisesLeavingOut;
     this.problem = problem;
   }
 }
@@ -70,8 +74,9 @@ export async function explain(client: Database, table: string, error: unknown): 
   const stopped = (problem: Problem, reason: string) => ({ table, problem, reason });
   if (error instanceof FilterError) return stopped('filter', error.message);
   if (error instanceof TableChangedError) return stopped('failed', error.message);
-  if (error instanceof ConfigurationError)
-    return stopped(error instanceof TableProblem ? error.problem : 'unusable', error.message);
+  if (error instanceof TableProblem)
+    return { ...stopped(error.problem, error.message), ...(error.advisesLeavingOut && { advisesLeavingOut: true }) };
+  if (error instanceof ConfigurationError) return stopped('unusable', error.message);
   if (!concernsTable(error)) throw error;
   if (isLocked(error))
     return stopped(

@@ -59,7 +59,7 @@ export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefine
 export async function findUncheckedSend(
   letters: readonly KeptMessage[],
   { pool, kinds, env }: { pool: Pool; kinds: Kinds; env?: NodeJS.ProcessEnv | undefined },
-): Promise<string | undefined> {
+): Promise<{ queue: string; why: string } | undefined> {
   const foreign = letters.filter(({ kind }) => kinds.get(kind)?.sendsBack);
   if (foreign.length === 0) return undefined;
   const consumers = (await readConfigs(pool)).filter((one) => one.role === 'consumer' && isRunning(one));
@@ -73,8 +73,12 @@ export async function findUncheckedSend(
       hazards = [],
       isGuess,
     } = (await forecastOf(await withLargeBody(pool, letter), { isBrief: true })) ?? {};
+    const name = queue ?? letter.kind;
     if (queue === undefined || isGuess || hazards.some(({ verdict }) => verdict === 'wait'))
-      return `queue ${queue ?? letter.kind} needs checks that a running consumer of release 1.6.0 or earlier lacks. Upgrade or stop that consumer`;
+      return {
+        queue: name,
+        why: `queue ${name} needs checks that a running consumer of release 1.6.0 or earlier lacks. Upgrade or stop that consumer`,
+      };
   }
   return undefined;
 }

@@ -53,8 +53,8 @@ export function registerForeignEdit(
   return async (letter: KeptMessage, changes: LetterChanges): Promise<Buffer> => {
     const body = await withEditor(letter, (editor, envelope) => editor.apply(letter, envelope, changes));
     const edited = { ...letter, body: () => body, largeBytes: undefined };
-    const why = await findUncheckedSend([edited], { pool, kinds, env });
-    if (why !== undefined) throw new ApiError(409, 'CONSUMER_OUTDATED', `The edit has to wait: ${why}.`);
+    const unchecked = await findUncheckedSend([edited], { pool, kinds, env });
+    if (unchecked) throw new ApiError(409, 'CONSUMER_OUTDATED', `The edit has to wait: ${unchecked.why}.`);
     return body;
   };
 }

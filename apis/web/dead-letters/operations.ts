@@ -36,6 +36,7 @@ export const Operation = named('Operation', {
     Type.String(),
     "Why the operation waits: the broker's error, or a hazard of another program's queue.",
   ),
+  waits_for_queue: Type.Optional(Type.String({ description: 'The queue, if `waits_for` is such a hazard.' })),
   stopped_by: nullable(
     Type.Object({
       sent: Type.Integer({ description: 'Messages in the last step.' }),
@@ -202,11 +203,13 @@ const unknown = (id: string, kinds: Kinds) =>
 
 /** `worstError` is the most common error among the messages that failed again. */
 export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {
+  const { waitsForQueue, ...rest } = operation;
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const isForeign = operation.kinds.length > 0 && operation.kinds.every((name) => kinds.get(name)?.sendsBack);
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
   return {
-    ...shown({ ...operation, messageIds: null, body: null }),
+    ...shown({ ...rest, messageIds: null, body: null }),
+    ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
     ...(isForeign && { sends_back: true }),

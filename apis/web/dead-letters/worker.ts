@@ -133,7 +133,7 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       }
       const unchecked = act === 'redrive' && (await findUncheckedSend(letters, { ...context, pool }));
       if (unchecked) {
-        await lock.transaction((client) => noteWaiting(client, id, unchecked));
+        await lock.transaction((client) => noteWaiting(client, id, unchecked.why, unchecked.queue));
         await pause(UPGRADE_INTERVAL, stop);
         return;
       }

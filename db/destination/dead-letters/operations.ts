@@ -47,6 +47,8 @@ export interface Operation {
   state: OperationState;
   /** The error currently blocking the operation, such as a broker outage or a full queue. */
   waitsFor: string | null;
+  /** Set if that error is about this queue of another program. */
+  waitsForQueue?: string | null;
   actor: string;
   comment: string | null;
   /** The kinds that matched when the operation started. */
@@ -80,7 +82,7 @@ const SELECT = `
   select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
-         case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor",
+         case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
          case when o.act in ('redrive', 'edit')
               then greatest(o.taken - coalesce(p.stored, 0) - coalesce(p.under_way, 0), 0) else 0 end as "deadAgain",
@@ -124,7 +126,7 @@ export type WaitingRedrive = Pick<Operation, 'id' | 'kinds'> & { waitsFor: strin
 export const readWaitingRedrives = (pool: Pool): Promise<WaitingRedrive[]> =>
   rowsOf(
     pool,
-    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where starts_with(waits_for, 'queue ') and (state = 'running' or id in (
+    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where (waits_for, waits_for_queue) is not null and (state = 'running' or id in (
        select operation from ${TOTALS_NOW} t where state = 'waiting' group by operation having sum(messages) > 0)) order by ordered_at`,
   );
 
@@ -214,9 +216,15 @@ export async function readWorstError(pool: Pool, id: string): Promise<string | u
 }
 
 /** Records why the operation cannot proceed. Pass null when it resumes. */
-export async function noteWaiting(client: PoolClient, id: string, reason: string | null): Promise<void> {
-  const text = 'update ingestion.operations set waits_for = $2 where id = $1 and waits_for is distinct from $2';
-  await client.query(text, [id, reason]);
+export async function noteWaiting(
+  client: PoolClient,
+  id: string,
+  reason: string | null,
+  queue?: string,
+): Promise<void> {
+  const text =
+    'update ingestion.operations set waits_for = $2, waits_for_queue = $3 where id = $1 and waits_for is distinct from $2';
+  await client.query(text, [id, reason, queue]);
 }
 
 /** Sets the cutoff time for refilling `dlq_queue`, and resolves with it. Messages that die later are published there by the consumers. */
@@ -235,7 +243,7 @@ export const isUnchanged = (client: PoolClient, { id, taken, canaryTaken }: Oper
 
 export async function finishOperation(client: PoolClient, id: string): Promise<void> {
   await client.query(
-    `update ingestion.operations set state = 'done', waits_for = case when starts_with(waits_for, 'queue ') then waits_for end, finished_at = clock_timestamp()
+    `update ingestion.operations set state = 'done', waits_for = case when waits_for_queue is not null then waits_for end, finished_at = clock_timestamp()
       where id = $1 and state in ('running', 'paused')`,
     [id],
   );

@@ -64,7 +64,7 @@ returns void language plpgsql as $$
 begin
   update ingestion.messages
      set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = error_text, cause_key = cause, error_stack = null,
-         attempt = attempt + has_started::integer, deaths = 0, title = new_title,
+         attempt = attempt + has_started::integer, deaths = 0, title = new_title, canceled_by = actor, was_aborted = has_started,
          due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
    where message_id = m.message_id;
   insert into ingestion.audit (actor, action, detail) values (actor, 'cancel_message', jsonb_build_object('message_id', m.message_id, 'kind', m.kind));

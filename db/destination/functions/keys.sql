@@ -38,7 +38,9 @@ begin
     verdict := ingestion.state_of_key(stored);
     -- Release 1.5.0 promises that handlers cannot send a message again that a publisher with this system has canceled.
     if verdict = 'canceled' then
-      perform from ingestion.messages where message_id = stored and error_message = 'canceled by system:follow-up';
+      -- A message that was canceled before the upgrade from 1.6.0 has only the text.
+      perform from ingestion.messages where message_id = stored
+          and coalesce(canceled_by = 'system:follow-up', error_message = 'canceled by system:follow-up');
       if found then verdict := 'taken'; end if;
     end if;
     return next;

@@ -38,6 +38,7 @@ const cancelAt = (attempt: number) => sql(`select cancel_message($1, 2, ${attemp
 const CANCELED = {
   ...{ ...REVISED, state: 'discarded', due_at: null, died_at: 'now', deaths: 0, cause_key: NEW },
   ...{ reason: 'canceled', error_kind: 'canceled', error_message: 'canceled by ann', error_stack: null },
+  ...{ canceled_by: 'ann', was_aborted: false },
 };
 const FRESH = {
   ...{ ...NO_ERROR, kind: 'new', lane: 'new', group_key: '', state: 'waiting', attempt: 0, deaths: 0 },
@@ -78,7 +79,7 @@ const CASES: Record<string, Case> = {
     run: sql(`select abort_job($1, 'ann', 'canceled by ann', '${NEW}')`),
     given: JOB,
     setUp: RUNNING,
-    changes: { waiting: { ...CANCELED, attempt: 4 } },
+    changes: { waiting: { ...CANCELED, attempt: 4, was_aborted: true } },
     unless: [...MOVED, 'version = 1'],
   },
   'run_message_now 1': {

@@ -26,6 +26,9 @@ import { AT_BREAKPOINT, CLAIMED_IDS } from './claims.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { adopt, markSwept, postpone } from './transitions.ts';
 
+/** Release 1.6.0 and earlier ones note an abort only in this text, which must therefore stay here if ours is reworded. */
+const RELEASED_ABORT = `starts_with(m.error_message, 'aborted by ')`;
+
 const MESSAGE = selectionOf<MessageColumns>([
   ['m.message_id', 'text'],
   ['m.kind', 'text'],
@@ -51,6 +54,7 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['m.group_key', 'text'],
   ['m.erased_cycle', 'int4'],
   [`coalesce(b.life, round(date_part('epoch', m.first_seen_at) * 1e6))`, 'float8'],
+  [`case when m.reason = 'canceled' then m.was_aborted or ${RELEASED_ABORT} end`, 'int4'],
 ]);
 
 /** The select list for `messages m` plus `joinBodies`. Read it with `rowMode: 'array'`, which is much cheaper than one object per row. */
@@ -93,6 +97,7 @@ export function messageReader() {
     group: string | null,
     erasedCycle: number | null,
     life: number,
+    wasAborted: number | null,
   ) => {
     now ??= Date.now();
     // Copy the bytes, because the driver may reuse its buffer. A string is cheaper to garbage-collect than a long-lived Buffer.
@@ -113,6 +118,7 @@ export function messageReader() {
       progress: progress ?? undefined,
       followsFailure: followsFailure === 1 || undefined,
       isErased: erasedCycle === cycle || undefined,
+      wasAborted: wasAborted === 1 || undefined,
       life,
       state: shared(state),
       settledAt: dateOf(settledAt),

@@ -118,7 +118,7 @@ const CASES: Record<string, Case> = {
   countAborted: {
     run: apply(transitions.countAborted),
     setUp: `update messages set reason = 'canceled', error_message = 'canceled by ann' where message_id = $1 and died_at is not null`,
-    changes: { discarded: { attempt: 4, error_message: 'aborted by ann' } },
+    changes: { discarded: { attempt: 4, was_aborted: true, error_message: 'aborted by ann' } },
     unless: [...MOVED, `reason = 'erased'`],
   },
   postpone: {

@@ -46,7 +46,11 @@ export const countAborted: Transition<Message> = {
   ...IN_FLIGHT,
   from: ['discarded'],
   where: `m.reason = 'canceled' and m.cycle = i.cycle and m.attempt = i.attempt`,
-  set: { attempt: 'm.attempt + 1', error_message: `replace(m.error_message, 'canceled by ', '${ABORTED_BY}')` },
+  set: {
+    attempt: 'm.attempt + 1',
+    was_aborted: 'true',
+    error_message: `replace(m.error_message, 'canceled by ', '${ABORTED_BY}')`,
+  },
 };
 
 /** Notes when a message with a unique key has ended. Messages that were committed before then are dropped, however late a poll sees them. */
@@ -343,7 +347,7 @@ export const erase = (actor: string, keepsKeys: boolean): Transition => ({
   from: ANY_STATE,
   input: { actor: ['text', () => actor] },
   set: {
-    ...cleared('due_at', 'error_stack', 'failures', 'owner', 'debounce'),
+    ...cleared('due_at', 'error_stack', 'failures', 'owner', 'debounce', 'canceled_by'),
     erased_cycle: 'm.cycle',
     deaths: '0',
     state: `coalesce(${unlessSucceeded(`'discarded'`)}, m.state)`,

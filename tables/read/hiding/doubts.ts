@@ -28,8 +28,8 @@ const OF_TABLES: Record<TableOrigin['how'], (from: string, to: string) => string
 export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rules): boolean =>
   isSecret && rules.holdsSecrets && !rules.of(name).isExact && !rules.allows(name);
 
-/** If the whole table is withheld pending an operator's decision, returns the reason. */
-export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
+/** If the whole table is withheld pending an operator's decision, returns the problem. */
+export function doubtOfTable(table: KnownTable, rules: Rules): TableProblem | undefined {
   const { name, origins = [] } = table;
   const { isExact } = rules.of(name);
   // Builds the `allow` entry that lets this table publish rows that came from another table. If a pattern excludes that other table, the
@@ -48,10 +48,14 @@ export function doubtOfTable(table: KnownTable, rules: Rules): string | undefine
       isExact || origin.how === 'attached'
         ? `Hide the same in the entry of ${name}`
         : `${entry} it an entry of its own`;
-    return `${OF_TABLES[origin.how](origin.name, name)}, so what the config has hidden of ${origin.name} could be published. ${remedy}. Or, to publish it, ${toAllow(what)}`;
+    return new TableProblem(
+      'unusable',
+      `${OF_TABLES[origin.how](origin.name, name)}, so what the config has hidden of ${origin.name} could be published. ${remedy}. Or, to publish it, ${toAllow(what)}`,
+    );
   }
   if (!waitsAsSecret(table, rules)) return undefined;
-  return `${name} is new, and its name suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
+  const reason = `${name} is new, and its name suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
+  return new TableProblem('unusable', reason, { advisesLeavingOut: true });
 }
 
 const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string> = {

@@ -118,7 +118,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
     const { table } = found;
     if (failures.has(name)) throw failures.get(name);
     const doubt = doubtOfTable(table, rules);
-    if (doubt !== undefined) throw new TableProblem('unusable', doubt);
+    if (doubt) throw doubt;
     if (rules.of(name).isExact) return found;
     // A config entry that hides data but matches no table may be meant for this one.
     const isPublished = Boolean(table.stem && published?.has(name));

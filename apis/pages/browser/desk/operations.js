@@ -51,8 +51,9 @@ export function progressOf(operation) {
  * Explains why an operation is waiting or was stopped by its canary, or returns ''. Error messages are not translated.
  * @param {Pick<Desk, 'text' | 'formats'>} page @param {Operation} operation
  */
-export function whyItStands({ text: { text, count }, formats }, { waits_for: why, stopped_by: stopped, canary }) {
-  if (why !== null) return text(why.startsWith('queue ') ? 'operation.waits-for-queue' : 'operation.waits', { why });
+export function whyItStands({ text: { text, count }, formats }, operation) {
+  const { waits_for: why, stopped_by: stopped, canary } = operation;
+  if (why !== null) return text(operation.waits_for_queue ? 'operation.waits-for-queue' : 'operation.waits', { why });
   if (stopped === null) return '';
   const { sent, dead_again: dead, error } = stopped;
   const said = count('operation.died-again', sent, {
