@@ -34,6 +34,7 @@ test.each<[string, (row: TextRow) => unknown]>([
   ['left out column email', ({ id }) => ({ id })],
   ['returned a value of type object for column email', (row) => ({ ...row, email: [row.email] })],
 ])('a row is refused without its values if its map %s', (fault, map) => {
-  expect(mapped(map)).toEqual({ fault: expect.stringContaining(fault) as string });
+  const hasThrown = fault.startsWith('threw') || undefined;
+  expect(mapped(map)).toEqual({ fault: expect.stringContaining(fault) as string, hasThrown });
   expect(mapped(map).fault).not.toContain('ana@');
 });
