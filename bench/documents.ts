@@ -83,7 +83,12 @@ const EXCERPTS: Record<string, Excerpt> = {
 };
 
 const TYPICAL: Excerpt = {
-  columns: { 'order-ingestion': 'no-broker', 'with RabbitMQ': 'ours', ...IN_POSTGRES, 'BullMQ on PostgreSQL': 'bullmq-postgres' },
+  columns: {
+    'order-ingestion': 'no-broker',
+    'with RabbitMQ': 'ours',
+    ...IN_POSTGRES,
+    'BullMQ on PostgreSQL': 'bullmq-postgres',
+  },
   rows: {
     '10 slots, jobs/s (at most 500)': rateOf(ROWS['typical-10']),
     '100 slots, jobs/s (at most 5,000)': rateOf(ROWS['typical-100']),
@@ -113,7 +118,8 @@ export function withSummary(readme: string, results: Results = readLatest()): st
     label,
     // The README has no room to explain the bold figures.
     ...(['no-broker', ...Object.values(IN_POSTGRES)] as const).map(
-      (contender) => String(cellOf(name ? resultOf(results, name) : peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
+      (contender) =>
+        String(cellOf(name ? resultOf(results, name) : peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
     ),
   ]);
   return between('figures', readme, [
@@ -163,7 +169,10 @@ export function withPerformance(document: string, results: Results = readLatest(
   const peers = resultOf(results, 'peers');
   const typical = resultOf(results, 'typical');
   const blocks = {
-    typical: paragraphs(excerptOf(typical, TYPICAL), `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a run of its own.`),
+    typical: paragraphs(
+      excerptOf(typical, TYPICAL),
+      `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a run of its own.`,
+    ),
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),
     sizes: sizesOf(results),

@@ -26,7 +26,11 @@ const plan = await prepare().catch((error: unknown) => {
 const NAME = plan.isTypical ? 'typical' : 'peers';
 const FILE = `latest-${NAME}`;
 const measured = new Set<string>(plan.rows.flatMap(({ contenders }) => contenders));
-const versions: Record<string, string> = { ...manifest.dependencies, 'bullmq-postgres': manifest.dependencies.bullmq, debezium: DEBEZIUM };
+const versions: Record<string, string> = {
+  ...manifest.dependencies,
+  'bullmq-postgres': manifest.dependencies.bullmq,
+  debezium: DEBEZIUM,
+};
 const of = Object.entries(CONTENDERS)
   .flatMap(([name, title]) => (measured.has(name) && versions[name] ? `${title} ${versions[name]}` : []))
   .join(', ');
