@@ -2,11 +2,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { readLetterDetails } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { startEdit, startOperation, type Command } from '../../../db/destination/dead-letters/commands.ts';
+import { actOn, readNextLetters } from '../../../db/destination/dead-letters/act.ts';
 import {
-  actOn,
   changeOperation,
   noteWaiting,
-  readNextLetters,
   readOperation,
   type Operation,
 } from '../../../db/destination/dead-letters/operations.ts';

@@ -1,6 +1,6 @@
 import pLimit from 'p-limit';
+import { actOn, readNextLetters, type TakenLetter } from '../../../db/destination/dead-letters/act.ts';
 import {
-  actOn,
   beginRebuild,
   countBlockedInStep,
   finishOperation,
@@ -10,10 +10,8 @@ import {
   leftOfCanary,
   noteWaiting,
   type Operation,
-  readNextLetters,
   readOperation,
   readRunning,
-  type TakenLetter,
 } from '../../../db/destination/dead-letters/operations.ts';
 import { type Lock, withLock } from '../../../db/destination/locks.ts';
 import type { Pool, PoolClient } from '../../../db/pool.ts';

@@ -7,7 +7,7 @@ import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts
 import { startOperation } from './commands.ts';
 import { readDeadLetters } from './dead-letters.ts';
 import { findInvalid } from '../erasure/find.ts';
-import { readNextLetters } from './operations.ts';
+import { readNextLetters } from './act.ts';
 import { createWebPool } from '../pool.ts';
 import { settle } from '../messages/settle.ts';
 

@@ -7,14 +7,13 @@ import { readLetterDetails } from './dead-letters.ts';
 import { readMessages } from '../messages/messages.ts';
 import { settle } from '../messages/settle.ts';
 import { startEdit, startOperation, previewCommand } from './commands.ts';
+import { actOn, readNextLetters } from './act.ts';
 import {
-  actOn,
   changeOperation,
   finishOperation,
   judgeCanary,
   leftOfCanary,
   readActed,
-  readNextLetters,
   readOperation,
   readOperations,
   readRunning,

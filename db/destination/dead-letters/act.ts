@@ -1,0 +1,125 @@
+// Applies an operation to its dead letters, one batch at a time.
+import type { KeptMessage, Placement } from '../../../messages/message.ts';
+import { hasRow, type Pool, type PoolClient } from '../../pool.ts';
+import { firstLetters } from './dead-letters.ts';
+import { lookAgain } from '../scheduler/pending.ts';
+import { change, changedAmong } from '../messages/change.ts';
+import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
+import { lettersOf, resetSending } from './sent-back.ts';
+import { conditionOfAction, type Operation } from './operations.ts';
+
+export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
+
+const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
+/**
+ * SQL condition for the dead letters that operation `$1` has yet to process. Uses subqueries, because with a join or an `or`, each batch
+ * would rescan the index from the start. Before the first batch, the cursor is null, so we substitute `-infinity` and an arbitrary UUID.
+ * Another program's dead letter may have died before the operation began, although we only read it afterward.
+ */
+const REMAINING = `m.died_at <= ${ofOperation('until')} and m.first_seen_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
+  (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
+
+/** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */
+export async function readNextLetters(
+  client: Pool | PoolClient,
+  operation: Operation,
+  limit: number,
+  bytes: number,
+): Promise<TakenLetter[]> {
+  const { id, act, filter, messageIds, again } = operation;
+  const condition = conditionOfAction(act, filter ?? { message_ids: messageIds }, 4);
+  const next = again
+    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
+    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
+  const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
+    rowMode: 'array',
+    text: `with next as materialized (${next}), sized as materialized (
+       -- Reads only the bodies of the selected letters.
+       select n.message_id, n.died_at, row_number() over oldest as place, sum(octet_length(b.body)) over oldest as size
+         from next n left join ingestion.message_bodies b using (message_id)
+       window oldest as (order by n.died_at, n.message_id rows unbounded preceding)
+     )
+     select m.revision, s.died_at::text, ${MESSAGE_COLUMNS}
+       from sized s join ingestion.messages m using (message_id) ${joinBodies()}
+      where coalesce(s.size, 0) <= $3 or s.place = 1 order by s.place`,
+    values: [id, limit, bytes, ...condition.values],
+  });
+  const messageOf = messageReader();
+  return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
+}
+
+const TRANSITIONS = { redrive, edit, discard, restore };
+
+/**
+ * Applies an operation and resolves with the dead letters it changed, skipping any modified since they were read. `ownIds` restores the
+ * sender's ID of messages that were stored under a hash. `placements` assigns new lanes and groups. Both are keyed by current message ID.
+ * Call it in a transaction.
+ */
+export async function actOn(
+  client: PoolClient,
+  { id, act, body, again = false }: Operation,
+  letters: readonly TakenLetter[],
+  source: string | null,
+  ownIds: ReadonlyMap<string, string> = new Map(),
+  placements: ReadonlyMap<string, Placement> = new Map(),
+): Promise<{ id: string; cycle: number }[]> {
+  async function apply(transition: typeof redrive) {
+    const selected = letters.map(({ messageId, revision }) => ({
+      messageId,
+      revision,
+      operation: id,
+      newSource: source ?? undefined,
+    }));
+    // Dead letters must reenter the scheduler in the order they died, so delay notifying it until any new IDs and groups have been assigned.
+    const mayMove = ownIds.size + placements.size > 0;
+    const changed = await change(client, mayMove ? { ...transition, notifies: false } : transition, selected, {
+      // Ignore conflicts: a message can be selected twice if the clock was set back.
+      also: `recorded as (
+        insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
+        select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
+          from changed c join ${lettersOf({ again })} m using (message_id)
+               left join ingestion.message_bodies b on b.message_id = m.message_id and ${String(act === 'edit')}
+            on conflict do nothing)`,
+      values: [id],
+    });
+    const ids = changedAmong(letters, changed).map(({ messageId }) => messageId);
+    if (again) await resetSending(client, ids);
+    if (act === 'edit' && body !== null)
+      await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1)', [ids, body]);
+    if (!mayMove) return changed;
+    const placed = ids
+      .map((messageId) => ({ messageId, placement: placements.get(messageId) }))
+      .filter((one) => one.placement);
+    await change(client, assignGroup, placed);
+    const newIds = await renameLetters(client, ids, ownIds);
+    const currentId = (old: string) => newIds.get(old) ?? old;
+    await lookAgain(client, ids.map(currentId));
+    return changed.map((one) => ({ ...one, id: currentId(one.id) }));
+  }
+
+  // The operation may have been paused or canceled while we were publishing to the broker.
+  const isRunning = `select from ingestion.operations where id = $1 and state = 'running' for update`;
+  if (!(await hasRow(client, isRunning, [id]))) return [];
+  const changed = act === 'rebuild' ? [] : await apply(again ? sendAgain : TRANSITIONS[act]);
+  const last = letters.at(-1);
+  await client.query({
+    name: 'note_taken',
+    text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4 where id = $1`,
+    values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
+  });
+  return changed;
+}
+
+/** Resolves with a map of old IDs to new IDs. If several dead letters claim the same ID, the first one wins. */
+async function renameLetters(client: PoolClient, ids: readonly string[], ownIds: ReadonlyMap<string, string>) {
+  const oldIds = new Map(ids.toReversed().map((id) => [ownIds.get(id), id]));
+  const claims = [...oldIds].flatMap(([newId, messageId]) => (newId ? { messageId, newId } : []));
+  const renamed = await change(client, rename, claims, {
+    also: `moved as materialized (select ($1::jsonb ->> message_id::text)::uuid as old_id, message_id as new_id from changed),
+           bodies as (update ingestion.message_bodies set message_id = new_id from moved where message_id = old_id),
+           acts as (update ingestion.acts set message_id = new_id from moved where message_id = old_id)`,
+    values: [Object.fromEntries(claims.map(({ newId, messageId }) => [newId, messageId]))],
+  });
+  return new Map(renamed.map(({ id }) => [oldIds.get(id), id]));
+}
