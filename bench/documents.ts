@@ -171,7 +171,7 @@ export function withPerformance(document: string, results: Results = readLatest(
   const blocks = {
     typical: paragraphs(
       excerptOf(typical, TYPICAL),
-      `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a run of its own.`,
+      `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a separate run.`,
     ),
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),

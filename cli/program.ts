@@ -46,7 +46,7 @@ for (const [title, commands] of Object.entries(GROUPS)) {
   program.commandsGroup(`${title}:`);
   for (const command of commands) program.addCommand(command);
 }
-// This puts `help` into the last group. Otherwise, it would get a heading of its own.
+// This puts `help` into the last group. Otherwise, it would get a separate heading.
 program.helpCommand(true);
 program.addCommand(storefront.helpGroup('Processes:'), { hidden: !isDemonstration() });
 for (const command of [firstLogin, describeConfig]) program.addCommand(command, { hidden: true });

@@ -229,7 +229,7 @@ const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))
     : (given as never);
 
-/** A function moves to a member of its own, because most code that reads `retries` has no data. */
+/** A function moves to a separate member, because most code that reads `retries` has no data. */
 function retriesOf(
   given: NonNullable<AnyDefinition['retries']>,
 ): Pick<Kind<DataMessage<unknown>>, 'retries' | 'attemptsOf'> {

@@ -71,7 +71,7 @@ export type QueueInspector = (
   readKnownSources: () => Promise<string[]>,
 ) => Promise<QueueReport[]>;
 
-/** What the broker says about a queue. The counts are null without the management API. */
+/** The broker's view of a queue. The counts are null without the management API. */
 export interface QueueFacts {
   queue: string;
   consumers: number | null;
@@ -84,7 +84,7 @@ export interface QueueFacts {
 export interface ReceivingSource {
   source: string;
   by: 'webhook' | 'queue';
-  queue?: { name: string; inspect: QueueInspector };
+  queue?: { name: string; inspect: QueueInspector; sendsBack?: boolean };
 }
 
 export interface RouteContext extends Pick<

@@ -129,7 +129,7 @@ export const HEADINGS: Record<string, string> = {
   copy: 'copying a table',
 };
 
-/** These rows have a result of their own, and are not part of a run without options. */
+/** These rows have a separate result, and are not part of a run without options. */
 const TYPICAL = ['typical-10', 'typical-100'];
 
 /** The rows that the column without a broker has replaced since release 1.5.0. */

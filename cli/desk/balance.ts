@@ -5,7 +5,7 @@ import { inColumns } from '../../runtime/logger.ts';
 import { labelOf, summaryOf } from '../../tables/verify/result.ts';
 import { createWebClient, EXIT } from './client.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
-import { judgeBalance } from '../../apis/web/balance/verdict.ts';
+import { judgeBalance, sendsBack } from '../../apis/web/balance/verdict.ts';
 
 /** How long to wait for the system to go idle, in milliseconds. The web process only reports missing rows after 12 s of inactivity. */
 const QUIET_TIMEOUT = 30_000;
@@ -35,7 +35,7 @@ export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<
       const balance = await web.get<Balance>('/v0/balance');
       const { code, text } = verdictOf(balance);
       if (code !== EXIT.inProgress || Date.now() > giveUpAt)
-        return { code, text: `${balanceTable(balance)}\n\n${text}` };
+        return { code, text: `${balanceTable(balance).trimEnd()}\n\n${text}` };
       await sleep(1_000);
     }
   } catch (error) {
@@ -54,11 +54,14 @@ const RECEIVED_COLUMNS = [
   ...(['difference', 'duplicates', 'ignored', 'backlog'] as const),
 ];
 
-type Row = { source: string } & Partial<
-  Record<(typeof COLUMNS | typeof RECEIVED_COLUMNS)[number], number | string | null>
->;
+type Column = (typeof COLUMNS | typeof RECEIVED_COLUMNS)[number];
+type Row = { source: string } & Partial<Record<Column, number | string | null>>;
+type Source = Balance['sources'][number];
 
-function receivedRow({ received, ...source }: Balance['sources'][number]): Row[] {
+const FOREIGN_COLUMNS = RECEIVED_COLUMNS.filter((column) => column !== 'ignored');
+const FOREIGN_TITLES = { source: 'dead-letter queue', stored: 'sent back' };
+
+function receivedRow({ received, ...source }: Source): Row[] {
   if (!received) return [];
   const { messages, unaccounted, queues } = received;
   const backlog =
@@ -66,24 +69,36 @@ function receivedRow({ received, ...source }: Balance['sources'][number]): Row[]
   return [{ ...source, ...received, received: messages, difference: unaccounted, backlog }];
 }
 
-function tableOf(all: readonly Exclude<keyof Row, 'source'>[], rows: readonly Row[]): string[] {
+function tableOf(all: readonly Column[], rows: readonly Row[], titles: Record<string, string> = {}): string[] {
   const columns = all.filter((column) => !(column in NONE) || rows.some((row) => row[column]));
   const cells = rows.map((row) => [
     row.source,
     ...columns.map((column) => ({ ...NONE, ...row })[column]?.toString() ?? '-'),
   ]);
-  return [...inColumns([['source', ...columns.map((column) => column.replace('_', ' '))], ...cells]), ''];
+  const head = ['source', ...columns].map((column) => titles[column] ?? column.replace('_', ' '));
+  return [...inColumns([head, ...cells]), ''];
 }
 
 export function balanceTable({ sources, unknown, queues, broker }: Balance): string {
-  const received = sources.flatMap(receivedRow);
+  const received = sources.filter((source) => !sendsBack(source)).flatMap(receivedRow);
+  const foreign = sources
+    .filter(sendsBack)
+    .flatMap((one) => receivedRow({ ...one, source: one.received?.queues[0]?.name ?? one.source }));
   const rows = sources.flatMap(({ received: counts, ...source }) =>
     counts ? [] : { ...source, source: titleOfSource(source.source) },
   );
   const shown = (depth: number | null) => depth ?? 'unknown';
+  const isOnlyForeign = foreign.length > 0 && foreign.length === sources.length;
+  const ofUnknown = `dead letters without a known source: ${unknown.dead} dead, ${unknown.discarded} discarded`;
+  const ofLanes =
+    broker === false
+      ? `waiting or running: ${queues.retries}`
+      : `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
+        `waiting or running in the destination: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`;
   return [
-    ...(rows.length > 0 || received.length === 0 ? tableOf(COLUMNS, rows) : []),
+    ...(rows.length > 0 || sources.length === 0 ? tableOf(COLUMNS, rows) : []),
     ...(received.length > 0 ? tableOf(RECEIVED_COLUMNS, received) : []),
+    ...(foreign.length > 0 ? tableOf(FOREIGN_COLUMNS, foreign, FOREIGN_TITLES) : []),
     ...sources.flatMap(({ source, received: counts }) => {
       const types = (counts?.ignored_types ?? []).map(({ type, events }) => `${type} (${events})`);
       return types.length > 0 ? `${source} has ignored: ${types.join(', ')}` : [];
@@ -91,11 +106,8 @@ export function balanceTable({ sources, unknown, queues, broker }: Balance): str
     ...sources.flatMap(({ source, received: counts }) =>
       counts?.repeated ? `${source}: sends that a crash or an outage may have repeated: ${counts.repeated}` : [],
     ),
-    `dead letters without a known source: ${unknown.dead} dead, ${unknown.discarded} discarded`,
-    broker === false
-      ? `waiting or running: ${queues.retries}`
-      : `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
-        `waiting or running in the destination: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,
+    ...(isOnlyForeign && unknown.dead + unknown.discarded === 0 ? [] : [ofUnknown]),
+    ...(isOnlyForeign ? [] : [ofLanes]),
     ...sources.flatMap(({ source, verified = [] }) =>
       verified.map(
         ({ at, result, ...one }) =>

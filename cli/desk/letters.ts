@@ -9,6 +9,7 @@ import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
+import { deathsAndSends, forecastIn, foreignFields } from './foreign-letter.ts';
 import { list, mistake, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
@@ -108,7 +109,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
     ),
     '',
     ...stackLines(letter.error_stack),
-    ...attemptLines(letter.timeline, width),
+    ...(letter.sends_back ? deathsAndSends(letter, width) : attemptLines(letter.timeline, width)),
     ...section('HISTORY', table(HISTORY_COLUMNS, letter.history, width)),
     ...relativeLines(letter, width),
     ...section('RECEIVED', received ? [JSON.stringify({ ...received, original: undefined })] : []),
@@ -125,9 +126,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
   return EXIT.ok;
 }
 
-type Fields = Parameters<typeof fields>[0];
-
-const ownFields = (letter: LetterDetails): Fields => [
+const ownFields = (letter: LetterDetails): Parameters<typeof fields>[0] => [
   ['ID', letter.message_id],
   ['kind', letter.kind],
   ['source', titleOfSource(letter.source)],
@@ -135,25 +134,6 @@ const ownFields = (letter: LetterDetails): Fields => [
   ['state', letter.state],
   ['line', queuePositionOf(letter.line)],
 ];
-
-function foreignFields({ message_id: id, queue, received, state, title, line }: LetterDetails): Fields {
-  const property = (name: string) =>
-    typeof received?.properties[name] === 'string' ? received.properties[name] : null;
-  const exchange = received?.original_exchange;
-  return [
-    ['message_id', property('messageId')],
-    ['correlation_id', property('correlationId')],
-    ['queue', queue],
-    ['dead-letter queue', received?.queue],
-    ['original exchange', exchange === '' ? '(default)' : exchange],
-    ['original routing key', received?.original_routing_key],
-    ['app_id', property('appId')],
-    ['ID at the desk', id],
-    ['title', title],
-    ['state', state === 'stored' ? 'sent back, and not seen again' : state],
-    ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
-  ];
-}
 
 const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [
   { title: 'time', of: ({ at }) => moment(at) },
@@ -226,12 +206,4 @@ export function jsonIn(bytes: Buffer): string | undefined {
   }
   // Replacing line breaks can't change the data, because valid JSON only has them between tokens.
   return text.replace(/[\n\r]/g, ' ');
-}
-
-function forecastIn({ redrive: { queue, consumers = null, refusal, hazards = [] } = {} }: LetterDetails): string {
-  if (refusal !== undefined) return `would leave it dead: ${refusal}`;
-  if (queue === undefined) return 'sends it back to its program. A dry run names the queue';
-  const served = consumers === null ? '' : `, which has ${counted(consumers, 'consumer')}`;
-  const waits = hazards.flatMap(({ verdict, text }) => (verdict === 'wait' ? `. It may wait: ${text}` : []));
-  return `sends it to ${queue}${served}${waits.join('')}`;
 }

@@ -52,7 +52,7 @@ export function createPump(
   let noAlarmUntil = 0;
 
   const lookahead = createLookahead(lane);
-  /** False if the last poll that asked for early leases got too few, so that asking again is not worth a poll of its own. */
+  /** False if the last poll that asked for early leases got too few, so that asking again is not worth an extra poll. */
   let wantsAhead = false;
 
   /** How many leases the pipeline could take if there were enough slots. */

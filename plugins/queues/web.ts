@@ -26,6 +26,7 @@ export const queuesPart: WebPart = {
       queue: {
         name: realName({ prefix: '' }, one.queue.name),
         inspect: (one.queue.patterns ? inspectorOfMatches : inspectorOf)(one),
+        sendsBack: one.kind.sendsBack !== undefined,
       },
     }));
   },

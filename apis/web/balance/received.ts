@@ -17,6 +17,7 @@ const QueueState = Type.Object({
       'unreachable: its broker does not respond, or refuses the login. unsupported: a hazard forbids reading it.',
   }),
   backlog: nullable(Type.Integer(), 'Messages that are ready in the queue. Null unless it is readable.'),
+  sends_back: Type.Optional(Type.Literal(true, { description: "Only set for another program's dead-letter queue." })),
   hazards: Type.Optional(
     Type.Array(
       Type.Object({ verdict: Type.Enum(['go on', 'wait', 'refuse']), text: Type.String(), remedy: Type.String() }),
@@ -93,17 +94,21 @@ export function createReceivedReader(
           return undefined;
         });
     // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
-    return { own: { name, source }, read: shareReading(inspect, () => 0) };
+    return {
+      own: { name, source },
+      use: queue.sendsBack && { sends_back: true as const },
+      read: shareReading(inspect, () => 0),
+    };
   });
   const names = configured.flatMap(({ source, queue }) => (queue && env ? [] : source));
   return async () => {
     const queues = new Map<string, QueueState[]>();
     // Read the queues first. Otherwise a message consumed between the two reads would be missing from both counts.
     await Promise.all(
-      readers.map(async ({ own, read }) => {
+      readers.map(async ({ own, use, read }) => {
         const reports = (await inTime(read(), responseTimeout(BROKER_TIMEOUT))) ?? [UNREACHABLE];
         for (const { match: { name, source } = own, ...report } of reports)
-          queues.set(source, [...(queues.get(source) ?? []), { name, ...report }]);
+          queues.set(source, [...(queues.get(source) ?? []), { name, ...use, ...report }]);
       }),
     );
     const books = await readReceivedBalance(pool, [...names, ...queues.keys()]);

@@ -8,6 +8,9 @@ type Source = Balance['sources'][number];
 
 export const waitsFor = ({ hazards }: { hazards?: Hazard[] }) => hazards?.find(({ verdict }) => verdict === 'wait');
 
+/** Whether the source is another program's dead-letter queue. */
+export const sendsBack = ({ received }: Source): boolean => received?.queues.some((queue) => queue.sends_back) === true;
+
 const faultsOfQueues = ({ received }: Source) =>
   (received?.queues ?? []).flatMap(({ name, state, hazards }) => {
     if (state === 'missing') return `queue ${name} does not exist. Create it, or correct its name in the config.`;
@@ -36,7 +39,11 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
   if (balanced === true) {
     const blocked = sources.reduce((sum, source) => sum + (source.blocked ?? 0), 0);
     const note = `\n${blocked} messages wait behind dead letters. Redrive or discard those at the desk, which lists the blocked groups.`;
-    return { state: 'ok', text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}${ofWaits}` };
+    const isForeign = sources.length > 0 && sources.every(sendsBack);
+    return {
+      state: 'ok',
+      text: `Balanced: every ${isForeign ? 'letter' : 'row'} is accounted for.${blocked > 0 ? note : ''}${ofWaits}`,
+    };
   }
   const repair = 'order-ingestion verify lists the rows, and --repair corrects them.';
   const faults = sources.flatMap((one) =>

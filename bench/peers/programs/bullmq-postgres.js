@@ -1,4 +1,4 @@
-/** BullMQ on its PostgreSQL backend. It cannot join the sender's transaction, so each call commits by itself. */
+/** BullMQ on its PostgreSQL backend. It cannot join the sender's transaction, so each call commits separately. */
 import { createPostgresBackend, Queue, Worker } from 'bullmq';
 import { connectionString, jobOf, NAME, workload } from './workload.js';
 

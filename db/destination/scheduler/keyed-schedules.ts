@@ -30,7 +30,7 @@ export interface Runner {
 const IS_FREE = hasNoRun('$2', `$3 || ' ' || s.id`);
 const valuesOf = ({ kind, lane }: Runner) => [lane, groupOfRuns(kind)];
 
-/** The second statement has a later snapshot than the locks, so it sees the runs of whoever had them before. */
+/** The second statement has a later snapshot than the locks, so it sees the runs of the transaction that held them before. */
 async function lock(client: PoolClient, runner: Runner, where: string, value: string): Promise<KeyedSchedule[]> {
   const text = `select id from ingestion.keyed_schedules where ${where}`;
   const ids = (await rowsOf<{ id: string }>(client, text, [value])).map(({ id }) => id);
@@ -51,7 +51,7 @@ export const readDueNames = async (pool: Pool): Promise<string[]> =>
 export const lockDue = (client: PoolClient, runner: Runner, name: string, most: number) =>
   lock(client, runner, `kind = $1 and check_at <= now() order by check_at limit ${most} for update skip locked`, name);
 
-/** What to do with a locked schedule. Times that are left out stay as they are. */
+/** The changes to a locked schedule. Times that are left out stay as they are. */
 export interface Advance {
   schedule: KeyedSchedule;
   runAt?: number | undefined;

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { reportOf } from '../../../apis/web/notifications/report.ts';
+import { askBalance } from '../../../cli/desk/balance.ts';
 import { listCauses, showLetter } from '../../../cli/desk/letters.ts';
 import { showStatus } from '../../../cli/desk/status.ts';
 import { runAction } from '../../../cli/desk/terminal.fixture.ts';
@@ -55,6 +56,10 @@ test('commands and notifications speak of queues, and not of kinds, lanes or att
   await expect(inQueue('shrd.1')).rejects.toThrow('no dead letters of queue shrd.1');
   const letter = await print((terminal) => showLetter(terminal, undefined, { queue: 'short' }));
   expect(letter).toMatch(/^message_id +d\nqueue +short\ndead-letter queue +billing\.dlq\n.*^reason +queue full$/ms);
+  const retried = await print((terminal) => showLetter(terminal, undefined, { queue: 'shard.2' }));
+  expect(retried).toMatch(/^DEATHS AND SENDS\n.*\n.* died +1 .*\n.* sent back +2\n.* died +2 .*rejected it/m);
+  const { text: books } = await askBalance(system.env, system.url);
+  expect(books).toMatch(/^dead-letter queue .* sent back .*\nbilling\.dlq +6 +0 +1 +5 .*\n\nBalanced: every letter/);
 
   const [{ cause_key = '' } = {}] = (await system.get('/v0/dead-letters/groups')).groups as { cause_key?: string }[];
   const kinds = ['billing.dlq'];
@@ -78,7 +83,7 @@ test('commands and notifications speak of queues, and not of kinds, lanes or att
     'Reason: rejected',
     'By queue: shard.1 2, shard.2 1',
   ]);
-  expect([status, causes, letter.split('BODY')[0], ...facts].join('\n')).not.toMatch(
+  expect([status, causes, books, letter.split('BODY')[0], ...facts].join('\n')).not.toMatch(
     /\b(kinds?|lanes?|stored|attempts_exhausted)\b/i,
   );
 });

@@ -16,7 +16,7 @@ function showConnection(state, said) {
 }
 
 /**
- * The main poll of a page. It drives the indicator in the header, and shows a notice if the server is away or wants a login.
+ * The main poll of a page. It drives the indicator in the header, and shows a notice if the server is unavailable or wants a login.
  * @template {{ as_of: string }} Answer
  * @param {import('../view/session.js').SessionPage} page
  * @param {{ read: (signal: AbortSignal) => Promise<Answer>, onAnswer: (answer: Answer, wasAway: boolean) => void,

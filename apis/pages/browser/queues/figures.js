@@ -1,4 +1,4 @@
-// What the ranking and the page of a queue both show.
+// The figures that both the ranking and the page of a queue show.
 import { html, nothing } from 'lit-html';
 import { foreignText } from '../view/html.js';
 
