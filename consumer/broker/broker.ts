@@ -22,6 +22,7 @@ interface BrokerContext extends Needs<'configuration' | 'delays' | 'lanes' | 'st
   onBlocked: (reason: string | undefined) => void;
   /** Runs before anything is declared, and may refuse the broker. */
   approve?: (connection: BrokerConnection) => Promise<unknown>;
+  onDeclared?: () => void;
 }
 
 /**
@@ -42,6 +43,7 @@ export async function openBroker(context: BrokerContext, closers: Closers): Prom
   const ofLanes = consumerTopology(publishing, retries, [...lanes.all.keys()]);
   const topology = withIntake(ofLanes, intakeTopology(publishing, lanes));
   await declareTopology(publishing, topology, logger, rabbitmq.replication);
+  context.onDeclared?.();
 
   const publisher = await createPublisher(publishing);
   // Detect a memory or disk alarm on the broker, during which we would receive deliveries but couldn't publish. The broker only blocks a

@@ -28,11 +28,11 @@ const RECONNECT = { shortest: 250, longest: 5_000 };
 
 /** Starts the broker's work that outlives a session. */
 export function attachBroker(options: Parameters<typeof createRecorder>[0], stop: AbortSignal) {
-  let onPaired = (): void => undefined;
-  const recorder = createRecorder({ ...options, paired: new Promise((resolve) => (onPaired = resolve)) });
+  let onDeclared = (): void => undefined;
+  const recorder = createRecorder({ ...options, declared: new Promise((resolve) => (onDeclared = resolve)) });
   const recordListeners = [createAnnouncer(options), recorder.listener];
   const openCarrier: CarrierContext['openCarrier'] = (session, closers) =>
-    joinBroker({ ...session, recordListeners, onPaired }, closers);
+    joinBroker({ ...session, recordListeners, onDeclared }, closers);
   return { openCarrier, outage: recorder.outage, recording: recorder.run(stop) };
 }
 

@@ -35,7 +35,7 @@ const TIME_TO_SETTLE = 5_000;
 const PAIRING_INTERVAL = 10_000;
 
 interface ConnectionsContext extends CarrierContext, OutletContext {
-  onPaired: () => void;
+  onDeclared: () => void;
 }
 
 interface OpenConnections extends Connections {
@@ -59,9 +59,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     closers.push('listener of a connection', () => void model.off('close', onClose));
   };
   const approve = (connection: BrokerConnection) =>
-    pair(context.pool, markersOf(connection), { logger, takesOver: configuration.isBrokerPrivate }).then(
-      context.onPaired,
-    );
+    pair(context.pool, markersOf(connection), { logger, takesOver: configuration.isBrokerPrivate });
   try {
     const broker = await openBroker({ ...context, approve, lanes: { ...lanes, all } }, closers);
     watch(broker.publishing);

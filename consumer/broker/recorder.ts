@@ -25,8 +25,11 @@ interface RecorderOptions extends RecordsContext {
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   rabbitmq: BrokerSettings;
-  /** Resolves once the broker is known to belong to this destination. Until then, its queue may hold another system's records. */
-  paired?: Promise<void>;
+  /**
+   * Resolves once a session has approved the broker and declared the queues. Until then, the queue may hold another system's records. Also,
+   * RabbitMQ 3.10 closes a connection that consumes from a quorum queue which another one is still declaring.
+   */
+  declared?: Promise<void>;
 }
 
 /**
@@ -84,7 +87,7 @@ export function createRecorder(options: RecorderOptions) {
   const writeQueued = async (stop: AbortSignal, works: () => void): Promise<void> => {
     await untilDone(() => attemptLog.prepare(), stop);
     isPrepared = true;
-    if (options.paired) await unlessAborted(options.paired, stop);
+    if (options.declared) await unlessAborted(options.declared, stop);
     const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'recorder' });
     let subscription: Subscription | undefined;
     try {
