@@ -2,7 +2,9 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { connect } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
+import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { conditionOfAction } from '../db/destination/dead-letters/operations.ts';
+import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../index.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
@@ -11,6 +13,9 @@ import { withoutSettings } from '../test/harness/environment.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { nodeProgram, startServer } from '../local/services/node-program.ts';
 import { createVhost, eachBroker } from '../test/harness/vhosts.ts';
+import { KIND, SETTINGS } from './desk-config.ts';
+import { retryNow } from './desk/messages.ts';
+import { runAction } from './desk/terminal.fixture.ts';
 
 const run = promisify(execFile);
 const broker = eachBroker()[0]?.broker ?? expect.unreachable('there is no broker');
@@ -172,6 +177,54 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   expect(others.find((one) => one && one.messageId === 'hopeless')).toMatchObject({
     headers: { tenant: 'ü', 'x-death': [{ queue: 'later', reason: 'rejected' }] },
   });
+});
+
+test('letters that were given back get their retries again, also from the config of the quick start', async () => {
+  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
+  onTestFinished(database.drop);
+  const connection = await connect(vhost.url);
+  onTestFinished(() => connection.close());
+  const channel = await connection.createConfirmChannel();
+  await channel.assertQueue('billing.dlq');
+  await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
+  const next = (queue: string) =>
+    eventually(async () => (await channel.get(queue)) || expect.unreachable(`${queue} is empty`));
+  channel.sendToQueue('billing', Buffer.from('{"name":"a"}'));
+  channel.reject(await next('billing'), false);
+  const env = {
+    RABBITMQ_URL: vhost.url,
+    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
+    DESTINATION_DATABASE_URL: database.url,
+  };
+  const until = (...states: string[]) =>
+    eventually(async () =>
+      expect(await queryOnce(database.url, 'select state from ingestion.jobs order by 1')).toEqual(
+        states.map((state) => ({ state })),
+      ),
+    );
+  async function takeUntil(...states: string[]) {
+    const running = await startDesk(env, ['--take', '*', '--retry', '1h']);
+    await until(...states);
+    await running.stop();
+  }
+
+  await takeUntil('retrying');
+  expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 1');
+  // Looking at a letter, as the management UI does, marks it as redelivered.
+  channel.reject(await next('billing.dlq'), true);
+  await takeUntil('discarded', 'retrying');
+
+  const service = await startService(channel, 'billing', () => 'ack');
+  const kinds = [deadLettersOf('billing.dlq', { name: KIND, watch: '0s' })];
+  const options = { env: { ...env, ATTEMPT_LOG_URL: database.url }, logger: silent };
+  const settings = { WEB_HTTP_PORT: 0, DESK_OPERATOR_PASSWORD: 'a long password' };
+  const config = defineConfig({ kinds, settings: SETTINGS });
+  const [consumer, web] = [await startConsumer(config, options), await startWeb(config, { ...options, settings })];
+  onTestFinished(async () => void (await Promise.all([consumer.stop(), web.stop()])));
+  const login = { DESK_OPERATOR_PASSWORD: settings.DESK_OPERATOR_PASSWORD };
+  await runAction(web.url, (terminal) => retryNow(terminal, KIND), false, login);
+  await until('discarded', 'stored');
+  await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
 });
 
 test('letters return in the order of their queue, but not to a queue that would drop them', async () => {

@@ -137,7 +137,7 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
     return say(`The ${kind} was canceled. It left ${counted(messages.waiting, 'letter')} unchanged.`);
   if (messages.dead_again > 0)
     return say(
-      `NOT ALL STORED: ${counted(messages.dead_again, 'message')} died again. To see why:`,
+      `${operation.sends_back ? 'NOT ALL SUCCEEDED' : 'NOT ALL STORED'}: ${counted(messages.dead_again, 'message')} died again. To see why:`,
       `dead-letters causes --since ${operation.started_at}`,
     );
   return say(messages.skipped > 0 ? 'Done. The skipped letters had been changed in the meantime.' : 'Done.');

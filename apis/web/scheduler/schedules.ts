@@ -35,7 +35,7 @@ export function registerSchedules(app: HttpServer, { pool, kinds, lanes, guard }
         throw new ApiError(
           404,
           'SCHEDULE_UNKNOWN',
-          `There is no schedule for ${request.params.kind}. "order-ingestion status" lists the schedules.`,
+          `The config has no schedule for ${request.params.kind}. "order-ingestion status" lists its schedules. Run those from scheduleIn in the dashboard, at /desk.`,
         );
       const id = await onDestination(() =>
         withSchedule(pool, kind, async (client, stored) => {

@@ -22,6 +22,8 @@ export const notConfigured = rule({
         ifAny(one.backlog + one.retries + one.scheduled + one.in_waits),
     ),
   summary: ({ count }) => `${counted(count, 'message waits', 'messages wait')}, but the config lacks this kind`,
+  text: ({ count, kind }) =>
+    `${counted(count, 'message waits', 'messages wait')}, but the config lacks kind ${kind}. Add that kind, or add its name to the aliases of another one.`,
   absence: () => 'over',
   over: () => 'messages no longer wait for this kind to be configured',
 });

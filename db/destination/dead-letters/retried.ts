@@ -4,7 +4,7 @@ import type { Query } from '../../../messages/steps.ts';
 import { bulkOf } from '../../bulk.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { IS_HELD } from '../scheduler/held.ts';
-import { type LetterHashes, routeIn } from './sent-back.ts';
+import { IS_GIVEN_BACK, type LetterHashes, routeIn } from './sent-back.ts';
 
 /** An older rejection is not retried, so that a first start does not replay months. A send counts as recent for as long. In milliseconds. */
 export const RECENT = 3_600_000;
@@ -42,7 +42,7 @@ const LOOKALIKES = `
                  union all select * from ingestion.sent_letters where id_hash = i.id_hash and queue_hash = i.queue_hash) s
                order by (retried_at > now() - interval '${RECENT} ms') is true desc, cycle desc limit 500) s
        cross join lateral (select * from ingestion.messages where message_id = s.message_id limit 1) m
-       where m.state = 'waiting' or m.changed_at > now() - interval '${RECENT} ms'
+       where (m.state = 'waiting' or m.changed_at > now() - interval '${RECENT} ms') and not ${IS_GIVEN_BACK}
        order by m.kind, "isOut", "isOfOperator" desc, m.cycle desc, s.came_back nulls first) found`;
 
 /** Finds the recent letters of the same queue that have the body or the ID of one of these. */
