@@ -22,7 +22,11 @@ test('jobs that were leased behind a long one go to an idle consumer, or can be 
       },
     });
   async function start(by: string) {
-    const consumer = await startConsumer([kindOf(by)], { databaseUrl: url, logger: pino({ level: 'silent' }) });
+    const consumer = await startConsumer([kindOf(by)], {
+      env: {},
+      databaseUrl: url,
+      logger: pino({ level: 'silent' }),
+    });
     onTestFinished(async () => {
       for (const end of ends) end();
       await consumer.stop();
