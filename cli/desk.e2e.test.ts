@@ -220,7 +220,7 @@ test('letters that were given back get their retries again, also from the config
   const settings = { WEB_HTTP_PORT: 0, DESK_OPERATOR_PASSWORD: 'a long password' };
   const config = defineConfig({ kinds, settings: SETTINGS });
   const [consumer, web] = [await startConsumer(config, options), await startWeb(config, { ...options, settings })];
-  onTestFinished(async () => void (await Promise.all([consumer.stop(), web.stop()])));
+  for (const running of [consumer, web]) onTestFinished(() => running.stop());
   const login = { DESK_OPERATOR_PASSWORD: settings.DESK_OPERATOR_PASSWORD };
   await runAction(web.url, (terminal) => retryNow(terminal, KIND), false, login);
   await until('discarded', 'stored');

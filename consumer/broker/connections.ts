@@ -58,8 +58,9 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     model.once('close', onClose);
     closers.push('listener of a connection', () => void model.off('close', onClose));
   };
-  const approve = (connection: BrokerConnection) =>
-    pair(context.pool, markersOf(connection), { logger, takesOver: configuration.isBrokerPrivate });
+  const approve = async (connection: BrokerConnection) => {
+    await pair(context.pool, markersOf(connection), { logger, takesOver: configuration.isBrokerPrivate });
+  };
   try {
     const broker = await openBroker({ ...context, approve, lanes: { ...lanes, all } }, closers);
     watch(broker.publishing);
