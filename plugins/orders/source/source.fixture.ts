@@ -99,8 +99,9 @@ async function openSource<Service extends OurService>(
     run: () => send(api, 'POST', '/v0/process/run?wait=true'),
     /** Starts a run, and resolves when it has finished its first page and sent the second. It stays there until the gate is opened. */
     async startHeldRun() {
-      const hasPublished = 'exists (select from ingestion.attached_tables where published > 0)';
-      const gate = await closeGate(databaseUrl, 'delete on ingestion.changes_public_orders', hasPublished);
+      // A source that opens the table tries an empty delete, which has to pass.
+      const isSecondPage = `current_query() like '%with gone as%' and exists (select from ingestion.attached_tables where published > 0)`;
+      const gate = await closeGate(databaseUrl, 'delete on ingestion.changes_public_orders', isSecondPage);
       expect(await send(api, 'POST', '/v0/process/run')).toMatchObject({ status: 202, body: { state: 'running' } });
       await gate.reached();
       return gate;
