@@ -1,10 +1,10 @@
 // Converts a command's IDs and filters to API parameters.
 import type { Static } from 'typebox';
 import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
-import type { Queue } from '../../apis/web/dead-letters/queues.ts';
 import { sourceOfTitle } from '../../messages/source-title.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
+import { readQueues } from './queues.ts';
 import type { Terminal } from './terminal.ts';
 import { ago, type Column, table } from './text.ts';
 
@@ -102,8 +102,8 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
 }
 
 /** A misspelled queue would look like one without dead letters. */
-async function checkQueue({ web }: Terminal, name: string): Promise<void> {
-  const { queues } = await web.get<{ queues: Queue[] }>('/v0/queues');
+async function checkQueue(terminal: Terminal, name: string): Promise<void> {
+  const { rows: queues } = await readQueues(terminal, Infinity);
   if (queues.some(({ queue }) => queue === name)) return;
   const feeders = queues.flatMap(({ queue, dead_letter_queues: fed }) => (fed.includes(name) ? queue : []));
   throw mistake(

@@ -17,7 +17,7 @@ import { shownDataOf } from '../../../messages/shown-data.ts';
 import { hideOf } from '../../../messages/table-patterns.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { currentName, groupedBy, namesAsked } from '../by-kind.ts';
+import { currentName, groupedBy, namesAsked, sumOf } from '../by-kind.ts';
 import { onDestination, pageOf, plainText, writeCursor } from '../requests.ts';
 import { named, Next, nullable, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -112,7 +112,7 @@ export function registerKeyedSchedules(app: HttpServer, { pool, deskPool, kinds,
     });
     const summary = groupedBy(counts, (one) => currentName(one.kind, kinds)).map(([name, rows]) => ({
       kind: name,
-      count: rows.reduce((sum, { count }) => sum + count, 0),
+      count: sumOf(rows, 'count'),
       is_gone: !kinds.get(name) && !registered.some((one) => one.name === name && one.isServed),
     }));
     return { schedules, next, kinds: summary };
