@@ -1,20 +1,11 @@
 // Lays out the plan for a virtual host. Its names are other people's text, and must stay text in a terminal and in a shell.
-import type { Fix, Plan } from '../plugins/preset/desk.ts';
+import type { Plan } from '../plugins/preset/desk.ts';
 import { listOf } from '../rabbitmq/hazards/hazard.ts';
-import { escapedJson, number, plain, section, wrap } from './desk/text.ts';
-
-/** Quotes a word for a shell. Bash and Zsh turn the escapes of a control character back into its bytes. */
-export function shellWord(word: string): string {
-  if (/^[\w./][\w./-]*$/.test(word)) return word;
-  if (plain(word) === word) return `'${word.replaceAll("'", String.raw`'\''`)}'`;
-  return `$'${word.replace(/[^\w.]/gu, (one) => Buffer.from(one).toString('hex').replace(/../g, '\\x$&'))}'`;
-}
-
-const FILLED_BY_PROGRAM =
-  'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';
+import { describeAdvice } from './desk-advice.ts';
+import { number, plain, section, wrap } from './desk/text.ts';
 
 export function describePlan(plan: Plan & { virtual_host: string }, width: number): string {
-  const { virtual_host: vhost, dead_letter_queues: found, losing, fix } = plan;
+  const { virtual_host: vhost, dead_letter_queues: found } = plan;
   const entry = (headline: string, details: readonly string[]) => [
     `  ${plain(headline)}`,
     ...details.flatMap((text) => wrap(`${text}.`, width, '      ')),
@@ -29,25 +20,7 @@ export function describePlan(plan: Plan & { virtual_host: string }, width: numbe
     ...(found.length === 0 ? [`No queue of virtual host ${plain(vhost)} has a dead-letter queue.`, ''] : []),
     ...section('DEAD-LETTER QUEUES THAT WE CAN TAKE', listed(true)),
     ...section('DEAD-LETTER QUEUES THAT WE WOULD LEAVE ALONE', listed(false)),
-    ...section(
-      'QUEUES THAT LOSE REJECTED MESSAGES',
-      losing.flatMap(({ queue, why }) => wrap(`${queue}: ${why}.`, width, '  ')),
-    ),
-    ...(losing.length > 0 ? [...wrap(FILLED_BY_PROGRAM, width), ''] : []),
-    ...(fix ? describeFix(fix, vhost, width) : []),
+    ...describeAdvice(plan, width),
     `Nothing was changed.${found.some(({ obstacle }) => obstacle === null) ? ` To take these queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
   ].join('\n');
-}
-
-function describeFix({ queue, policies }: Fix, vhost: string, width: number): string[] {
-  const commands = policies.flatMap(({ name, pattern, priority, definition, extends: current }) => [
-    ...(current === null
-      ? []
-      : [`  # This repeats policy ${plain(current)}. If you change that one, change this one, too.`]),
-    `  rabbitmqctl set_policy --vhost=${shellWord(vhost)} --apply-to=queues --priority=${priority} ${[name, pattern, escapedJson(definition)].map(shellWord).join(' ')}`,
-  ]);
-  const lead =
-    `To give a dead-letter exchange to those that have none, declare a durable queue ${queue}, and then set these policies. ` +
-    'Messages that expire or overflow then go there, too.';
-  return [...wrap(lead, width), ...commands, ''];
 }

@@ -1,20 +1,12 @@
 // Finds the dead-letter queues of a virtual host, and the queues that lose rejected messages. It is a pure function of the survey.
-import { feedersOf, waysOutOf } from '../../../rabbitmq/dead-lettering.ts';
-import {
-  describeHazard,
-  type Hazard,
-  hazard,
-  isOurs,
-  isServed,
-  listOf,
-  obstacleIn,
-} from '../../../rabbitmq/hazards/hazard.ts';
+import { feedersOf } from '../../../rabbitmq/dead-lettering.ts';
+import { describeHazard, type Hazard, hazard, isOurs, isServed, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { readingHazards } from '../../../rabbitmq/hazards/reading.ts';
 import type { RetriesOf } from '../../../rabbitmq/hazards/retries.ts';
 import { MARKER } from '../../../rabbitmq/markers.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { isOwnQueue } from '../../../rabbitmq/topology.ts';
-import { type Fix, fixFor } from './policies.ts';
+import { type Losses, lossesIn } from './losing.ts';
 
 export interface DeadLetterQueue {
   queue: string;
@@ -28,11 +20,8 @@ export interface DeadLetterQueue {
   notes: string[];
 }
 
-export interface Plan {
+export interface Plan extends Losses {
   dead_letter_queues: DeadLetterQueue[];
-  losing: { queue: string; why: string }[];
-  /** Null if no policy would help. */
-  fix: Fix | null;
 }
 
 /** Facts about a dead-letter queue that the survey lacks. */
@@ -60,12 +49,6 @@ export function queuesIn(survey: Survey) {
 
 export function planOf(survey: Survey, circumstances: Circumstances = {}): Plan {
   const { queues, fed } = queuesIn(survey);
-  const targets = new Set(fed.map(({ queue }) => queue));
-  const losing = queues.flatMap((queue) => {
-    const why =
-      targets.has(queue) || queue.isExclusive || queue.type === 'stream' ? undefined : whyLosing(survey, queue);
-    return why === undefined ? [] : { queue, why };
-  });
   return {
     dead_letter_queues: fed.map(({ queue, from }) => {
       const hazards = hazardsOf(survey, queue, from, circumstances);
@@ -76,11 +59,7 @@ export function planOf(survey: Survey, circumstances: Circumstances = {}): Plan 
         notes: obstacle ? [] : hazards.map(describeHazard),
       };
     }),
-    losing: losing.map(({ queue, why }) => ({ queue: queue.name, why })),
-    fix: fixFor(
-      survey,
-      losing.flatMap(({ queue }) => (queue.deadLettering ? [] : queue)),
-    ),
+    ...lossesIn(survey, queues, new Set(fed.map(({ queue }) => queue))),
   };
 }
 
@@ -142,19 +121,4 @@ export function hazardsOf(
         'Start the service, or name this queue exactly',
       ),
   ].filter((one) => typeof one === 'object');
-}
-
-function whyLosing(survey: Survey, queue: SurveyedQueue): string | undefined {
-  if (!queue.deadLettering) return 'it has no dead-letter exchange';
-  const { exchange, routingKey } = queue.deadLettering;
-  if (exchange !== '' && !survey.exchanges.has(exchange))
-    return `its dead-letter exchange ${exchange} does not exist. Declare it, and bind a queue to it`;
-  const ways = waysOutOf(survey, queue);
-  const lost = ways.filter(({ route }) => route.length === 0);
-  const certain = lost.length === ways.length ? lost : lost.filter(({ isCertain }) => isCertain);
-  if (certain.length === 0) return undefined;
-  const keys = listOf(certain.flatMap(({ address }) => routingKey ?? address.keys ?? []).map((key) => `"${key}"`));
-  return exchange === ''
-    ? `it dead-letters to the default exchange, but no queue has the name ${keys}. Declare that queue`
-    : `its dead-letter exchange ${exchange} has no queue for the routing key ${keys}. Bind one`;
 }
