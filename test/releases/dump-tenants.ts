@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
-import { sendIn } from '../../index.ts';
+import { scheduleIn, sendIn } from '../../index.ts';
 import { eventually } from '../harness/eventually.ts';
 import { dumpDatabase } from './databases.ts';
 import { createTenants, LONG_TENANT } from './tenants.ts';
@@ -32,6 +32,14 @@ export async function dumpTenants(): Promise<string> {
   await sendIn(client, mail, { tenant: 'survey' }, { key: 'survey' });
   await untilRows('ingestion.declined', 1);
   await untilRows('ingestion.pauses', 1);
+  await scheduleIn(client, mail, { tenant: 'often' }, { key: 'often', cron: '* * * * * *' });
+  await scheduleIn(
+    client,
+    mail,
+    { tenant: 'rarely' },
+    { key: 'rarely', cron: '0 9 29 2 *', timeZone: 'Europe/Lisbon' },
+  );
+  await untilRows('ingestion.keyed_schedules where last_id is not null', 1);
   await changed.stop();
 
   // No consumer has seen these yet.

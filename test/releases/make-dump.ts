@@ -14,6 +14,7 @@ import { dumpBilling } from './billing.ts';
 import { dumpDatabase } from './databases.ts';
 import { currentDeclarations } from './declarations.ts';
 import { dumpAccounts } from './dump-accounts.ts';
+import { dumpDesk } from './dump-desk.ts';
 import { dumpTenants } from './dump-tenants.ts';
 import { dumpUploads } from './dump-uploads.ts';
 import { CUSTOMER, fillStores } from './fill.ts';
@@ -28,8 +29,9 @@ test('makes a dump of what this version stores', async () => {
     throw new Error(
       `${version} already has a dump. Raise the version in package.json, or delete its about.json to replace the dump`,
     );
-  // This comes first, so that its leases and holds have expired by `made_at`, and no test has to wait for them.
+  // These come first, so that their leases, holds and watches have expired by `made_at`, and no test has to wait for them.
   const accounts = await dumpAccounts();
+  const desk = await dumpDesk();
   const uploads = await dumpUploads();
   const tenants = await dumpTenants();
   const broker = installedBroker();
@@ -81,6 +83,8 @@ test('makes a dump of what this version stores', async () => {
   await write('accounts-rabbitmq.ndjson', lines(accounts.broker));
   await write('uploads.sql', uploads);
   await write('tenants.sql', tenants);
+  await write('desk.sql', desk.destination);
+  await write('desk-rabbitmq.ndjson', lines(desk.broker));
 
   // Some of the records in the other store, written by this version too.
   const { logger } = recordingLogger();

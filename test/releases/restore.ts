@@ -22,11 +22,14 @@ export function readDump(release: string) {
       const then = Date.parse(time);
       return Math.abs(then - Date.parse(made_at)) < A_DAY ? new Date(then + age).toISOString() : time;
     });
-  // Bodies are dumped in hex. Only their `send_at` moves, because consumers compare it with the clock.
+  // Bodies are dumped in hex. Only their `send_at` and the `dueAt` of a retry move, because consumers compare those with the clock.
   const readNow = (name: string) =>
     moveTimes(read(name)).replaceAll(/(?<=\\x)(?:[\da-f]{2})+/g, (hex) => {
       const body = Buffer.from(hex, 'hex').toString('latin1');
-      return Buffer.from(body.replace(/"send_at":"[^"]+"/, moveTimes), 'latin1').toString('hex');
+      const moved = body
+        .replace(/"send_at":"[^"]+"/, moveTimes)
+        .replace(/(?<="dueAt":)\d+/, (time) => String(Number(time) + age));
+      return Buffer.from(moved, 'latin1').toString('hex');
     });
   const linesOf = (name: string) =>
     readNow(name)

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { outcome, sendIn } from '../../index.ts';
+import { findSchedules, outcome, scheduleIn, sendIn, unscheduleIn } from '../../index.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
 import { releasesWith } from './released-files.ts';
 import { readDump } from './restore.ts';
@@ -63,6 +63,24 @@ describe.each(releasesWith('tenants.sql'))('in a restored project of release %s 
     expect(await ask('/v0/lanes/report/resume', {})).toMatchObject({ status: 200 });
     expect(await find('report', 'paused', UNTIL_ENDED)).toMatchObject({ state: 'stored' });
   });
+
+  // Release 1.6.0 has no keyed schedules.
+  if (release !== '1.6.0') {
+    const schedulesOf = async (key: string) =>
+      (await findSchedules(tenants.client, { kind: tenants.mail, key, withData: true })).schedules;
+
+    test('a keyed schedule goes on running, and can be removed', async () => {
+      await eventually(() => expect(tenants.runs.filter((run) => run === 'mail often').length).toBeGreaterThan(1));
+      expect(await unscheduleIn(tenants.client, tenants.mail, { key: 'often' })).toBe(true);
+    });
+
+    test('a keyed schedule keeps its times and its data until its key is scheduled again', async () => {
+      const times = { cron: '0 9 29 2 *', timeZone: 'Europe/Lisbon' };
+      expect(await schedulesOf('rarely')).toMatchObject([{ ...times, data: { tenant: 'rarely' } }]);
+      await scheduleIn(tenants.client, tenants.mail, { tenant: 'renamed' }, { key: 'rarely', ...times });
+      expect(await schedulesOf('rarely')).toMatchObject([{ data: { tenant: 'renamed' } }]);
+    });
+  }
 
   test('the books balance once the remaining jobs have run', async () => {
     for (const tenant of ['retrying', LONG_TENANT]) await ask(`/v0/messages/${(await firstOf(tenant)).id}/run`, {});

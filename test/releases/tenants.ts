@@ -1,5 +1,5 @@
-// A project without a broker, with unique jobs, jobs from SQL, a paused kind and changed steps. Its services run in the test worker.
-// The dumps of all releases since 1.6.0 are opened with this config, so keep the names of its kinds and steps.
+// A project without a broker, with unique jobs, jobs from SQL, keyed schedules, a paused kind and changed steps. Its services run in the
+// test worker. The dumps of all releases since 1.6.0 are opened with this config, so keep the names of its kinds and steps.
 import { pino } from 'pino';
 import { defineConfig, defineKind, startConsumer, startWeb, Type, waitFor } from '../../index.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
