@@ -1,13 +1,7 @@
 // Lays out the queues that lose messages, and the policies for them. Their names must stay text in a terminal and in a shell.
 import type { Fix, Plan } from '../plugins/preset/desk.ts';
+import { shellWord } from '../runtime/shell.ts';
 import { escapedJson, plain, section, wrap } from './desk/text.ts';
-
-/** Quotes a word for a shell. Bash and Zsh turn the escapes of a control character back into its bytes. */
-export function shellWord(word: string): string {
-  if (/^[\w./][\w./-]*$/.test(word)) return word;
-  if (plain(word) === word) return `'${word.replaceAll("'", String.raw`'\''`)}'`;
-  return `$'${word.replace(/[^\w.]/gu, (one) => Buffer.from(one).toString('hex').replace(/../g, '\\x$&'))}'`;
-}
 
 const FILLED_BY_PROGRAM =
   'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';

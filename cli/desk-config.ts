@@ -1,6 +1,13 @@
 // The config that the flags of `desk` stand for, as a value and as a file.
-import { deadLettersOf, slack, webhook } from '../index.ts';
+import { environmentOf } from '../config/define.ts';
+import { loadProjectSettings } from '../config/project-settings.ts';
+import { findConfig } from '../config/toolchain.ts';
+import { deadLettersOf, defineConfig, slack, webhook } from '../index.ts';
+import { ConfigurationError } from '../runtime/configuration.ts';
+import { ROOT } from '../runtime/data-folder.ts';
+import { KIND, SETTINGS } from './desk-settings.ts';
 import { escapedJson } from './desk/text.ts';
+import { openProject } from './project.ts';
 
 export interface DeskFlags {
   take?: string[];
@@ -8,9 +15,7 @@ export interface DeskFlags {
   hide?: string[];
 }
 
-export const KIND = 'dead-letters';
 const KEEP = { stored: '30d', discarded: '90d' };
-export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.', DESK_READING: 'private' } as const;
 
 const optionsOf = ({ take = [], retry, hide }: DeskFlags) => ({
   patterns: take,
@@ -38,6 +43,22 @@ export const definitionOf = (flags: DeskFlags, env: NodeJS.ProcessEnv) => ({
   notify: channelsIn(env).map(({ channel }) => channel),
   settings: SETTINGS,
 });
+
+/** Opens the project that has this kind of dead letters. Without a config, that is the command `desk`. */
+export async function openProjectWith(name: string) {
+  const ofDesk = () => {
+    const config = defineConfig(definitionOf({ take: ['*'] }, {}));
+    return { config, env: environmentOf(config, loadProjectSettings()) };
+  };
+  const hasConfig = findConfig(ROOT) !== undefined;
+  const own = hasConfig ? await openProject() : undefined;
+  const project = own?.config.kinds.has(name) ? own : ofDesk();
+  const kind = project.config.kinds.get(name);
+  if (kind?.sendsBack) return { ...project, kind };
+  throw new ConfigurationError(
+    `${name} is neither a kind from deadLettersOf in your config, nor ${KIND}, the kind of desk`,
+  );
+}
 
 export function sourceOf(flags: DeskFlags, env: NodeJS.ProcessEnv): string {
   const channels = channelsIn(env);

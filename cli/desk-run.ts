@@ -8,11 +8,20 @@ import { consumerService } from '../consumer/process.ts';
 import { requireDatabase } from '../doctor/before-start.ts';
 import { defineConfig } from '../index.ts';
 import { adaptKinds } from '../plugins/preset/adapt.ts';
-import { findUnmatched, giveLettersBack, matchesNothing, type Return } from '../plugins/preset/desk.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
+import {
+  findUnmatched,
+  giveLettersBack,
+  matchesNothing,
+  requireOwnOrigin,
+  type Return,
+} from '../plugins/preset/desk.ts';
+import { brokerOf } from '../rabbitmq/declare.ts';
+import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
 import { runProcess } from '../runtime/lifecycle.ts';
-import { definitionOf, type DeskFlags, KIND } from './desk-config.ts';
+import { rabbitmqSettings } from '../runtime/settings.ts';
+import { definitionOf, type DeskFlags } from './desk-config.ts';
+import { KIND, settingsIn } from './desk-settings.ts';
 import { number, plain } from './desk/text.ts';
 import { print } from './output.ts';
 
@@ -30,6 +39,9 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
   if (unmatched !== undefined) throw new ConfigurationError(`--take: ${plain(matchesNothing(unmatched))}`);
   const own = environmentOf(config, given);
   const url = await databaseIn(own);
+  // A consumer would first mark this virtual host as the database's own, and report that the broker has lost its data.
+  for (const kind of config.kinds.values())
+    await requireOwnOrigin(url, kind, brokerOf(readConfiguration(rabbitmqSettings, own)));
   // The web process serves the consumer's health, too.
   const env = { ...own, ATTEMPT_LOG_URL: own.ATTEMPT_LOG_URL ?? url, CONSUMER_HTTP_PORT: undefined };
   const kinds = adaptKinds(config.kinds);
@@ -60,17 +72,29 @@ function lineOf({ queue, letters, refusal, warning }: Return): string {
 }
 
 /** Resolves with the exit code. */
-export async function giveBack(env: NodeJS.ProcessEnv, isConfirmed: boolean): Promise<number> {
+export async function giveBack(
+  env: NodeJS.ProcessEnv,
+  queue: string | undefined,
+  isConfirmed: boolean,
+): Promise<number> {
   let total = 0;
-  const left = await giveLettersBack(env, await databaseIn(env), KIND, async (returns) => {
+  async function confirm(returns: readonly Return[], place: string): Promise<boolean> {
     total = totalOf(returns);
+    if (queue !== undefined && total === 0)
+      throw new ConfigurationError(
+        `We hold no letters that we took from queue ${plain(queue)}. Without --queue, the command lists the queues before it asks`,
+      );
     print([`Dead and retrying letters: ${number(total)}`, ...returns.map(lineOf)].join('\n'));
-    if (isConfirmed || total === 0) return true;
+    if (returns.every(({ refusal }) => refusal !== undefined)) return true;
+    print(`They go to ${plain(place)}.`);
+    if (isConfirmed) return true;
     if (!process.stdin.isTTY)
       throw new ConfigurationError('Nothing was changed. To give them back without a question, add --yes');
     const terminal = createInterface({ input: process.stdin, output: process.stdout });
     return /^y(es)?$/i.test((await terminal.question('Give them back? [y/N] ').finally(() => terminal.close())).trim());
-  });
+  }
+  const databaseUrl = await databaseIn(env);
+  const left = await giveLettersBack(settingsIn(env), { databaseUrl, deskKind: KIND, queue, confirm });
   if (!left) print('Nothing was changed.');
   else print([`Given back: ${number(total - totalOf(left))}`, ...left.map(lineOf)].join('\n'));
   return left?.length === 0 ? 0 : 1;

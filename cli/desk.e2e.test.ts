@@ -13,7 +13,7 @@ import { withoutSettings } from '../test/harness/environment.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { nodeProgram, startServer } from '../local/services/node-program.ts';
 import { createVhost, eachBroker } from '../test/harness/vhosts.ts';
-import { KIND, SETTINGS } from './desk-config.ts';
+import { KIND, SETTINGS } from './desk-settings.ts';
 import { retryNow } from './desk/messages.ts';
 import { runAction } from './desk/terminal.fixture.ts';
 

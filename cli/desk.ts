@@ -4,7 +4,7 @@ import { ConfigurationError, isDuration } from '../runtime/configuration.ts';
 import type { DeskFlags } from './desk-config.ts';
 import { print } from './output.ts';
 
-type Flags = DeskFlags & Partial<Record<'json' | 'printConfig' | 'giveBack' | 'yes', true>>;
+type Flags = DeskFlags & { queue?: string } & Partial<Record<'json' | 'printConfig' | 'giveBack' | 'yes', true>>;
 
 function addName(name: string, earlier: string[] = []): string[] {
   if (name === '') throw new InvalidArgumentError('It must not be empty.');
@@ -38,26 +38,30 @@ export const desk = new Command('desk')
       'take',
     ),
   )
+  .option('--queue <name>', 'gives back only the messages that we took from this queue')
   .option('--yes', 'gives them back without asking')
   .addOption(new Option('--json', 'prints the plan as JSON').conflicts(['take', 'giveBack']))
   .addHelpText(
     'after',
     `
-Without flags, the command prints a plan, changes nothing, and needs no database. It always needs the management API.
+Without flags, the command prints a plan, changes nothing, and needs no database. With DESTINATION_DATABASE_URL, it also knows
+what a desk has seen. It always needs the management API.
 For notifications, set SLACK_URL, or WEBHOOK_URL and WEBHOOK_SECRET.
 If --give-back is killed, repeat it. Up to 100 letters can then be in their queue twice.`,
   )
   .action(async (flags: Flags) => {
-    const { take, retry, hide, printConfig, giveBack, yes, json } = flags;
+    const { take, retry, hide, printConfig, giveBack, queue, yes, json } = flags;
     if (!take && (retry ?? hide ?? printConfig))
       throw new ConfigurationError("--retry, --hide and --print-config need --take, as in --take '*'");
     if (yes && !giveBack) throw new ConfigurationError('--yes needs --give-back');
+    if (queue !== undefined && !giveBack) throw new ConfigurationError('--queue needs --give-back');
     const env = loadProjectSettings();
     if (printConfig) print((await import('./desk-config.ts')).sourceOf(flags, env));
     else if (take) await (await import('./desk-run.ts')).takeQueues(flags, env);
-    else if (giveBack) process.exitCode = await (await import('./desk-run.ts')).giveBack(env, yes === true);
+    else if (giveBack) process.exitCode = await (await import('./desk-run.ts')).giveBack(env, queue, yes === true);
     else {
-      const plan = await (await import('../plugins/preset/desk.ts')).readPlan(env);
+      const { settingsIn } = await import('./desk-settings.ts');
+      const plan = await (await import('../plugins/preset/desk.ts')).readPlan(settingsIn(env));
       const { describePlan } = await import('./desk-plan.ts');
       const { escapedJson } = await import('./desk/text.ts');
       print(json ? escapedJson(plan, 2) : describePlan(plan, process.stdout.isTTY ? process.stdout.columns : Infinity));

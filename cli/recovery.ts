@@ -35,6 +35,31 @@ recovery
   });
 
 recovery
+  .command('replace-broker')
+  .description(
+    "lets other programs' dead letters go to a new broker or virtual host, which replaces the one they came from",
+  )
+  .argument('<kind>', 'a kind from deadLettersOf, or dead-letters for the command desk, which needs no config')
+  .addHelpText(
+    'after',
+    '\nRun it with the new RABBITMQ_URL. Never run it with the database of production and the broker of staging.\n' +
+      'You do not need it for a new address, or for a broker into which you have imported the definitions of the old one.',
+  )
+  .action(async (name: string) => {
+    const { replaceBroker } = await import('../plugins/preset/desk.ts');
+    const { writeAudit } = await import('../db/destination/access/users.ts');
+    const project = await (await import('./desk-config.ts')).openProjectWith(name);
+    const { pool, broker, actor } = await openDestination(project);
+    try {
+      const place = await replaceBroker(pool, project.kind, broker);
+      await writeAudit(pool, { actor, action: 'replace_broker', detail: { kind: name, place } });
+      print(`The letters of ${name} now belong to ${place}.`);
+    } finally {
+      await pool.end();
+    }
+  });
+
+recovery
   .command('forget-broker')
   .description(
     'allows broker: false although RabbitMQ is unreachable, and gives up the messages that are only in its queues',
@@ -100,8 +125,8 @@ recovery
     );
   });
 
-async function openDestination() {
-  const { env, config } = await openProject();
+async function openDestination(project?: Awaited<ReturnType<typeof openProject>>) {
+  const { env, config } = project ?? (await openProject());
   const { prepareDestination } = await import('../db/destination/prepare.ts');
   const { createPool } = await import('../db/pool.ts');
   const { brokerOf } = await import('../rabbitmq/declare.ts');

@@ -48,10 +48,9 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
     base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
     authorization: basicAuthorization(loginIn(url.username === '' && user ? user : url) ?? ['guest', 'guest']),
   }));
-  const path = user?.pathname.slice(1) ?? '';
   return {
     addresses: targets.map(({ base }) => base),
-    vhost: path === '' ? '%2F' : encodeURIComponent(decodeURIComponent(path)),
+    vhost: user ? virtualHostIn(user.href) : '%2F',
     async get(path, timeout = TIMEOUT) {
       let failure = new ManagementError('the address of the management API is unknown: set RABBITMQ_MANAGEMENT_URL');
       for (const target of targets) {
@@ -68,6 +67,12 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
       throw failure;
     },
   };
+}
+
+/** Returns the URL-encoded name of the virtual host in a broker's URL. */
+export function virtualHostIn(url: string): string {
+  const path = new URL(url).pathname.slice(1);
+  return path === '' ? '%2F' : encodeURIComponent(decodeURIComponent(path));
 }
 
 function besideBroker(broker: URL): URL[] {

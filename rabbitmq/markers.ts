@@ -15,6 +15,11 @@ import { ownName, PRIMARY_QUEUE, realName } from './topology.ts';
 
 export const MARKER = 'ingestion_destination';
 
+/** A desk also marks each virtual host from which it takes letters. The ID is part of the name, so that several desks can do that. */
+export const deskMarkerOf = (prefix: string, id: string): string => `${prefix}${MARKER}.${id}`;
+
+export const isDeskMarker = (exchange: string): boolean => exchange.includes(`${MARKER}.`);
+
 /** In milliseconds. A connection that the broker has blocked gets no answers. */
 const TIMEOUT = 5_000;
 
@@ -46,6 +51,13 @@ export function markersOf(connection: BrokerConnection) {
     compare: (id: string) => declare(id, 'checkExchange'),
     replace: async (id: string): Promise<boolean> => (await declare(id, 'deleteExchange')) !== 'forbidden',
     remove: () => ask((channel) => channel.deleteExchange(name)),
+    async findDeskMarker(marker: string): Promise<'found' | 'none' | 'forbidden'> {
+      const answer = await ask((channel) => channel.checkExchange(marker));
+      return typeof answer === 'object' ? 'found' : answer === 'none' ? answer : 'forbidden';
+    },
+    /** Resolves with false if the user lacks the permission. */
+    declareDeskMarker: async (marker: string): Promise<boolean> =>
+      typeof (await ask((channel) => channel.assertExchange(marker, 'fanout', { internal: true }))) === 'object',
     async hasConsumers(): Promise<boolean> {
       const queue = await answerOf(readConfirmed(connection, PRIMARY_QUEUE));
       return typeof queue === 'object' && queue.consumers > 0;

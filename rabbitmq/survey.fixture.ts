@@ -1,3 +1,4 @@
+import { deskMarkerOf } from './markers.ts';
 import type { Policy } from './policies.ts';
 import { CONSUMER_TAG } from './subscription.ts';
 import { type Survey, surveyOf } from './survey.ts';
@@ -11,33 +12,49 @@ export interface Described {
   bindings?: [exchange: string, key: string, queue: string][];
   policies?: (Partial<Policy> & Pick<Policy, 'definition'>)[];
   major?: number;
+  hasStatistics?: boolean;
+  seesAllConsumers?: boolean;
+  /** Each is a desk's prefix, and the queue that it has claimed. */
+  claims?: [prefix: string, queue: string][];
 }
 
 /** Builds a survey from the answers that the management API would give. */
-export function surveyLike({ queues, exchanges = {}, bindings = [], policies = [], major = 4 }: Described): Survey {
+export function surveyLike(described: Described): Survey {
+  const { queues, bindings = [], policies = [], claims = [], major = 4 } = described;
+  const { hasStatistics = true, seesAllConsumers = true } = described;
+  const markers = claims.map(([prefix]): [string, string] => [deskMarkerOf(prefix, 'id'), 'fanout']);
+  const exchanges = { ...described.exchanges, ...Object.fromEntries(markers) };
   const tags = (name: string, count: number, prefix: string) =>
     Array.from({ length: count }, (_, n) => ({ queue: { name }, consumer_tag: `${prefix}${n}` }));
   const survey = surveyOf({
-    major,
+    ...{ major, seesAllConsumers },
     policies: policies.map((one) => ({ name: 'p', vhost: '/', pattern: '', 'apply-to': 'all', priority: 0, ...one })),
     queues: Object.entries(queues).map(([name, { type = 'classic', listed, ...given }]) => ({
-      ...{ name, type, ...listed },
+      ...{ name, type, consumers: (given.consumers ?? 0) + (given.ours ?? 0), ...listed },
       arguments: Object.fromEntries(Object.entries(given).map(([key, value]) => [`x-${key}`, value])),
     })),
     exchanges: Object.entries(exchanges).map(([name, one]) => ({
       name,
       ...(typeof one === 'string' ? { type: one } : one),
     })),
-    bindings: bindings.map(([source, key, destination]) => ({
-      source,
-      routing_key: key,
-      destination,
-      destination_type: 'queue',
-    })),
-    consumers: Object.entries(queues).flatMap(([name, { consumers = 0, ours = 0 }]) => [
-      ...tags(name, consumers, 'amq.ctag-'),
-      ...tags(name, ours, CONSUMER_TAG),
-    ]),
+    bindings: [
+      ...bindings.map(([source, key, destination]) => ({
+        source,
+        routing_key: key,
+        destination,
+        destination_type: 'queue',
+      })),
+      ...claims.map(([prefix, queue], n) => ({
+        ...{ source: deskMarkerOf(prefix, 'id'), routing_key: queue },
+        arguments: { prefix, home: '%2F', since: `${n}` },
+      })),
+    ],
+    consumers: hasStatistics
+      ? Object.entries(queues).flatMap(([name, { consumers = 0, ours = 0 }]) => [
+          ...tags(name, seesAllConsumers ? consumers : 0, 'amq.ctag-'),
+          ...tags(name, ours, CONSUMER_TAG),
+        ])
+      : undefined,
   });
   return { takenAt: 0, ...survey };
 }

@@ -13,6 +13,8 @@ export interface Survey {
   /** The default exchange is not included. */
   exchanges: ReadonlyMap<string, SurveyedExchange>;
   policies: readonly Policy[];
+  /** False if the broker collects none. Only AMQP then counts messages and consumers, and nothing shows a program that polls. */
+  hasStatistics: boolean;
 }
 
 export interface Binding {
@@ -53,7 +55,7 @@ export interface SurveyedQueue {
   policy?: Policy | undefined;
   /** The bindings whose destination it is, without the one from the default exchange. */
   bindings: Binding[];
-  /** The tags of its consumers. This and `statistics` lag by up to `STATISTICS_LAG`, and are undefined if the broker collects none. */
+  /** The tags of its consumers, or `HIDDEN_CONSUMER`. This and `statistics` lag by up to `STATISTICS_LAG`, and are undefined if the broker collects none. */
   consumers?: string[] | undefined;
   statistics?: Statistics | undefined;
 }
@@ -68,7 +70,16 @@ interface Statistics {
   rate: number;
   /** Whether a program asks for messages with `basic.get`, which does not count as a consumer. */
   isPolled: boolean;
+  /** Running totals of the deliveries to consumers, of the messages that `basic.get` has returned, and of the times that it found none. */
+  delivered: number;
+  fetched: number;
+  emptyPolls: number;
+  /** Whether `emptyPolls` has risen in the last few seconds. */
+  hasRecentEmptyPolls: boolean;
 }
+
+/** Stands for the tag of a consumer that the queue counts, but that our user may not see, because it lacks the tag `monitoring`. */
+export const HIDDEN_CONSUMER = '';
 
 /** The broker collects statistics every five seconds by default. In milliseconds. */
 export const STATISTICS_LAG = 6_000;
@@ -81,12 +92,12 @@ const LISTING_TIMEOUT = 20_000;
 
 const QUEUE_COLUMNS = [
   ...['name', 'type', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
-  ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats'],
+  ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats', 'consumers'],
 ];
 
 type Fields = Record<string, unknown>;
 
-/** Needs seven requests, and another one for each further 500 queues or exchanges. Rejects with a `ManagementError`. */
+/** Needs eight requests, and another one for each further 500 queues or exchanges. Rejects with a `ManagementError`. */
 export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
   const takenAt = performance.now();
   const list = async (path: string) => itemsOf(await get(path, LISTING_TIMEOUT));
@@ -103,15 +114,19 @@ export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
   // This request has the short timeout, so an unreachable API does not delay the caller for long.
   const overview = fieldsOf(await get('/overview?disable_stats=true&columns=rabbitmq_version'));
   const major = Number.parseInt(String(overview.rabbitmq_version), 10);
-  const [policies, queues, exchanges, bindings, consumers] = await Promise.all([
+  const [policies, queues, exchanges, bindings, consumers, user] = await Promise.all([
     readPolicies({ get, vhost }),
     listPages(`/queues/${vhost}?columns=${QUEUE_COLUMNS.join(',')}`),
     listPages(`/exchanges/${vhost}?disable_stats=true`),
     list(`/bindings/${vhost}`),
     // The API refuses this request if it collects no statistics.
     list(`/consumers/${vhost}?columns=consumer_tag,queue.name`).catch(ignoreManagementError),
+    get('/whoami').catch(ignoreManagementError),
   ]);
-  return { takenAt, ...surveyOf({ major, policies, queues, exchanges, bindings, consumers }) };
+  // Older versions separate the tags with commas, as `String` does.
+  const tags = String(fieldsOf(user).tags).split(',');
+  const seesAllConsumers = tags.includes('monitoring') || tags.includes('administrator');
+  return { takenAt, ...surveyOf({ major, policies, queues, exchanges, bindings, consumers, seesAllConsumers }) };
 }
 
 function itemsOf(answer: unknown): Fields[] {
@@ -124,6 +139,8 @@ interface Listings extends Record<'queues' | 'exchanges' | 'bindings', readonly 
   major: number;
   policies: readonly Policy[];
   consumers: readonly Fields[] | undefined;
+  /** Otherwise, `consumers` has only those of our own user. */
+  seesAllConsumers: boolean;
 }
 
 export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
@@ -144,7 +161,12 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
   }
   for (const { queue, consumer_tag: tag } of listings.consumers ?? [])
     queues.get(String(fieldsOf(queue).name))?.consumers?.push(String(tag));
-  return { major: listings.major, queues, exchanges, policies: listings.policies };
+  for (const { name, consumers: count } of listings.seesAllConsumers ? [] : listings.queues) {
+    const tags = queues.get(String(name))?.consumers;
+    while (tags && tags.length < Number(count)) tags.push(HIDDEN_CONSUMER);
+  }
+  const { major, policies, consumers } = listings;
+  return { major, queues, exchanges, policies, hasStatistics: consumers !== undefined };
 }
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
@@ -211,6 +233,10 @@ function statisticsOf(listed: Fields): Statistics {
     finished: count(totals.ack) + count(totals.deliver_no_ack) + count(totals.get_no_ack),
     rate: rateOf('deliver_get'),
     isPolled: rateOf('get_empty') + rateOf('get') + rateOf('get_no_ack') > 0,
+    delivered: count(totals.deliver) + count(totals.deliver_no_ack),
+    fetched: count(totals.get) + count(totals.get_no_ack),
+    emptyPolls: count(totals.get_empty),
+    hasRecentEmptyPolls: rateOf('get_empty') > 0,
   };
 }
 

@@ -2,7 +2,8 @@ import { CodedError } from './errors.ts';
 
 /**
  * A format version stored in each database, so that older releases refuse to open a database they would damage. Every release that stores
- * something new increments it. Release 0.1.0 used format 1 but did not record it, and 1.4.0 used format 6 but recorded 5.
+ * something new increments it. Release 0.1.0 used format 1 but did not record it, 1.4.0 used format 6 but recorded 5, and 1.7.0 used
+ * format 9 but recorded 8.
  */
 export interface StoreFormat {
   format: number;
@@ -13,7 +14,7 @@ export interface StoreFormat {
 }
 
 /** This release's format. Migrations record it in every database they change. */
-export const FORMAT: StoreFormat = { format: 8, opens_from: 1, release: '1.6.0' };
+export const FORMAT: StoreFormat = { format: 10, opens_from: 1, release: '1.8.0' };
 
 /** Throws a `CodedError` if the store requires a newer release. `store` is the name to use in the error message. */
 export function requireKnownFormat(store: string, found: StoreFormat | undefined): void {

@@ -38,6 +38,8 @@ export interface WebPart {
   sourceListing?: SourceListing;
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
+  /** Rejects if a server is unavailable. */
+  noticesOfQueues?(kinds: Kinds, env: NodeJS.ProcessEnv, pool: Pool): Promise<QueueNotice[]>;
   /** The function that this returns describes the feeders of these dead-letter queues, and the `named` queues. */
   describeQueues?(
     kinds: Kinds,
@@ -66,10 +68,11 @@ export interface QueueReport {
 }
 
 /** Rejects if the broker is unavailable. */
-export type QueueInspector = (
-  env: NodeJS.ProcessEnv,
-  readKnownSources: () => Promise<string[]>,
-) => Promise<QueueReport[]>;
+export type QueueInspector = (env: NodeJS.ProcessEnv, pool: Pool) => Promise<QueueReport[]>;
+
+/** A finding about a queue that a pattern matches. The texts are sentences without a period. */
+export type QueueNotice =
+  { is: 'note'; text: string } | { is: 'never died'; queue: string; messages: number; remedy: string };
 
 /** The broker's view of a queue. The counts are null without the management API. */
 export interface QueueFacts {

@@ -382,6 +382,12 @@ CREATE TABLE ingestion.schedules (
   CONSTRAINT schedules_pkey PRIMARY KEY (id)
 );
 
+CREATE TABLE ingestion.seen_queues (
+  id uuid NOT NULL, reader_seen_at timestamp with time zone, use_seen_at timestamp with time zone,
+  ours_until timestamp with time zone, listed_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT seen_queues_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.sends (
   kind text NOT NULL, messages text NOT NULL, has_keys boolean NOT NULL
 );
@@ -456,6 +462,11 @@ CREATE TABLE ingestion.verifications (
   CONSTRAINT verifications_pkey PRIMARY KEY (source, table_name, kind)
 );
 
+CREATE TABLE ingestion.virtual_hosts (
+  id uuid NOT NULL, name text NOT NULL, marker text, address text NOT NULL, cluster text NOT NULL,
+  CONSTRAINT virtual_hosts_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.wait_changes (
   xid xid8 NOT NULL DEFAULT pg_current_xact_id(), n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, ended uuid[],
   queued uuid[],
@@ -480,6 +491,12 @@ CREATE TABLE ingestion.waits (
   CONSTRAINT waits_pkey PRIMARY KEY (id)
 ) WITH (autovacuum_vacuum_threshold=0);
 CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
+
+CREATE TABLE ingestion.letter_origins (
+  kind text NOT NULL, virtual_host uuid NOT NULL, replaces uuid[] NOT NULL, used_at timestamp with time zone,
+  CONSTRAINT letter_origins_pkey PRIMARY KEY (kind),
+  CONSTRAINT letter_origins_virtual_host_fkey FOREIGN KEY (virtual_host) REFERENCES ingestion.virtual_hosts(id)
+);
 
 CREATE TABLE ingestion.notifications (
   channel text NOT NULL, place bigint NOT NULL GENERATED ALWAYS AS IDENTITY, id uuid NOT NULL DEFAULT gen_random_uuid(),

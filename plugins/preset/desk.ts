@@ -1,5 +1,6 @@
-// Exposes the plugin for queues to the command `desk`.
+// Exposes the plugin for queues to the commands `desk` and `recovery`.
 export { giveLettersBack, type Return } from '../queues/dead-letters/give-back.ts';
+export { replaceBroker, requireOwnOrigin } from '../queues/dead-letters/move.ts';
 export { matchesNothing } from '../queues/plan/matches.ts';
 export type { Plan } from '../queues/plan/plan.ts';
 export type { Fix } from '../queues/plan/policies.ts';

@@ -16,7 +16,6 @@ import { describeHazard, type Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import { findMissingToRead, findMissingToRoute, mayPublish, TOPIC } from '../../rabbitmq/permissions.ts';
-import type { View } from '../../rabbitmq/survey.ts';
 import { laneQueue, realName } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
@@ -24,7 +23,10 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { inspectQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
-import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
+import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
+import { matchesIn, matchesNothing, needsManagement, type Selection } from './plan/matches.ts';
+import { type Look, observeOnce } from './plan/read.ts';
+import { readersOf, selectionOf } from './plan/selection.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -62,7 +64,9 @@ async function checkQueue(
   if (!connection) return;
   try {
     if (queue.patterns) {
-      reportMatches(report, read, await surveyorOf(run, queue, rabbitmq).read());
+      const { survey, error } = await surveyorOf(run, queue, rabbitmq).read();
+      if (!survey) report.problem('management', needsManagement(error));
+      else await reportMatches(report, read, selectionOf(read, rabbitmq), { env, survey, connection });
       return;
     }
     const name = realName(connection, queue.name);
@@ -87,7 +91,10 @@ async function checkQueue(
     const view = await surveyorOf(run, queue, rabbitmq).read();
     // For an ordered kind, at most one of our consumers subscribes.
     const own = view.survey ? undefined : await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name));
-    const use = { ...useBy(read), ownConsumers: own && needsSendOrder(kind) ? 1 : own };
+    const use = {
+      ...useBy(read, readersOf(read, rabbitmq, view)),
+      ownConsumers: own && needsSendOrder(kind) ? 1 : own,
+    };
     const found = await inspectQueue(connection, queue, view, use).catch(unlessMissing);
     const hazards = found?.hazards ?? (queue.binding ? bindingHazards(view, queue.binding.exchange) : []);
     for (const one of hazards) report[statusOf(one)](one.topic ?? 'queue', describeHazard(one));
@@ -103,13 +110,14 @@ async function checkQueue(
   }
 }
 
-function reportMatches(report: Report, read: ReadQueue, { survey, error }: View): void {
-  if (!survey) {
-    report.problem('management', needsManagement(error));
-    return;
-  }
-  const { matches, unmatched } = createMatcher(read)(survey);
-  for (const pattern of unmatched) report.warning('queue', matchesNothing(pattern));
+async function reportMatches(report: Report, read: ReadQueue, selection: Selection, look: Look): Promise<void> {
+  const { patterns = [], url } = read.queue;
+  const evidenceOf = await observeOnce({ ...selection, url }, look);
+  const matches = matchesIn(look.survey, selection, evidenceOf).filter(
+    ({ queue }) => read.readerOf(queue.name)?.name === read.kind.name,
+  );
+  for (const pattern of unmatchedIn(candidatesIn(look.survey, patterns), patterns))
+    report.warning('queue', matchesNothing(pattern));
   for (const { queue, obstacle } of matches)
     if (obstacle) report.warning('queue', `we leave ${queue.name} alone: ${describeHazard(obstacle)}`);
   report.ok('queue', `we can take ${matches.filter(({ obstacle }) => !obstacle).length} dead-letter queues`);

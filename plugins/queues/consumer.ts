@@ -11,11 +11,13 @@ import { realName } from '../../rabbitmq/topology.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { createCustody } from './custody.ts';
 import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { createLookout, type Outlook } from './lookout.ts';
 import { consumeMatches } from './many.ts';
 import { createPass } from './pass.ts';
+import { readersOf } from './plan/selection.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
@@ -83,14 +85,27 @@ async function consumeQueue(
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = needsSendOrder(kind) ? createSoleReader(queue, pool) : undefined;
-  const lookout = createLookout(read, surveyor, logger);
+  const lookout = createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view));
 
   const steps = createSteps(`queue ${queueName}`, { ...context, logger }, onProblem);
   const { problems, report, fails, succeeds, tryOnce } = steps;
   const pass = await createPass(read, context, { steps, lane, logger });
+  const custody = kind.sendsBack && createCustody(read, { ...context, logger }, steps);
   const roomOfLane = async (): Promise<Room> => (await tryOnce('checking the lane', lane.room())) ?? 'closed';
   const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
     check === undefined || (await tryOnce('becoming its only reader', check)) === true;
+
+  /** Resolves with true if we may read a dead-letter queue whose hazards allow it, and with false if we have to look again first. */
+  async function takeCustody(connection: BrokerConnection): Promise<boolean> {
+    if (!custody) return true;
+    if (!context.isConsuming() || !(await custody.settle(connection))) return false;
+    await unlessAborted(custody.announce(queueName), stop);
+    const { survey, error } = surveyor.last();
+    if (!survey || error !== undefined || !(await custody.claim(connection, survey, [queueName]))) return true;
+    // The next survey shows whether our claim came first.
+    await unlessAborted(surveyor.read(performance.now()), stop);
+    return false;
+  }
 
   let reportedAt = -Infinity;
   /**
@@ -127,7 +142,7 @@ async function consumeQueue(
     };
     const isStillSafe = async () => {
       const { obstacle, polls } = await unlessAborted(lookout.look(connection, outlook), stop);
-      return !obstacle && polls === outlook.polls;
+      return !obstacle && polls === outlook.polls && (await takeCustody(connection));
     };
     const keepLooking = async () => {
       for (;;) {
@@ -148,7 +163,10 @@ async function consumeQueue(
     });
     try {
       await lookout.read(connection, outlook, inlet.read({ signal }), async (batch) => {
-        const [room] = await Promise.all([roomOfLane(), pass(batch, { source, queueName })]);
+        const [room] = await Promise.all([
+          roomOfLane(),
+          pass(batch, { source, queueName, virtualHost: custody?.virtualHost() }),
+        ]);
         if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
       });
     } finally {
@@ -183,6 +201,8 @@ async function consumeQueue(
       binding = keepBound(connection, closing.signal);
       while (!stop.aborted) {
         step = 'opening';
+        // Letters can be sent back while we cannot read, and they need to know their virtual host.
+        if (context.isConsuming()) await custody?.settle(connection);
         // This also notices a lost connection or a deleted queue while we are not reading.
         const outlook = await unlessAborted(lookout.look(connection), stop);
         const { obstacle } = outlook;
@@ -193,6 +213,7 @@ async function consumeQueue(
         report();
         step = 'reading';
         if (obstacle || (await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
+        else if (!(await takeCustody(connection))) await pause(CHECK_INTERVAL, stop);
         else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, outlook, works);
         else {
           // Clear any read error now. Another consumer has taken over, so this one may never read again.
@@ -212,6 +233,6 @@ async function consumeQueue(
   try {
     await keepRunning(session, { stop, onFailure: (error) => fails(step, error) });
   } finally {
-    await lane.close();
+    await Promise.all([lane.close(), custody?.leave()]);
   }
 }

@@ -83,7 +83,8 @@ export async function readCounts(connection: BrokerConnection, name: Name) {
 
 export type Use = Omit<Reading, 'name' | keyof Probe | 'consumers'> & { isSubscribed?: boolean };
 
-export const useBy = ({ kind, retriesOf }: ReadQueue): Use => ({
+export const useBy = ({ kind, retriesOf }: ReadQueue, readers?: Reading['readers']): Use => ({
+  readers,
   retriesOf,
   purpose: kind.sendsBack ? 'dead letters' : 'handler',
   isOrdered: needsSendOrder(kind),

@@ -2,9 +2,9 @@
 import type { Message } from 'amqplib';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
-import { bindingHazards, type Way } from '../../rabbitmq/hazards/reading.ts';
+import { bindingHazards, type Reading, type Way } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
-import type { Surveyor } from '../../rabbitmq/survey.ts';
+import type { Surveyor, View } from '../../rabbitmq/survey.ts';
 import { realName } from '../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/errors.ts';
@@ -40,7 +40,13 @@ export interface Outlook extends Inspection {
   startsNarrow: boolean;
 }
 
-export function createLookout(read: ReadQueue, surveyor: Surveyor, logger: Logger) {
+/** The plan has already compared the queues of a pattern with each other, so only a named queue needs `readersIn`. */
+export function createLookout(
+  read: ReadQueue,
+  surveyor: Surveyor,
+  logger: Logger,
+  readersIn?: (view: View) => Reading['readers'],
+) {
   const { kind, queue } = read;
   const seen: { expiration?: true; priority?: true; lastDelivery?: true } = {};
   let firstPriority: unknown;
@@ -92,10 +98,10 @@ export function createLookout(read: ReadQueue, surveyor: Surveyor, logger: Logge
 
   /** Rejects with the broker's error, or with a `StreamError`. `reader` says how we are reading the queue, if we are. */
   async function look(connection: BrokerConnection, reader?: Pick<Outlook, 'polls'>): Promise<Outlook> {
-    const use = { ...useBy(read), seen, isSubscribed: reader?.polls === false };
     // A queue that does not exist needs no survey.
     if (inspected !== connection) await readQueue(connection, queue.name).catch(unlessRefused);
     const view = await viewFor(connection);
+    const use = { ...useBy(read, readersIn?.(view)), seen, isSubscribed: reader?.polls === false };
     const inspection = await inspectQueue(connection, queue, view, use, probe);
     inspected = connection;
     const { type, counts, hazards, deliveryLimit } = inspection;

@@ -1,17 +1,20 @@
 // Reads all dead-letter queues that match the patterns of a kind. One connection visits them in turn, so a queue costs neither a connection
 // nor a subscription, and a message that breaks the connection returns no other queue's messages.
 import type { PartContext } from '../../consumer/plugin.ts';
-import { readReceivingSources } from '../../db/destination/totals.ts';
+import { claimsIn } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
 import type { Survey, Surveyor } from '../../rabbitmq/survey.ts';
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
+import { createCustody } from './custody.ts';
 import { openLaneAccess } from './lane-access.ts';
 import { createLookout } from './lookout.ts';
 import { createPass } from './pass.ts';
-import { createMatcher, matchesNothing, needsManagement } from './plan/matches.ts';
+import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
+import { matchesNothing, needsManagement } from './plan/matches.ts';
+import { createPlanner } from './plan/planner.ts';
 import { type ReadQueue, sourceOfQueue } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createRota } from './rota.ts';
@@ -39,9 +42,11 @@ export async function consumeMatches(
   );
   const rota = createRota();
   const said = new Map<string, string>();
-  const match = createMatcher(read);
-  let known: Set<string> | undefined;
+  const planner = createPlanner(read, rabbitmq, pool);
+  const custody = createCustody(read, { ...context, logger }, steps);
   let planned: Survey | undefined;
+  /** From then on, the plan needs a new survey. This is a value of `performance.now()`. */
+  let surveyAt = Infinity;
 
   /** A queue's obstacle does not make the consumer unready, because the other queues are being read. */
   function sayOnce(subject: string, text: string | undefined): void {
@@ -51,21 +56,32 @@ export async function consumeMatches(
   }
 
   /** Without a current survey, we keep the queues that we have. */
-  async function replan(): Promise<void> {
-    const { survey, error } = await unlessAborted(surveyor.read(), stop);
+  async function replan(connection: BrokerConnection): Promise<void> {
+    const since = performance.now() >= surveyAt ? surveyAt : undefined;
+    const { survey, error } = await surveyor.read(since);
+    if (since !== undefined) surveyAt = Infinity;
     if (error === undefined) steps.succeeds('checking it');
     else steps.fails('checking it', new Error(needsManagement(error)));
     if (!survey || survey === planned) return;
-    known ??= new Set(await unlessAborted(readReceivingSources(pool), stop));
-    const { matches, unmatched } = match(survey, known);
-    for (const pattern of many.patterns ?? [])
+    const { matches, free, nextAt } = await planner.plan(connection, survey);
+    const { patterns = [] } = many;
+    const unmatched = unmatchedIn(candidatesIn(survey, patterns), patterns);
+    for (const pattern of patterns)
       sayOnce(`pattern ${pattern}`, unmatched.includes(pattern) ? matchesNothing(pattern) : undefined);
-    const free = matches.flatMap(({ queue: { name }, obstacle }) => {
-      sayOnce(`plan ${name}`, obstacle && `leaving queue ${name} alone: ${describeHazard(obstacle)}`);
-      return obstacle ? [] : name;
-    });
-    if (rota.set(free)) logger.info({ queues: free.length }, 'reading dead-letter queues');
+    for (const { queue, obstacle } of matches)
+      sayOnce(`plan ${queue.name}`, obstacle && `leaving queue ${queue.name} alone: ${describeHazard(obstacle)}`);
+    // Only the next survey shows whether our new claims came first.
+    const hasClaimed = await custody.claim(connection, survey, free);
+    const owned = hasClaimed ? free.filter((name) => claimsIn(survey).has(name)) : free;
+    surveyAt = hasClaimed ? performance.now() : nextAt;
+    if (rota.set(owned)) logger.info({ queues: owned.length }, 'reading dead-letter queues');
     planned = survey;
+  }
+
+  /** AMQP shows a new consumer seconds before the survey does, and also if the survey never will. */
+  async function leaveToConsumer(name: string): Promise<void> {
+    if (await planner.isOfAnotherProgram(name)) rota.remove(name);
+    else rota.rest(name);
   }
 
   /** Resolves with true if it has stored letters. */
@@ -74,17 +90,26 @@ export async function consumeMatches(
     const outlook = await unlessAborted(lookout.look(connection), stop);
     const { obstacle } = outlook;
     sayOnce(`visit ${name}`, obstacle && `leaving queue ${name} alone: ${describeHazard(obstacle)}`);
-    if (obstacle) return false;
+    const hasConsumer = Boolean(outlook.counts?.consumers);
+    if (hasConsumer) await leaveToConsumer(name);
+    if (obstacle || hasConsumer || outlook.counts?.ready === 0) return false;
     // Polling leaves no message in transit at the end of a visit, but quorum queues with a single active consumer refuse it.
     const polls = outlook.polls || !planned?.queues.get(name)?.hasSingleActiveConsumer;
+    if (!polls) await custody.announce(name);
     const enough = new AbortController();
     const timer = setTimeout(() => enough.abort(), LONGEST_VISIT);
     const { signal, release } = follow(stop, enough.signal);
     let hasStored = false;
+    let hasPolledInVain = false;
+    // Polls that find the queue empty are how we recognize another program's poller, so we avoid them.
+    const onEmpty = (wasInVain: boolean) => {
+      hasPolledInVain = wasInVain;
+      enough.abort();
+    };
     try {
-      const way = { ...outlook, polls, batchSize, batchWait };
+      const way = { ...outlook, polls, batchSize, batchWait, onEmpty };
       await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOfQueue(name), queueName: name });
+        await pass(batch, { source: sourceOfQueue(name), queueName: name, virtualHost: custody.virtualHost() });
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -92,6 +117,7 @@ export async function consumeMatches(
       clearTimeout(timer);
       release();
     }
+    if (hasPolledInVain) await custody.announce(name);
     return hasStored;
   }
 
@@ -103,9 +129,13 @@ export async function consumeMatches(
       steps.report();
       while (!stop.aborted) {
         let hasStored = false;
-        if (await isOpen()) {
-          await replan();
-          for (const name of await rota.findFilled(connection, planned)) {
+        // This goes on while the lane is paused, so that we miss no reader that comes and goes meanwhile.
+        const isPlanned = context.isConsuming() && (await custody.settle(connection));
+        if (isPlanned) await unlessAborted(replan(connection), stop);
+        if (isPlanned && (await isOpen())) {
+          const { filled, consumed } = await rota.ask(connection, planned);
+          for (const name of consumed) await leaveToConsumer(name);
+          for (const name of filled) {
             if (!(await isOpen())) break;
             const visiting = visit(connection, name).catch((error: unknown) => {
               const code = replyCodeOf(error) ?? 0;
@@ -130,6 +160,6 @@ export async function consumeMatches(
   try {
     await keepRunning(session, { stop, onFailure: (error) => steps.fails('reading', error) });
   } finally {
-    await lane.close();
+    await Promise.all([lane.close(), custody.leave()]);
   }
 }

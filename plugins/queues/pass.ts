@@ -22,12 +22,11 @@ export async function createPass(
   const laneName = context.lanes.of(kind.name);
   return async (
     batch: Batch<Message>,
-    { source, queueName }: Pick<StoreOptions, 'source' | 'queueName'>,
+    from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost'>,
   ): Promise<void> => {
     const { due, isRepeatable } = await store(batch.messages(), {
+      ...from,
       kind,
-      source,
-      queueName,
       kinds,
       lanes: context.lanes,
       pool,

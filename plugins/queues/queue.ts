@@ -1,5 +1,5 @@
 // Lists and validates the external queues in a config.
-import { fieldsOf, hashOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
+import { fieldsOf, hashOf, idOfName, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
@@ -51,15 +51,24 @@ export type ReadQueue = QueueReading & {
   /** Returns the kind that would read a queue at the same `url`. A name goes before a pattern, and otherwise the first kind wins. */
   readerOf: (name: string) => AnyKind | undefined;
   retriesOf: RetriesOf;
+  /** The kinds with the same `url`, including this one. */
+  beside: (QueueReading & { kind: AnyKind })[];
+  /** Whether a kind names or matches this dead-letter queue. Two URLs can lead to one virtual host, so all kinds count. */
+  isSelected: (name: string) => boolean;
 };
 
 export const matchesPattern = (pattern: string, name: string): boolean => fits(pattern.split('*'), name);
 
 export function queuesOf(kinds: Kinds): ReadQueue[] {
   const all = [...kinds.values()].flatMap((kind) => (kind.reads ? { ...kind.reads, kind } : []));
+  const isSelected = (name: string) =>
+    all.some(
+      ({ kind, queue }) =>
+        kind.sendsBack && (queue.patterns?.some((pattern) => matchesPattern(pattern, name)) ?? queue.name === name),
+    );
   return all.map((one) => {
+    const beside = all.filter(({ queue }) => queue.url === one.queue.url);
     const readerOf = (name: string) => {
-      const beside = all.filter(({ queue }) => queue.url === one.queue.url);
       const named = beside.find(({ queue }) => !queue.patterns && queue.name === name);
       return (named ?? beside.find(({ queue }) => queue.patterns?.some((pattern) => matchesPattern(pattern, name))))
         ?.kind;
@@ -68,7 +77,7 @@ export function queuesOf(kinds: Kinds): ReadQueue[] {
       const reader = readerOf(name);
       return reader && reader.sendsBack?.retries !== undefined;
     }
-    return { ...one, readerOf, retriesOf };
+    return { ...one, readerOf, retriesOf, beside, isSelected };
   });
 }
 
@@ -81,6 +90,11 @@ export function sourceOfQueue(name: string): string {
   const source = `queue:${name}`;
   if (source.length <= MAX_SYSTEM_LENGTH) return source;
   return `${source.slice(0, MAX_SYSTEM_LENGTH - 9).toWellFormed()}~${hashOf(name).slice(0, 8)}`;
+}
+
+/** Identifies a queue among those of all brokers. It contains no credentials, which may change. */
+export function hashOfQueue({ url }: Pick<ForeignQueue, 'url'>, queue: string): string {
+  return idOfName(JSON.stringify([url?.replaceAll(/\/\/[^/]*@/g, '//'), queue]));
 }
 
 /** AMQP limits names and routing keys to this many bytes. */

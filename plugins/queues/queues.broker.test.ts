@@ -188,13 +188,13 @@ for (const { title, broker } of eachBroker()) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
         const [stream] = queuesPart.sources?.(defineConfig({ kinds: [kind] }).kinds) ?? [];
-        expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours }, vi.fn())).toMatchObject([{ state: 'unsupported' }]);
+        expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([{ state: 'unsupported' }]);
       }
 
       await allowWriting('^from_a$');
       const kinds: AnyKind[] = [kindFrom({ queue: 'classic', url }, 'classic'), orderedFrom({ queue: 'quorum', url })];
       const [source] = queuesPart.sources?.(defineConfig({ kinds }).kinds) ?? [];
-      expect(await source?.queue?.inspect({ RABBITMQ_URL: ours }, vi.fn())).toMatchObject([
+      expect(await source?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([
         { state: 'readable', backlog: 1 },
       ]);
       kinds.push(kindFrom({ exchange: 'amq.topic', routingKey: '#', url }));

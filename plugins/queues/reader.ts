@@ -32,6 +32,8 @@ export interface InletOptions {
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
   keepsOrder?: boolean;
   onOpen?: () => void;
+  /** Called when a poll takes the queue's last message, or finds none, in which case it `wasInVain`. */
+  onEmpty?: (wasInVain: boolean) => void;
 }
 
 /** Whether the broker would drop the message if it returned to its queue. */
@@ -104,6 +106,7 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
     let bytes = 0;
     while (!signal.aborted && batch.length < options.batchSize && bytes < BATCH_BYTES) {
       const message = await channel.get(realName(connection, name));
+      if (!message || message.fields.messageCount === 0) options.onEmpty?.(!message);
       if (message) {
         batch.push(message);
         bytes += message.content.length;

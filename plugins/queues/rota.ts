@@ -1,5 +1,6 @@
 // Chooses which of many queues to ask for letters, so that the cost of asking does not grow with their number.
-import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { countQueues } from '../../rabbitmq/count-queues.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 
 /** A round asks this many quiet queues, and as many that have had letters in the last `LATELY` milliseconds. */
@@ -40,27 +41,24 @@ export function createRota() {
       queues = new Map([...added, ...[...before].filter(([name]) => wanted.has(name))]);
       return added.length > 0 || queues.size !== before.size;
     },
-    /** Resolves with those of this round's queues that have letters. */
-    async findFilled(connection: BrokerConnection, survey: Survey | undefined): Promise<string[]> {
-      const [open, filled]: [string[], string[]] = [next(), []];
-      // A refusal closes the channel, so the remaining queues need another one.
-      while (open.length > 0)
-        await onChannel(connection, async (channel) => {
-          for (let [name] = open; name !== undefined; [name] = open) {
-            const { messageCount } = await channel.checkQueue(name);
-            if (messageCount > 0) filled.push(name);
-            asked(name, messageCount > 0);
-            open.shift();
-          }
-        }).catch((error: unknown) => {
-          const name = open.shift();
-          if (name === undefined || ![403, 404, 405].includes(replyCodeOf(error) ?? 0)) throw error;
-          // RabbitMQ 4.2.6 and 4.3.0 only count for a user who may configure the queue.
-          if (replyCodeOf(error) === 403 && survey?.queues.get(name)?.statistics?.ready) filled.push(name);
-          asked(name, false);
-          rest(name);
-        });
-      return filled;
+    /** Leaves a queue out until `set` has it again. */
+    remove: (name: string) => void queues.delete(name),
+    /** Counts this round's queues. Resolves with those that have a consumer, and with those of the others that have letters. */
+    async ask(connection: BrokerConnection, survey: Survey | undefined) {
+      const { counts, refusals } = await countQueues(connection, next());
+      const [filled, consumed]: [string[], string[]] = [[], []];
+      for (const [name, { ready, consumers }] of counts) {
+        if (consumers > 0) consumed.push(name);
+        else if (ready > 0) filled.push(name);
+        asked(name, ready > 0);
+      }
+      for (const [name, code] of refusals) {
+        // If our user may not count the queue, the statistics have to do.
+        if (code === 403 && survey?.queues.get(name)?.statistics?.ready) filled.push(name);
+        asked(name, false);
+        rest(name);
+      }
+      return { filled, consumed };
     },
   };
 }

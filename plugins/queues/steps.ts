@@ -9,6 +9,7 @@ import { StreamError } from './lookout.ts';
 export type Step =
   | 'opening'
   | 'checking it'
+  | 'checking its virtual host'
   | 'reading'
   | 'binding'
   | 'checking the lane'

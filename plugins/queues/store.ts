@@ -17,6 +17,8 @@ export interface StoreOptions {
   kind: AnyKind;
   source: string;
   queueName: string;
+  /** The ID of the queue's virtual host. Only set for the kinds of `deadLettersOf`. */
+  virtualHost?: string | undefined;
   kinds: Kinds;
   lanes: Lanes;
   pool: Pool;

@@ -9,7 +9,7 @@ export interface Hazard {
   /** A sentence without a period. */
   remedy: string;
   /** The name of the check in `doctor`, unless it is `queue`. */
-  topic?: 'consumers' | 'management';
+  topic?: 'consumers' | 'management' | 'copies';
 }
 
 export const hazard = (verdict: Hazard['verdict'], text: string, remedy: string): Hazard => ({ verdict, text, remedy });

@@ -1,7 +1,9 @@
 // The hazards of reading another program's queue. contributing/hazards.md lists every setting of a queue, including the harmless ones.
+import { type Desk, ownedByRival, rivalOf } from '../claims.ts';
 import { feedersOf } from '../dead-lettering.ts';
 import { deadLetterRouteOf } from '../routing.ts';
 import { DEFAULT_DELIVERY_LIMIT, type Survey, type SurveyedQueue, type View } from '../survey.ts';
+import { ofCopies } from './copies.ts';
 import { type Hazard, hazard, isOurs, isServed, listOf, unchecked } from './hazard.ts';
 import { multiplication, type RetriesOf } from './retries.ts';
 
@@ -21,6 +23,8 @@ export interface Reading {
   mayReadQuorum?: boolean | undefined;
   isOrdered?: boolean;
   retriesOf?: RetriesOf;
+  /** Only set for a dead-letter queue. `isReadInstead` says which other queues we prefer if they get the same deaths. */
+  readers?: { desk: Desk; isReadInstead: (queue: string) => boolean } | undefined;
   /** Whether the kind gives its messages a priority. */
   hasPriority?: boolean;
   /** Properties of the deliveries so far. They reveal what no setting of the queue shows. */
@@ -55,6 +59,7 @@ export function readingHazards({ survey, error }: View, reading: Reading): Hazar
       : unchecked(`the flags, limits and dead-letter exchange of queue ${reading.name}`, error),
     survey && ofOwnRetries(survey, reading),
     reading.purpose === 'dry run' && ofDryRun(reading),
+    survey && ofOtherReaders(survey, reading),
     ofConsumers(queue, reading),
     ofDeliveryLimit(queue, reading),
     ofInheritedCounts(survey, reading),
@@ -129,6 +134,12 @@ function ofOwnRetries(survey: Survey, { name, retriesOf }: Reading): Hazard | un
       multiplication(survey, queue, { keys, headers: {} }, { deadLetterQueue: name, retriesOf }),
     )
     .find(Boolean);
+}
+
+function ofOtherReaders(survey: Survey, { name, readers }: Reading): Hazard | undefined {
+  if (!readers) return undefined;
+  const rival = rivalOf(survey, name, readers.desk);
+  return rival ? ownedByRival(rival) : ofCopies(survey, name, readers);
 }
 
 function ofConsumers(queue: SurveyedQueue | undefined, reading: Reading): Hazard | undefined {

@@ -35,8 +35,10 @@ export function multiplication(
       `queue ${queue.name} already gets its rejected messages back through ${loop.name}, so retries from ${deadLetterQueue} would multiply`,
       `Turn off our retries, or unbind ${loop.name} from the dead-letter exchange`,
     );
-  // We never read beside another program, and cannot see the config of another installation.
-  const retriers = others.filter((one) => !isServed(one) && (retriesOf(one.name) ?? one.consumers?.some(isOurs)));
+  // Our config reads only one of these queues, but we cannot see the config of another installation.
+  const retriers = others.filter(
+    (one) => !isServed(one) && retriesOf(one.name) === undefined && one.consumers?.some(isOurs),
+  );
   return retriers.length > 0
     ? twoRetriers(queue.name, [deadLetterQueue, ...retriers.map(({ name }) => name)])
     : undefined;

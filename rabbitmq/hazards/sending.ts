@@ -18,6 +18,8 @@ export interface Sending extends Address {
   /** The dead-letter queue that we read, and whether the letter was imported from another one. */
   deadLetterQueue: string;
   isImported?: boolean;
+  /** Whether AMQP says so. The survey takes a few seconds to show it. */
+  isDeadLetterQueueDown?: boolean;
   isCanary?: boolean;
   /** Only set for an automatic retry. */
   retriesOf?: RetriesOf | undefined;
@@ -52,7 +54,10 @@ export const standingHazards = (hazards: readonly SendingHazard[], depth: Depth 
   });
 
 export function sendingHazards({ survey, error }: View, sending: Sending): SendingHazard[] {
-  const { name, death, isImported } = sending;
+  const { name, death, isImported, deadLetterQueue } = sending;
+  // The bindings of a queue can vanish while its node is down, so the other hazards would refuse the letter for no lasting reason.
+  if (sending.isDeadLetterQueueDown === true || survey?.queues.get(deadLetterQueue)?.isDown === true)
+    return [deadLetterQueueDown(deadLetterQueue)];
   const queue = survey?.queues.get(name);
   const ofRetry = sending.retriesOf ? [whileUnserved(name, 'a retry could not be received')] : [];
   if (!survey || !queue)
@@ -100,6 +105,13 @@ function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: Surv
 }
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
+
+const deadLetterQueueDown = (name: string): Hazard =>
+  hazard(
+    'wait',
+    `the dead-letter queue ${name} is down, so RabbitMQ would drop a letter that fails again`,
+    'Start its nodes',
+  );
 
 export const CHOOSE_QUEUE = 'Edit the letter to choose the queue of its service. With a config, returnTo can choose it';
 

@@ -85,6 +85,12 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { balance: balanceWith({ queues: [{ name: 'mail', state: 'readable', backlog: 0, hazards: [SHARED] }] }) },
     { balance: undefined },
   ],
+  never_died: [
+    'warning',
+    'never_died:work',
+    { queueNotices: [{ is: 'never died', queue: 'work', messages: 3, remedy: DETAIL }] },
+    { queueNotices: undefined },
+  ],
   redrive_waiting: ['warning', 'redrive_waiting:1', { waitingRedrives: [{ id: '1', kinds: [], waitsFor: DETAIL }] }],
   service_failing: [
     'problem',

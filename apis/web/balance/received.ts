@@ -1,7 +1,7 @@
 // The balance for webhooks and external queues. Each message is counted in the same transaction that stores it, so these counts are always
 // exact, even under load.
 import Type, { type Static } from 'typebox';
-import { readReceivedBalance, readReceivingSources, type ReceivedBook } from '../../../db/destination/totals.ts';
+import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -87,12 +87,10 @@ export function createReceivedReader(
     if (!queue || !env) return [];
     const { name } = queue;
     const inspect = () =>
-      queue
-        .inspect(env, () => readReceivingSources(pool))
-        .catch((err: unknown) => {
-          logger.debug({ err, queue: name }, 'a queue is unreachable');
-          return undefined;
-        });
+      queue.inspect(env, pool).catch((err: unknown) => {
+        logger.debug({ err, queue: name }, 'a queue is unreachable');
+        return undefined;
+      });
     // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
     return {
       own: { name, source },

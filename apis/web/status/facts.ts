@@ -17,7 +17,7 @@ import { type BalanceServices, createBalanceReader } from '../balance/balance.ts
 import type { Balance } from '../balance/schema.ts';
 import { readSources } from '../balance/source-apis.ts';
 import { byKind, currentName, sumOf } from '../by-kind.ts';
-import { receivingSourcesOf } from '../plugin.ts';
+import { type QueueNotice, receivingSourcesOf, webPartsOf } from '../plugin.ts';
 import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
 import { showSchedules } from '../scheduler/schedules.ts';
 import type { Monitored, Services } from '../services.ts';
@@ -36,6 +36,8 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   waitingRedrives?: readonly WaitingRedrive[];
   /** Undefined if the read failed, or if no kind sends letters back. */
   retries?: RetryFacts | undefined;
+  /** Undefined if the read failed. */
+  queueNotices?: readonly QueueNotice[] | undefined;
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -83,6 +85,13 @@ export async function createHealth(
       const steps = [...new Set(own.flatMap((one) => one.steps))];
       return own[0] ? { ...own[0], kind, steps, messages: sumOf(own, 'messages') } : [];
     });
+  async function readQueueNotices(): Promise<QueueNotice[]> {
+    const { env } = services;
+    const reading = (await webPartsOf(kinds)).flatMap(
+      (part) => (env && part.noticesOfQueues?.(kinds, env, pool)) ?? [],
+    );
+    return (await Promise.all(reading)).flat();
+  }
   const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
 
   /** Makes a read best-effort, so that the other facts are still reported if it is slow or fails. */
@@ -100,6 +109,7 @@ export async function createHealth(
       'retries',
       shareReading(() => readRetryFacts(services.deskPool), sharedFor(20, 0, 30_000)),
     ),
+    queueNotices: optional('queues of the patterns', readQueueNotices),
     drift: optional('drift', readDrifts),
     streaks: optional(
       'failures',
@@ -133,6 +143,7 @@ export async function createHealth(
     const retrying = sendingBack.filter((name) => kinds.get(name)?.sendsBack?.retries);
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];
     const retries = sendingBack.length > 0 ? await parts.retries() : undefined;
+    const queueNotices = sendingBack.length > 0 ? await parts.queueNotices() : [];
     const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
@@ -142,7 +153,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    const ofLetters = { sendingBack, retrying, waitingRedrives, retries };
+    const ofLetters = { sendingBack, retrying, waitingRedrives, retries, queueNotices };
     const ofParts = { scheduler, blockedWaits, declined, drift, balance, ...ofLetters };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }

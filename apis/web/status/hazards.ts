@@ -5,6 +5,7 @@ import { describeHazard, type Hazard } from '../../../rabbitmq/hazards/hazard.ts
 import { ignoreManagementError, listQueues } from '../../../rabbitmq/management.ts';
 import { findConflicts, readPolicies } from '../../../rabbitmq/policies.ts';
 import { consumerTopology, intakeTopology, orderedLanesOf, ownName, quorumQueue } from '../../../rabbitmq/topology.ts';
+import { counted } from '../../../runtime/progress.ts';
 import type { Facts } from './facts.ts';
 import { overIf, rule } from './rule.ts';
 import type { Note } from './schema.ts';
@@ -46,6 +47,17 @@ export const queueLeftAlone = rule({
   over: ({ queue }) => `queue ${queue} is being read again`,
 });
 
+export const neverDied = rule({
+  severity: 'warning',
+  find: ({ queueNotices = [] }) =>
+    queueNotices.flatMap((one) =>
+      one.is === 'never died' ? { kinds: [], queue: one.queue, count: one.messages, detail: one.remedy } : [],
+    ),
+  summary: ({ queue, count }) => `We hold ${counted(count, 'message')} of queue ${queue} that never died`,
+  absence: (_, { queueNotices }) => overIf(queueNotices),
+  over: ({ queue }) => `we no longer hold messages of queue ${queue} that never died`,
+});
+
 export const redriveWaiting = rule({
   severity: 'warning',
   find: ({ waitingRedrives = [] }) =>
@@ -65,13 +77,13 @@ export const harmfulPolicy = rule({
   over: () => 'no policy of RabbitMQ lets our queues drop messages',
 });
 
-/** The hazards that do not keep us from reading. */
-export const notesOfQueues = (facts: Facts): Note[] =>
-  queuesIn(facts).flatMap(({ hazards = [] }) =>
-    hazards.flatMap((one) =>
-      one.verdict === 'go on' ? { code: 'queue_hazard', text: sentenceOf(one), since: facts.now.toISOString() } : [],
-    ),
-  );
+/** The hazards that do not keep us from reading, and the queues that a pattern leaves alone. */
+export function notesOfQueues(facts: Facts): Note[] {
+  const hazards = queuesIn(facts).flatMap((queue) => queue.hazards?.filter(({ verdict }) => verdict === 'go on') ?? []);
+  const notices = (facts.queueNotices ?? []).flatMap((one) => (one.is === 'note' ? one.text : []));
+  const since = facts.now.toISOString();
+  return [...hazards.map(sentenceOf), ...notices].map((text) => ({ code: 'queue_hazard', text, since }));
+}
 
 /** Describes the policies that let our own queues lose messages. Resolves with undefined if the management API is unavailable. */
 export async function readPolicyLosses(

@@ -206,9 +206,18 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   queue_left_alone: {
     topic: RABBITMQ,
-    meaning: 'Another program consumes a queue that a kind names, so we do not read it.',
-    action: 'Stop that consumer, or name another queue. Reading resumes automatically.',
+    meaning:
+      'We do not read a queue that a kind names, or that a pattern has taken before. Another program or desk reads it, it is down, or its letters also reach a queue that we read.',
+    action: 'Apply the remedy that the problem names. Reading resumes automatically.',
     fields: ['`queue`', 'the remedy in `detail`'],
+  },
+  never_died: {
+    topic: RABBITMQ,
+    meaning:
+      "We hold messages with no record of a death, from a queue that may be a service's own. Its service has not received them.",
+    action:
+      'Stop the desk, and run `desk --give-back --queue NAME`. If they are failed messages, take the queue by its exact name.',
+    fields: ['`queue`', '`count`, and the command in `detail`'],
   },
   redrive_waiting: {
     topic: RABBITMQ,

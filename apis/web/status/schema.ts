@@ -50,6 +50,7 @@ export const Problem = named('Problem', {
     'service_failing',
     'retries_waiting',
     'retries_endless',
+    'never_died',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),

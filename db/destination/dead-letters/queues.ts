@@ -19,6 +19,13 @@ export const countDeadByQueue = (pool: Pool): Promise<DeadInQueue[]> =>
        from ingestion.messages where died_at is not null and died_in is not null and state = 'dead' group by 1, 2`,
   );
 
+/** Counts the dead letters of each source for which neither RabbitMQ nor a framework has recorded a death. */
+export async function countNeverDied(pool: Pool): Promise<Map<string, number>> {
+  const text = `select source, count(*)::int from ingestion.messages
+                 where died_at is not null and died_in is not null and state = 'dead' and died_of = 'unknown' group by 1`;
+  return new Map(await rowsOf<[string, number]>(pool, { rowMode: 'array', text }));
+}
+
 /** The condition can use the index `messages_by_phase`. `$1` lists the kinds. */
 const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
   and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;

@@ -109,6 +109,12 @@ export async function examinePairing(client: pg.ClientBase, markers: Markers): P
   return { stored, marker, marking, refusal: reason === undefined ? undefined : new WrongBrokerError(reason) };
 }
 
+/** Resolves with the marker that this database has left in its broker, if any. */
+export async function readMarker(database: Database): Promise<{ marker: string; prefix: string } | undefined> {
+  const text = 'select marker, prefix from ingestion.pairing where marker is not null';
+  return (await rowsOf<{ marker: string; prefix: string }>(database, text))[0];
+}
+
 export const LOCK_PAIRING = `select pg_advisory_xact_lock(hashtextextended('ingestion.pairing', 0))`;
 export const SHARE_PAIRING = `pg_advisory_xact_lock_shared(hashtextextended('ingestion.pairing', 0))`;
 /** Web processes and releases up to 1.4.0 store only their prefix. */

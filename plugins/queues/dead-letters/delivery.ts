@@ -6,12 +6,13 @@ import type { AnyKind } from '../../../messages/message-kind.ts';
 import { groupOf } from '../../../messages/placement.ts';
 import { policyOf, type RetryPolicy } from '../../../messages/retries.ts';
 import { rawPropertiesOf } from '../../../rabbitmq/raw-properties.ts';
+import { hashOfQueue } from '../queue.ts';
 import { incomingOf, type StoreOptions } from '../store.ts';
 import { type Death, deathOf } from './death.ts';
 import type { KeptLetter } from './kept.ts';
 import { deadOf, hashesOf, readMark } from './letter.ts';
 import type { Seen } from './recognize.ts';
-import { decideRetry, hashOfQueue, type Past } from './retry.ts';
+import { decideRetry, type Past } from './retry.ts';
 
 export interface Letter extends Pick<Seen, 'hashes' | 'mark'> {
   delivery: Message;
@@ -53,6 +54,7 @@ export function rowOf(
   const metadata: Omit<KeptLetter, 'bytes'> = {
     ...incoming.metadata,
     death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
+    virtualHost: options.virtualHost,
     rawProperties: rawPropertiesOf(delivery).toString('base64'),
     retry: retry && { cycle: retry.cycle, dueAt: at.getTime() },
   };

@@ -2,14 +2,12 @@
 // kill loses none, but can repeat one batch.
 import { writeAudit } from '../../../db/destination/access/users.ts';
 import { readConfigs } from '../../../db/destination/configs.ts';
+import { listMarkers } from '../../../db/destination/dead-letters/origins.ts';
 import { change } from '../../../db/destination/messages/change.ts';
-import { selectMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { giveBack } from '../../../db/destination/messages/transitions.ts';
-import { createDestinationPool } from '../../../db/destination/pool.ts';
-import { type Pool, relationExists, rowsOf, withClient } from '../../../db/pool.ts';
-import { parsedOfKept } from '../../../messages/body.ts';
-import { isRunning } from '../../../messages/config-summary.ts';
-import type { KeptMessage } from '../../../messages/message.ts';
+import { type Pool, relationExists } from '../../../db/pool.ts';
+import { isRunning, overlap } from '../../../messages/config-summary.ts';
+import { changeClaims, claimsIn } from '../../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { type Returning, returningHazards } from '../../../rabbitmq/hazards/returning.ts';
@@ -17,11 +15,19 @@ import { readQueue } from '../../../rabbitmq/management.ts';
 import { headerValueOf, joinProperties, splitProperties } from '../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
-import { createLogger } from '../../../runtime/logger.ts';
-import { withSurvey } from '../plan/read.ts';
-import { sourceOfQueue } from '../queue.ts';
-import { type KeptLetter, keptLetterOf } from './kept.ts';
+import { type Look, withDatabase, withSurvey } from '../plan/read.ts';
+import { type Batch, findKindsWithLetters, heldLetters, lettersOf } from './held.ts';
+import type { KeptLetter } from './kept.ts';
 import { isDeliveryCount } from './letter.ts';
+import {
+  belongsTo,
+  describePlace,
+  findOrigin,
+  isAt,
+  isHomeOfUnrecorded,
+  placeOf,
+  replaceCommandFor,
+} from './origin.ts';
 import { createPublisher, type Publication, type Publisher } from './publish.ts';
 
 /** `refusal` says why the letters of this queue stay with us, and `warning` how the queue may lose them later. */
@@ -32,112 +38,119 @@ export interface Return {
   warning?: string | undefined;
 }
 
-const AT_ONCE = 100;
+export interface GivingBack {
+  databaseUrl: string;
+  /** The kind of the command `desk`. */
+  deskKind: string;
+  /** Only gives back the letters that we took from this queue. */
+  queue?: string | undefined;
+  /** Gets what would be given back, and a description of the virtual host. Resolves with true to go on. */
+  confirm: (returns: readonly Return[], place: string) => Promise<boolean>;
+}
+
+type Planned = Return & { ids: string[]; bytes: number };
 
 /**
- * Calls `confirm` with what would be given back, and goes on if it resolves with true. Resolves with the letters that are still with us.
- * Rejects with a `ConfigurationError` while a consumer of the kind is running, because it would take them again.
+ * Resolves with the letters that are still with us, or with undefined if the operator has declined. Rejects with a `ConfigurationError`
+ * while a consumer of these letters is running, because it would take them again.
  */
-export async function giveLettersBack(
-  env: NodeJS.ProcessEnv,
-  url: string,
-  kind: string,
-  confirm: (returns: readonly Return[]) => Promise<boolean>,
-): Promise<Return[] | undefined> {
-  const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-  const pool = createDestinationPool(url, { name: 'desk: giving back', logger, max: 1 });
-  try {
-    if (!(await withClient(pool, (client) => relationExists(client, 'ingestion.messages'))))
+export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Promise<Return[] | undefined> =>
+  withDatabase(options.databaseUrl, 'desk: giving back', async (pool) => {
+    if (!(await relationExists(pool, 'ingestion.messages')))
       throw new ConfigurationError(
         'This database has no letters, because we have never used it. Check DESTINATION_DATABASE_URL',
       );
-    await requireNoConsumer(pool, kind);
-    return await withSurvey(env, async (survey, connection) => {
-      const planned = [];
-      for (const [queue, { ids, bytes }] of await listLetters(pool, kind, survey)) {
-        const hazards = await hazardsOf({ name: queue, letters: ids.length, bytes }, survey, connection);
-        const [refusal, warning] = [obstacleIn(hazards), hazards[0]].map((one) => one && describeHazard(one));
-        planned.push({ queue, ids, letters: ids.length, refusal, warning });
+    const kinds = [...new Set([options.deskKind, ...(await findKindsWithLetters(pool))])];
+    await requireNoConsumer(pool, kinds);
+    return withSurvey(env, async (look) => {
+      const { survey, connection } = look;
+      const planned = await planReturns(pool, kinds, options, connection);
+      for (const one of planned.filter(({ refusal }) => refusal === undefined)) {
+        const hazards = await hazardsOf({ ...one, name: one.queue }, survey, connection);
+        [one.refusal, one.warning] = [obstacleIn(hazards), hazards[0]].map((found) => found && describeHazard(found));
       }
-      if (!(await confirm(planned))) return undefined;
-      await requireNoConsumer(pool, kind);
+      if (!(await options.confirm(planned, describePlace(placeOf(connection))))) return undefined;
+      await requireNoConsumer(pool, kinds);
       const queues = planned.filter(({ refusal }) => refusal === undefined);
       if (queues.length > 0)
-        await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kind, queues: queues.length } });
+        await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kinds, queues: queues.length } });
       const publisher = createPublisher(connection);
-      for (const one of queues)
-        for await (const batch of lettersOf(pool, kind, one.ids)) {
-          const refusals = await sendInOrder(publisher, batch, one.queue);
-          // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
-          await requireNoConsumer(pool, kind);
-          const sent = batch.flatMap(({ row }, n) => (refusals[n] === undefined ? row : []));
-          one.letters -= (await change(pool, giveBack, sent)).length;
-          one.refusal = refusals.find(Boolean);
-          if (one.refusal !== undefined) break;
-        }
-      return planned.filter(({ letters }) => letters > 0);
+      for (const one of queues) await returnLetters(pool, kinds, one, publisher);
+      const left = planned.filter(({ letters }) => letters > 0);
+      const isDone = (queue: string) => queue === (options.queue ?? queue) && !left.some((one) => one.queue === queue);
+      await releaseClaims(pool, look, isDone);
+      return left;
     });
-  } finally {
-    await pool.end();
+  });
+
+async function returnLetters(pool: Pool, kinds: readonly string[], planned: Planned, publisher: Publisher) {
+  for await (const batch of lettersOf(pool, planned.ids)) {
+    const refusals = await sendInOrder(publisher, batch, planned.queue);
+    // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
+    await requireNoConsumer(pool, kinds);
+    const sent = batch.flatMap(({ row }, n) => (refusals[n] === undefined ? row : []));
+    planned.letters -= (await change(pool, giveBack, sent)).length;
+    planned.refusal = refusals.find(Boolean);
+    if (planned.refusal !== undefined) return;
   }
 }
 
-async function requireNoConsumer(pool: Pool, kind: string): Promise<void> {
+/** Lets another desk take the queues from which we hold nothing any more. */
+async function releaseClaims(pool: Pool, { survey, connection }: Look, isDone: (queue: string) => boolean) {
+  const markers = await listMarkers(pool);
+  const claims = [...claimsIn(survey).values()].flat();
+  const done = claims.filter(({ exchange, queue }) => markers.includes(exchange) && isDone(queue));
+  if (done.length > 0) await changeClaims(connection, [], done);
+}
+
+async function requireNoConsumer(pool: Pool, letterKinds: readonly string[]): Promise<void> {
   const configs = (await readConfigs(pool)).filter((one) => one.role === 'consumer' && isRunning(one));
-  if (configs.some(({ kinds }) => kinds.some(({ names }) => names.includes(kind))))
+  if (configs.some(({ kinds }) => kinds.some(({ names }) => overlap(names, letterKinds))))
     throw new ConfigurationError(
-      'A desk is still running, and would take the letters again. Stop it first. If it was killed, wait a minute',
+      'A desk or a consumer is still running, and would take the letters again. Stop it first. If it was killed, wait a minute',
     );
 }
 
-/** A letter with progress has been sent to its service. */
-const IS_OURS = `m.kind = $1 and (m.state = 'dead' or m.state = 'waiting' and b.progress is null)`;
-
-/** Returns the IDs of each queue's letters, in the order in which we have read them. Only a queue with a limit on bytes gets their size. */
-async function listLetters(pool: Pool, kind: string, { queues }: Survey) {
-  const rows = await rowsOf<{ id: string; source: string; isOfOperator: boolean }>(
-    pool,
-    `select message_id as id, m.source, m.operation is not null as "isOfOperator"
-       from ingestion.messages m join ingestion.message_bodies b using (message_id) where ${IS_OURS} order by m.first_seen_at, message_id`,
-    [kind],
-  );
-  const unlimited = [...queues.values()].filter(({ maxBytes }) => maxBytes === undefined);
-  const named = new Map(unlimited.map(({ name }) => [sourceOfQueue(name), name]));
-  // The source saves us from reading the body, unless an operator may have sent the letter to a service with another dead-letter queue.
-  const unclear = rows.flatMap(({ id, source, isOfOperator }) => (isOfOperator || !named.has(source) ? id : []));
-  const read = new Map<string, { queue?: string | undefined; size: number }>();
-  for await (const batch of lettersOf(pool, kind, unclear))
+/** Groups the letters by their queue, and sets those aside that came from another virtual host. */
+async function planReturns(pool: Pool, kinds: readonly string[], options: GivingBack, connection: BrokerConnection) {
+  const checks = new Map<string, OriginCheck>();
+  for (const kind of kinds) checks.set(kind, await originCheckFor(pool, kind, options, connection));
+  const planned = new Map<string, Planned>();
+  for await (const batch of heldLetters(pool, kinds))
     for (const { row, letter } of batch) {
-      const size = Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
-      read.set(row.messageId, { queue: letter.queue, size });
+      const { queue = row.source } = letter;
+      if (queue !== (options.queue ?? queue)) continue;
+      const refusal = checks.get(row.kind)?.(letter);
+      const key = JSON.stringify([queue, refusal]);
+      const own = planned.get(key) ?? { queue, refusal, letters: 0, ids: [], bytes: 0 };
+      own.letters = own.ids.push(row.messageId);
+      own.bytes += Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
+      planned.set(key, own);
     }
-  const listed = new Map<string, { ids: string[]; bytes: number }>();
-  for (const { id, source } of rows) {
-    const { queue = named.get(source) ?? source, size = 0 } = read.get(id) ?? {};
-    const own = listed.get(queue) ?? { ids: [], bytes: 0 };
-    own.ids.push(id);
-    own.bytes += size;
-    listed.set(queue, own);
-  }
-  return listed;
+  return [...planned.values()];
 }
 
-type Batch = { row: KeptMessage; letter: KeptLetter }[];
+/** Returns why a letter must not go to our virtual host, or undefined if it came from there. */
+type OriginCheck = (letter: KeptLetter) => string | undefined;
 
-/** Keeps the order of the IDs. A large letter ends its batch. */
-async function* lettersOf(pool: Pool, kind: string, ids: readonly string[]): AsyncGenerator<Batch> {
-  const page = `where m.message_id = any ($2::uuid[]) and ${IS_OURS} order by array_position($2, m.message_id)`;
-  for (let start = 0; start < ids.length; start += AT_ONCE) {
-    const values = [kind, ids.slice(start, start + AT_ONCE)];
-    const batch: Batch = [];
-    for (const row of await withClient(pool, (client) => selectMessages(client, page, values))) {
-      const body = (await withLargeBody(pool, row)).body();
-      const letter = body && keptLetterOf(parsedOfKept(row.messageId, body));
-      if (letter) batch.push({ row, letter });
-      if (row.largeBytes !== undefined) yield batch.splice(0);
-    }
-    yield batch;
+async function originCheckFor(
+  pool: Pool,
+  kind: string,
+  { deskKind }: GivingBack,
+  connection: BrokerConnection,
+): Promise<OriginCheck> {
+  const elsewhere = (place = 'another broker or virtual host') =>
+    `they came from ${place}. Set RABBITMQ_URL to that. If this one replaces it, run: ${replaceCommandFor(kind)}`;
+  const origin = await findOrigin(pool, [kind]);
+  if (origin) {
+    if (!(await isAt(connection, origin.host))) return () => elsewhere(describePlace(origin.host));
+    return (letter) => (belongsTo(letter, origin) ? undefined : elsewhere());
   }
+  // Only the config knows whether such a kind has a `url`.
+  if (kind !== deskKind)
+    return () => `an earlier release has not recorded the virtual host of kind ${kind}. Start its consumer once`;
+  const isHome = await isHomeOfUnrecorded(pool, connection, { names: [kind], isAtHome: true });
+  return () => (isHome ? undefined : elsewhere());
 }
 
 async function hazardsOf(

@@ -3,6 +3,7 @@ import { userInfo } from 'node:os';
 import type { Message } from 'amqplib';
 import { locateLanes } from '../../../db/destination/configs.ts';
 import { createDeskBroker } from '../../../apis/web/transport/broker.ts';
+import { noteOwnReading } from '../../../db/destination/dead-letters/seen-queues.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../../db/destination/pool.ts';
 import { registerPrefix } from '../../../db/destination/prefix.ts';
@@ -10,7 +11,7 @@ import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../db/destination/access/users.ts';
 import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../messages/incoming.ts';
 import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import type { Arrived } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
@@ -24,12 +25,15 @@ import { ConfigurationError, parseDuration, readConfiguration } from '../../../r
 import { createLogger } from '../../../runtime/logger.ts';
 import { attemptLogSettings, databaseSettings, destinationSettings } from '../../../runtime/settings.ts';
 import { type Inspection, readCounts } from '../inspect.ts';
+import { OWN_READING_LASTS } from '../plan/observer.ts';
+import { hashOfQueue } from '../queue.ts';
 import { queueInlet } from '../reader.ts';
 import { incomingOf, receiveAll, type StoreOptions } from '../store.ts';
 import { deathOf } from './death.ts';
 import { deadOf } from './letter.ts';
 import { withQueue } from './open.ts';
 import type { ImportOptions, ImportReport } from './options.ts';
+import { settleOrigin } from './origin.ts';
 import { storeLetters } from './store.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
 
@@ -67,6 +71,11 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
     try {
       await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
       if (found === 0) return report;
+      await noteOwnReading(pool, [hashOfQueue(opened.foreign, queue)], OWN_READING_LASTS);
+      if (kind.sendsBack) {
+        const holder = { names: namesOf(kind), isAtHome: kind.reads?.queue.url === undefined };
+        storing.virtualHost = (await settleOrigin(pool, connection, holder)).id;
+      }
       // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
       await readUntil(connection, { ...inspection, queue }, found, signal, async (deliveries, confirm) => {

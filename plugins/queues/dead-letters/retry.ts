@@ -1,9 +1,7 @@
 // Decides whether a death leads to an automatic retry. A retry is a delayed redrive, so its cycle counts the deaths.
 import { RECENT } from '../../../db/destination/dead-letters/retried.ts';
-import { idOfName } from '../../../messages/body.ts';
 import type { LetterRetry } from '../../../messages/incoming.ts';
 import { delayBefore, type RetryPolicy } from '../../../messages/retries.ts';
-import type { ForeignQueue } from '../queue.ts';
 import type { Death } from './death.ts';
 
 /** Describes the earlier deliveries of a letter. */
@@ -45,9 +43,4 @@ export function decideRetry(death: Death, past: Past, policy: RetryPolicy | unde
   const cycle = deaths + 1;
   if (cycle < policy.maxAttempts) return { retry: { cycle, delay: delayBefore(cycle + 1, policy) } };
   return { why: isInherited ? 'it resembles a letter that has had all its attempts' : undefined };
-}
-
-/** Identifies a service's queue among those of all brokers. It contains no credentials, which may change. */
-export function hashOfQueue({ url }: ForeignQueue, queue: string): string {
-  return idOfName(JSON.stringify([url?.replaceAll(/\/\/[^/]*@/g, '//'), queue]));
 }

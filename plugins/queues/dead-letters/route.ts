@@ -74,6 +74,7 @@ export async function planReturn(letter: KeptLetter, options: PlanOptions, broke
     death: deadLetteringOf(letter.headers ?? {}, queue),
     isGuess: isInferred,
     deadLetterQueue: options.deadLetterQueue,
+    isDeadLetterQueueDown: await isDown(options.deadLetterQueue, broker),
     isImported: letter.queue !== options.deadLetterQueue,
     isCanary: options.isCanary,
     retriesOf: options.retriesOf,
@@ -89,6 +90,12 @@ export async function planReturn(letter: KeptLetter, options: PlanOptions, broke
       return { route, through, hazards: [...hazards, ...changesOf(letter, route, through, broker)] };
   }
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
+}
+
+async function isDown(queue: string, { depthOf }: Lookups): Promise<boolean> {
+  const depth = await depthOf(queue);
+  // A quorum queue without a leader answers, but its counts are not real.
+  return depth === 'down' || (typeof depth === 'object' && depth.ready === Infinity);
 }
 
 function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {

@@ -1,12 +1,13 @@
 // The handler for `deadLettersOf` kinds. Its first step sends another program's dead letter back to that program's queue. If the message is
 // not dead-lettered again within a waiting period, the second step marks it as stored.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
+import { type Origin, ORIGIN_OF_KIND } from '../../../db/destination/dead-letters/origins.ts';
 import { NO_REDRIVE, noteHazard, readRedrives, type Redrive } from '../../../db/destination/dead-letters/redrives.ts';
 import { readLookalikes } from '../../../db/destination/dead-letters/retried.ts';
 import { noteSending, type Sending, withdrawNote } from '../../../db/destination/dead-letters/sent-back.ts';
 import { withBriefLock } from '../../../db/destination/locks.ts';
 import { InvalidMessageError, TransientError, Unavailable } from '../../../messages/failure.ts';
-import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
+import { type AnyKind, type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { retentionOf } from '../../../messages/retention.ts';
 import { type HandlerContext, type Query, StepDone } from '../../../messages/steps.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
@@ -15,7 +16,7 @@ import { SHORT_TTL, standingHazards } from '../../../rabbitmq/hazards/sending.ts
 import { realName } from '../../../rabbitmq/topology.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 import { surveyorOf } from '../inspect.ts';
-import { deadLetterQueueOf, queuesOf } from '../queue.ts';
+import { deadLetterQueueOf, hashOfQueue, queuesOf } from '../queue.ts';
 import { createBreaker } from './breaker.ts';
 import { resetRetries } from './dramatiq.ts';
 import { doubtAbout, type Following, isTakenInTime, mayHaveExpired, timeToFail } from './follow.ts';
@@ -23,7 +24,7 @@ import { createGate } from './gate.ts';
 import { gathering } from './gather.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { writeMark } from './letter.ts';
-import { hashOfQueue } from './retry.ts';
+import { belongsTo, fromElsewhere } from './origin.ts';
 import { type Plan, planReturn } from './route.ts';
 import { type Broker, createSender, type Sent } from './sender.ts';
 import { resetStamps } from './symfony.ts';
@@ -66,6 +67,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
   const mayRetry = createBreaker(watch);
   const readRedrive = gathering(readRedrives);
   const readAlike = gathering(readLookalikes);
+  const readOrigin = gathering((query) => query<Origin>(ORIGIN_OF_KIND, [namesOf(kind)]));
   const note = gathering((query, sends: readonly Sending[]) => noteSending(query, sends, keepFor));
   const redrives = new Set<string | null>();
   const rivals = all.filter((one) => one !== reads && one.queue.url === own.url && one.kind.sendsBack?.retries);
@@ -78,6 +80,14 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
     if (!redrives.has(redrive.id)) sender.forget();
     redrives.add(redrive.id);
     return { redrive, broker: await sender.begin() };
+  }
+
+  /** The reader of this kind reports a wrong virtual host. Its letters wait, because another consumer may have the right one. */
+  async function requireOrigin(letter: KeptLetter, broker: Broker, query: Query): Promise<void> {
+    const [origin] = (await readOrigin(query, undefined)).rows;
+    if (!origin || !(await broker.isAt(origin.host)))
+      throw new Unavailable(`the virtual host of the letters of ${name}`);
+    if (!belongsTo(letter, origin)) throw notSent(fromElsewhere(name));
   }
 
   /** Without a survey, only the letters show that two of our kinds retry them. */
@@ -120,6 +130,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
     const { query, log } = context;
     const { retry } = letter;
     const { redrive, broker } = await begin(context, retry);
+    await requireOrigin(letter, broker, query);
     const refuse = ({ refusal, isMissing }: Refused) =>
       retry && isMissing
         ? holdOrGiveUp(letter.death.queue ?? '', hazard('wait', refusal, 'Start its service'), redrive)

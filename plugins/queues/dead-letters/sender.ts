@@ -1,4 +1,5 @@
 // The connection through which dead letters return to their queues, and what we know about their broker.
+import type { VirtualHost } from '../../../db/destination/dead-letters/origins.ts';
 import { Unavailable } from '../../../messages/failure.ts';
 import { countsOn, mayBeUnreal } from '../../../rabbitmq/confirmed-counts.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
@@ -15,6 +16,7 @@ import { unlessRefused } from '../inspect.ts';
 import type { ForeignQueue } from '../queue.ts';
 import { connectTo } from '../reader.ts';
 import type { TimedDepth } from './gate.ts';
+import { isAt } from './origin.ts';
 import { type Changes, propertiesFor } from './properties.ts';
 import { createPublisher, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
@@ -35,6 +37,8 @@ export interface Broker extends Lookups {
   /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
   depthOf: (queue: string, since?: number) => Promise<TimedDepth | 'missing' | 'down' | undefined>;
   send: (letter: Return) => Promise<Sent>;
+  /** Whether our connection leads to this virtual host. */
+  isAt: (host: VirtualHost) => Promise<boolean>;
   deadline: number;
 }
 
@@ -114,6 +118,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surv
           typeof through === 'string' && avoided.has(through)
             ? [`write exchange ${through}`]
             : request(deadline, (cache) => cache.missingPermissions(through)),
+        isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
         send: (letter) => request(deadline, (cache, session) => send(session, cache, letter, avoided)),
       };
     },
@@ -153,6 +158,7 @@ const cacheOf = (connection: BrokerConnection) => ({
     ]);
     return lists.flat();
   }),
+  isAt: cached((host: VirtualHost) => isAt(connection, host)),
   bind: cached((exchange: RedriveExchange, pattern: string) =>
     onChannel(connection, (channel) => bindRedriveExchange(channel, exchange, pattern)).catch((error: unknown) => {
       if (isError(error) && replyCodeOf(error) !== undefined) return refusalOf(error);

@@ -7,7 +7,7 @@ import { readConfiguration } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
-import { targetsIn } from '../plan/plan.ts';
+import { targetsIn } from '../plan/candidates.ts';
 import { deadLetterQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
 import { applyChanges, draftOf, letterIn } from './edit.ts';

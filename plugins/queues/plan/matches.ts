@@ -1,52 +1,97 @@
-// Applies the patterns of a kind to the plan.
-import { type Hazard, hazard, isServed, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
-import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
-import { matchesPattern, type ReadQueue, sourceOfQueue } from '../queue.ts';
-import { hazardsOf, queuesIn } from './plan.ts';
+// Decides which queues the patterns of a config take. It is a pure function of the survey and the evidence.
+import type { Desk } from '../../../rabbitmq/claims.ts';
+import { byCoverage, chooseAmong, ofCopies } from '../../../rabbitmq/hazards/copies.ts';
+import { type Hazard, hazard, isOurs, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import { readingHazards } from '../../../rabbitmq/hazards/reading.ts';
+import type { RetriesOf } from '../../../rabbitmq/hazards/retries.ts';
+import { queueDown } from '../../../rabbitmq/hazards/sending.ts';
+import type { Survey } from '../../../rabbitmq/survey.ts';
+import { matchesPattern } from '../queue.ts';
+import { type Candidate, candidatesIn } from './candidates.ts';
+import type { Evidence } from './evidence.ts';
+import { type EvidenceOf, objectionTo, type Verdict, verdictOf } from './verdict.ts';
 
-/** After another program has read a queue, we leave it alone for this many milliseconds, because that program may only be restarting. */
-const COURTESY = 600_000;
-
-interface Matches {
-  /** `isAccepted` is true if we may read the queue, have read it before, or if a pattern is its exact name. */
-  matches: { queue: SurveyedQueue; hazards: Hazard[]; obstacle: Hazard | undefined; isAccepted: boolean }[];
-  unmatched: string[];
+/** What a config wants to read in one virtual host. */
+export interface Selection {
+  desk: Desk;
+  /** The patterns of all its kinds. */
+  patterns: readonly string[];
+  /** The dead-letter queues that its other kinds name and read. No pattern gets them, or a copy of their letters. */
+  namedIn: (survey: Survey) => ReadonlySet<string>;
+  /** Whether a kind without patterns names the queue. */
+  isNamed: (queue: string) => boolean;
+  retriesOf: RetriesOf;
+  /** Whether our user may not read the queue. */
+  isForbidden?: (queue: string) => boolean;
 }
 
-/** Returns a function for successive surveys. It adds each queue that we may read to `sources`, the sources that we have accepted before. */
-export function createMatcher({ kind, queue: { patterns = [] }, readerOf, retriesOf }: ReadQueue) {
-  const servedAt = new Map<string, number>();
-  return (survey: Survey, sources = new Set<string>()): Matches => {
-    const fed = candidatesIn(survey, patterns);
-    const isAccepted = (name: string) => patterns.includes(name) || sources.has(sourceOfQueue(name));
-    const matches = fed.flatMap(({ queue, from }) => {
-      const { name } = queue;
-      if (readerOf(name)?.name !== kind.name) return [];
-      const hazards = hazardsOf(survey, queue, from, { retriesOf, isAccepted });
-      if (isServed(queue)) servedAt.set(name, survey.takenAt);
-      else if (survey.takenAt - (servedAt.get(name) ?? -Infinity) < COURTESY)
-        hazards.push(hazard('wait', `another program has read queue ${name}`, 'We take it ten minutes after that'));
-      const obstacle = obstacleIn(hazards);
-      if (!obstacle) sources.add(sourceOfQueue(name));
-      return { queue, hazards, obstacle, isAccepted: isAccepted(name) };
-    });
-    return { matches, unmatched: unmatchedIn(fed, patterns) };
-  };
+export interface Match extends Candidate {
+  verdict: Verdict;
+  evidence: Evidence;
+  /** Whether a pattern is its name. */
+  isExact: boolean;
+  /** Set if the verdict keeps us from reading it. */
+  objection: Hazard | undefined;
+  hazards: Hazard[];
+  /** Why we leave it alone, or undefined if we take it. */
+  obstacle: Hazard | undefined;
 }
 
-/** The survey cannot show that a program fills a queue with its failed messages, so a pattern has to name such a queue exactly. */
-export function candidatesIn(survey: Survey, patterns: readonly string[]) {
-  const { fed } = queuesIn(survey);
-  const named = [...new Set(patterns)].flatMap((name) => survey.queues.get(name) ?? []);
-  // A queue with a dead-letter exchange or a consumer is a service's own, and was probably named by mistake.
-  const unfed = named.filter(
-    (queue) => !queue.deadLettering && !isServed(queue) && !fed.some((one) => one.queue === queue),
-  );
-  return [...fed, ...unfed.map((queue) => ({ queue, from: [] }))];
+export function matchesIn(survey: Survey, selection: Selection, evidenceOf: EvidenceOf): Match[] {
+  const { desk, patterns, isNamed, retriesOf } = selection;
+  const judged = candidatesIn(survey, patterns)
+    .filter(({ queue: { name } }) => !isNamed(name) && patterns.some((pattern) => matchesPattern(pattern, name)))
+    .map((candidate) => judge(survey, candidate, selection, evidenceOf));
+
+  const coverage = byCoverage(survey);
+  const first = (a: boolean | undefined, b: boolean | undefined) => Number(b === true) - Number(a === true);
+  const free = judged
+    .filter(({ hazards }) => !obstacleIn(hazards))
+    .sort(
+      (a, b) =>
+        first(a.isExact, b.isExact) ||
+        first(retriesOf(a.queue.name), retriesOf(b.queue.name)) ||
+        first(a.evidence.isTaken, b.evidence.isTaken) ||
+        coverage(a.queue.name, b.queue.name),
+    );
+  const chosen = chooseAmong(survey, [...selection.namedIn(survey), ...free.map(({ queue }) => queue.name)]);
+
+  return judged.map((match) => {
+    const { name, isDown } = match.queue;
+    // An outage must not change which of two queues we choose, so it comes last.
+    const later = obstacleIn(match.hazards)
+      ? undefined
+      : (ofCopies(survey, name, { desk, isReadInstead: (other) => chosen.has(other) }) ??
+        (isDown ? queueDown(name) : undefined));
+    const hazards = later ? [...match.hazards, later] : match.hazards;
+    return { ...match, hazards, obstacle: obstacleIn(hazards) };
+  });
 }
 
-export const unmatchedIn = (fed: readonly { queue: SurveyedQueue }[], patterns: readonly string[]): string[] =>
-  patterns.filter((pattern) => !fed.some(({ queue }) => matchesPattern(pattern, queue.name)));
+function judge(survey: Survey, candidate: Candidate, selection: Selection, evidenceOf: EvidenceOf) {
+  const { queue } = candidate;
+  const { name, type, isAutoDelete, consumers } = queue;
+  const { desk, patterns, retriesOf, isForbidden } = selection;
+  const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf), evidenceOf(name)];
+  const isExact = patterns.includes(name);
+  const objection = objectionTo(survey, queue, verdict, { ...evidence, isExact });
+  const hazards = [
+    isForbidden?.(name) &&
+      hazard('refuse', `our user may not read queue ${name}`, 'Allow it with rabbitmqctl set_permissions'),
+    ...readingHazards(
+      { survey },
+      {
+        ...{ name, type, isAutoDelete, retriesOf, major: survey.major, consumers: consumers?.length },
+        purpose: 'dead letters',
+        readers: { desk, isReadInstead: () => false },
+      },
+    ),
+    consumers?.some(isOurs) &&
+      hazard('wait', `another of our consumers reads queue ${name}`, 'Let only one installation read it'),
+    objection,
+  ].filter((one) => typeof one === 'object');
+  return { ...candidate, verdict, evidence, isExact, objection, hazards };
+}
 
 export const matchesNothing = (pattern: string): string =>
   `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them. Name the queue that holds the failed messages, and not the service's own. If a program fills it itself, give its exact name`;

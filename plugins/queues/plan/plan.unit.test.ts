@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { type Described, surveyLike } from '../../../rabbitmq/survey.fixture.ts';
 import { matchesPattern } from '../queue.ts';
-import { planOf } from './plan.ts';
+import { DESK, evidenceIn, planIn } from './plan.fixture.ts';
+import { planOf, selectAll } from './plan.ts';
 
 const to = (queue: string) => ({ 'dead-letter-exchange': '', 'dead-letter-routing-key': queue });
 const DLX = { 'dead-letter-exchange': 'dlx', consumers: 1 };
-const plan = (described: Described) => planOf(surveyLike(described));
+const plan = (described: Described) => planIn(surveyLike(described));
 const fed = (described: Described) =>
   Object.fromEntries(plan(described).dead_letter_queues.map(({ queue, from }) => [queue, from]));
 
@@ -76,13 +77,6 @@ test('a queue loses messages unless each of its keys reaches a queue', () => {
   expect(fix?.policies.map(({ pattern }) => pattern)).toEqual(['^(none)$']);
 });
 
-test('a queue that may belong to a stopped service is only taken once it is accepted', () => {
-  const survey = surveyLike({ queues: { delay: { ...to('work'), 'message-ttl': 5_000 }, work: {} } });
-  const obstacleIf = (isAccepted: boolean) =>
-    planOf(survey, { isAccepted: () => isAccepted }).dead_letter_queues[0]?.obstacle;
-  expect([obstacleIf(false), obstacleIf(true)]).toEqual([expect.stringContaining('stopped service'), null]);
-});
-
 test('retries that would multiply are an obstacle', () => {
   const obstaclesOf = (other: object) => {
     const bindings: Described['bindings'] = [
@@ -90,9 +84,9 @@ test('retries that would multiply are an obstacle', () => {
       ['dlx', '', 'y'],
     ];
     const survey = surveyLike({ queues: { a: DLX, x: {}, y: { ...other } }, exchanges: { dlx: 'fanout' }, bindings });
-    return planOf(survey, { retriesOf: () => true }).dead_letter_queues[0]?.obstacle;
+    return planOf(survey, { ...selectAll(DESK), retriesOf: () => true }, evidenceIn(survey)).dead_letter_queues[0]
+      ?.obstacle;
   };
-  expect(obstaclesOf({})).toContain('queue a dead-letters to x, y');
   expect(obstaclesOf({ ...to('a'), 'message-ttl': 5_000 })).toContain('gets its rejected messages back through y');
   expect(obstaclesOf({ consumers: 1 })).toBeNull();
 });

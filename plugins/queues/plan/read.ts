@@ -1,19 +1,36 @@
 // Looks at a virtual host for its plan, and explains why it cannot.
+import { destinationIn } from '../../../config/database.ts';
+import { createDestinationPool } from '../../../db/destination/pool.ts';
+import { type Pool, relationExists } from '../../../db/pool.ts';
 import { explainConnectionError, targetOf } from '../../../doctor/connection-errors.ts';
 import { type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
-import { brokerOf } from '../../../rabbitmq/declare.ts';
+import { countQueues } from '../../../rabbitmq/count-queues.ts';
+import { type BrokerSettings, brokerOf } from '../../../rabbitmq/declare.ts';
 import { ManagementError } from '../../../rabbitmq/management.ts';
 import { findMissingToRead } from '../../../rabbitmq/permissions.ts';
 import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
+import { createLogger } from '../../../runtime/logger.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
-import { candidatesIn, unmatchedIn } from './matches.ts';
-import { type Circumstances, type Plan, planOf } from './plan.ts';
+import type { ForeignQueue } from '../queue.ts';
+import { candidatesIn, unmatchedIn } from './candidates.ts';
+import type { Selection } from './matches.ts';
+import { createObserver } from './observer.ts';
+import { type Plan, planOf, selectAll } from './plan.ts';
+import { deskOf } from './selection.ts';
+import type { EvidenceOf } from './verdict.ts';
+
+/** One look at a virtual host. */
+export interface Look {
+  env: NodeJS.ProcessEnv;
+  survey: Survey;
+  connection: BrokerConnection;
+}
 
 /** Rejects with a `ConfigurationError` if the broker or its management API cannot be used. */
 export async function withSurvey<T>(
   env: NodeJS.ProcessEnv,
-  use: (survey: Survey, connection: BrokerConnection, vhost: string) => T | Promise<T>,
+  use: (look: Look, rabbitmq: BrokerSettings) => T | Promise<T>,
 ): Promise<T> {
   if (!env.RABBITMQ_URL)
     throw new ConfigurationError('Set RABBITMQ_URL, as in amqp://user:password@localhost:5672/staging');
@@ -37,20 +54,48 @@ export async function withSurvey<T>(
         `Only the management API shows the dead-letter queues, but ${error.message}. ${remedy}`,
       );
     });
-    return await use(survey, connection, decodeURIComponent(management.vhost));
+    return await use({ env, survey, connection }, rabbitmq);
   } finally {
     await connection.close();
   }
 }
 
-export const readPlan = (env: NodeJS.ProcessEnv, known: Circumstances = {}): Promise<Plan & { virtual_host: string }> =>
-  withSurvey(env, async (survey, connection, vhost) => {
+/** Runs `use` with a pool of one connection. */
+export async function withDatabase<T>(url: string, name: string, use: (pool: Pool) => Promise<T>): Promise<T> {
+  const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+  const pool = createDestinationPool(url, { name, logger, max: 1 });
+  return use(pool).finally(() => pool.end());
+}
+
+/** Gathers the evidence for one survey. It includes what consumers have stored if the environment names a database that they have used. */
+export async function observeOnce(
+  subject: Pick<Selection, 'desk' | 'patterns'> & Pick<ForeignQueue, 'url'>,
+  { env, survey, connection }: Look,
+): Promise<EvidenceOf> {
+  const count = async (names: readonly string[]) => (await countQueues(connection, names)).counts;
+  const observe = (pool: Pool | undefined) => createObserver({ ...subject, pool, stores: false })(survey, count);
+  const url = destinationIn(env);
+  if (url === undefined) return observe(undefined);
+  return withDatabase(url, 'desk: planning', async (pool) => {
+    // Patterns came with this index. A plan needs no database, so it also works while that is unavailable.
+    const hasHistory = await relationExists(pool, 'ingestion.messages_dead_by_queue').catch(() => false);
+    return observe(hasHistory ? pool : undefined);
+  });
+}
+
+export const readPlan = (env: NodeJS.ProcessEnv): Promise<Plan & { virtual_host: string }> =>
+  withSurvey(env, async (look, rabbitmq) => {
+    const { survey, connection } = look;
+    const selection = selectAll(deskOf(rabbitmq));
+    const evidenceOf = await observeOnce({ ...selection, url: undefined }, look);
     const forbidden = new Set<string>();
-    for (const { queue, obstacle } of planOf(survey, known).dead_letter_queues)
-      if (obstacle === null && (await findMissingToRead(connection, queue)).length > 0) forbidden.add(queue);
-    const plan = planOf(survey, { ...known, isForbidden: (queue) => forbidden.has(queue) });
-    return { virtual_host: vhost, ...plan };
+    for (const { queue, obstacle, needs_answer: needsAnswer } of planOf(survey, selection, evidenceOf)
+      .dead_letter_queues)
+      if ((obstacle === null || needsAnswer) && (await findMissingToRead(connection, queue)).length > 0)
+        forbidden.add(queue);
+    const plan = planOf(survey, { ...selection, isForbidden: (queue) => forbidden.has(queue) }, evidenceOf);
+    return { virtual_host: decodeURIComponent(selection.desk.home), ...plan };
   });
 
 export const findUnmatched = (env: NodeJS.ProcessEnv, patterns: readonly string[]): Promise<string[]> =>
-  withSurvey(env, (survey) => unmatchedIn(candidatesIn(survey, patterns), patterns));
+  withSurvey(env, ({ survey }) => unmatchedIn(candidatesIn(survey, patterns), patterns));

@@ -80,6 +80,10 @@ export const overviewTexts = {
   'problem.source_outdated': ['Source {name} needs an update.', 'A origem {name} precisa de uma atualização.'],
   'problem.queue_unavailable': ['Queue {name} cannot be read.', 'Não é possível ler a fila {name}.'],
   'problem.queue_left_alone': ['Queue {name} is not being read.', 'A fila {name} não está sendo lida.'],
+  'problem.never_died': [
+    'We hold messages of queue {name} that never died.',
+    'Temos mensagens da fila {name} que nunca falharam.',
+  ],
   'problem.redrive_waiting': ['A redrive is waiting:', 'Um reenvio está aguardando:'],
   'problem.service_failing': [
     'The service of queue {name} rejects its retries.',

@@ -1,0 +1,61 @@
+// Remembers what consumers have seen of other programs' queues, so that a restart and a second instance know it, too.
+import { type Database, hasRow, relationExists, rowsOf } from '../../pool.ts';
+import { RUNNING } from '../status/presence.ts';
+
+export interface SeenQueue {
+  /** How many milliseconds ago another program last read the queue. Null if we have never seen one. */
+  readerSeenAgo: number | null;
+  /** Whether the statistics have shown that the queue was read before we took it. */
+  wasUsed: boolean;
+  /** Whether we have lately subscribed to the queue or polled it in vain, so that RabbitMQ's counts may include us. */
+  mayCountUs: boolean;
+  /** Whether that has ever been the case, so that the running totals may include us. */
+  hasCountedUs: boolean;
+}
+
+/** Maps the IDs of those queues of which we have seen anything. A plan also asks a database that we have not migrated yet. */
+export async function readSeenQueues(database: Database, ids: readonly string[]): Promise<Map<string, SeenQueue>> {
+  if (!(await relationExists(database, 'ingestion.seen_queues'))) return new Map();
+  const rows = await rowsOf<SeenQueue & { id: string }>(
+    database,
+    `select id, date_part('epoch', now() - reader_seen_at) * 1000 as "readerSeenAgo", use_seen_at is not null as "wasUsed",
+            (ours_until > now()) is true as "mayCountUs", ours_until is not null as "hasCountedUs"
+       from ingestion.seen_queues where id = any ($1::uuid[])`,
+    [ids],
+  );
+  return new Map(rows.map(({ id, ...seen }) => [id, seen]));
+}
+
+async function note(database: Database, column: string, ids: readonly string[], inMilliseconds = 0): Promise<void> {
+  if (ids.length === 0) return;
+  await database.query(
+    `insert into ingestion.seen_queues (id, ${column})
+     select distinct id, now() + $2::float8 * interval '1 ms' from unnest($1::uuid[]) id order by id
+         on conflict (id) do update set ${column} = excluded.${column}, listed_at = now()`,
+    [ids, inMilliseconds],
+  );
+}
+
+export const noteReaders = (database: Database, ids: readonly string[]) => note(database, 'reader_seen_at', ids);
+
+export const noteUse = (database: Database, ids: readonly string[]) => note(database, 'use_seen_at', ids);
+
+/** Says that RabbitMQ's counts for these queues may include us for the next `duration` milliseconds. */
+export const noteOwnReading = (database: Database, ids: readonly string[], duration: number) =>
+  note(database, 'ours_until', ids, duration);
+
+/** Keeps what we know of the queues that still exist, and forgets those that have been gone for a month. */
+export async function keepOnlyListed(database: Database, ids: readonly string[]): Promise<void> {
+  await database.query(
+    `with listed as (
+       update ingestion.seen_queues set listed_at = now() where id in (
+         select id from ingestion.seen_queues where id = any ($1::uuid[]) and listed_at < now() - interval '1 day' for update skip locked))
+     delete from ingestion.seen_queues where id in (
+       select id from ingestion.seen_queues where id <> all ($1::uuid[]) and listed_at < now() - interval '30 days' for update skip locked)`,
+    [ids],
+  );
+}
+
+/** Consumers of releases up to 1.7.0 poll and subscribe without noting it. */
+export const hasOlderConsumer = (database: Database): Promise<boolean> =>
+  hasRow(database, `select from ${RUNNING} where process like 'consumer %' and coalesce(format, 0) < 10`);

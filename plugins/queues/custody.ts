@@ -1,0 +1,106 @@
+// What a consumer has to settle before it reads dead-letter queues: that its letters belong to this virtual host, and that the queues are ours.
+import type { PartContext } from '../../consumer/plugin.ts';
+import { IN_USE_FOR, leaveOrigin, touchOrigin, type VirtualHost } from '../../db/destination/dead-letters/origins.ts';
+import { noteOwnReading } from '../../db/destination/dead-letters/seen-queues.ts';
+import { namesOf } from '../../messages/message-kind.ts';
+import { changeClaims, claimsIn, isOfDesk } from '../../rabbitmq/claims.ts';
+import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
+import type { Survey } from '../../rabbitmq/survey.ts';
+import { inTime, unlessAborted } from '../../runtime/abort.ts';
+import { isAt, settleOrigin, WrongVirtualHostError } from './dead-letters/origin.ts';
+import { OWN_READING_LASTS } from './plan/observer.ts';
+import { deskOf } from './plan/selection.ts';
+import { hashOfQueue, type ReadQueue } from './queue.ts';
+import type { Steps } from './steps.ts';
+
+/** How often to renew what we have stored, and how long a shutdown waits for the database, in milliseconds. */
+const RENEW_INTERVAL = Math.min(IN_USE_FOR, OWN_READING_LASTS) / 3;
+const LEAVE_TIMEOUT = 1_000;
+/** How soon to ask again after a refusal, in milliseconds. */
+const REFUSAL_INTERVAL = 2_000;
+
+export function createCustody(read: ReadQueue, { configuration, pool, logger, stop }: PartContext, steps: Steps) {
+  const { kind, queue, isSelected } = read;
+  const desk = deskOf(configuration.rabbitmq);
+  const names = namesOf(kind);
+  let settled: { connection: BrokerConnection; host: VirtualHost; at: number } | undefined;
+  let refusedAt = -Infinity;
+  const announcedAt = new Map<string, number>();
+  let mayClaim = true;
+
+  function giveUpClaiming(): void {
+    if (mayClaim)
+      logger.warn(
+        `give our RabbitMQ user all permissions on ^${desk.prefix}ingestion_destination in the virtual host of ${kind.name}, ` +
+          'so that another desk leaves its queues alone, and a new address of its broker is recognized',
+      );
+    mayClaim = false;
+  }
+
+  async function renew(connection: BrokerConnection): Promise<VirtualHost> {
+    const known = settled?.connection === connection ? settled.host : undefined;
+    // Each refused declaration leaves an error in the broker's log, so only a new connection tries to mark the virtual host again.
+    const isStillMarked = known && (!mayClaim || (await isAt(connection, known)));
+    if (isStillMarked && (await touchOrigin(pool, names, known.id))) return known;
+    return settleOrigin(pool, connection, { names, isAtHome: queue.url === undefined });
+  }
+
+  return {
+    /**
+     * Resolves with false, and reports why, if the kind's letters belong to another virtual host. Rejects if a server is unavailable. It is
+     * cheap enough to call before each read.
+     */
+    async settle(connection: BrokerConnection): Promise<boolean> {
+      const at = performance.now();
+      if (settled?.connection === connection && at - settled.at < RENEW_INTERVAL) return true;
+      if (at - refusedAt < REFUSAL_INTERVAL) return false;
+      try {
+        settled = { connection, at, host: await unlessAborted(renew(connection), stop) };
+      } catch (error) {
+        if (!(error instanceof WrongVirtualHostError)) throw error;
+        [settled, refusedAt] = [undefined, at];
+        steps.fails('checking its virtual host', error);
+        return false;
+      }
+      steps.succeeds('checking its virtual host');
+      if (settled.host.marker === null) giveUpClaiming();
+      return true;
+    },
+    /** The ID to store in each letter. */
+    virtualHost: () => settled?.host.id,
+
+    /**
+     * Claims those of these queues that have no claim, and releases those that the config no longer matches. Resolves with true if there
+     * are new claims. Another desk may have been quicker, so the caller then needs a new survey.
+     */
+    async claim(connection: BrokerConnection, survey: Survey, queues: readonly string[]): Promise<boolean> {
+      const exchange = settled?.host.marker;
+      if (!exchange || !mayClaim) return false;
+      const claims = claimsIn(survey);
+      const since = new Date().toISOString();
+      const added = queues.flatMap((name) => (claims.has(name) ? [] : { ...desk, exchange, queue: name, since }));
+      const stale = [...claims.values()]
+        .flat()
+        .filter((claim) => (isOfDesk(claim, desk) ? !isSelected(claim.queue) : claim.exchange === exchange));
+      if (added.length + stale.length === 0) return false;
+      await changeClaims(connection, added, stale).catch((error: unknown) => {
+        if (replyCodeOf(error) !== 403) throw error;
+        giveUpClaiming();
+      });
+      return mayClaim;
+    },
+
+    /** Call this before subscribing to a queue, or after polling it in vain, so that none of our consumers takes us for another program. */
+    async announce(name: string): Promise<void> {
+      const at = performance.now();
+      if (at - (announcedAt.get(name) ?? -Infinity) < RENEW_INTERVAL) return;
+      await noteOwnReading(pool, [hashOfQueue(queue, name)], OWN_READING_LASTS);
+      announcedAt.set(name, at);
+    },
+
+    /** Never rejects. */
+    async leave(): Promise<void> {
+      if (settled) await inTime(leaveOrigin(pool, names, settled.host.id), LEAVE_TIMEOUT).catch(() => undefined);
+    },
+  };
+}

@@ -1,0 +1,90 @@
+// Works out what we have seen of a queue's readers, from the survey, the counts of AMQP, and what we have stored.
+import type { SeenQueue } from '../../../db/destination/dead-letters/seen-queues.ts';
+import { isOurs } from '../../../rabbitmq/hazards/hazard.ts';
+import { HIDDEN_CONSUMER, type SurveyedQueue } from '../../../rabbitmq/survey.ts';
+
+export interface Evidence {
+  /** How many milliseconds ago another program last consumed or polled the queue. Undefined if we have never seen one. */
+  readerSeenAgo: number | undefined;
+  /** Whether the statistics have shown that the queue was read, although we have not seen its reader. */
+  wasUsed: boolean;
+  /** Whether a program or an operator has just asked it for a message. The next surveys show whether that goes on. */
+  mayBePolled: boolean;
+  /** False if neither the survey nor AMQP counts its consumers. */
+  canCountReaders: boolean;
+  /** Whether we have taken the queue before. */
+  isTaken: boolean;
+  /** How many of our dead letters from this queue have no record of a death. */
+  neverDied: number;
+  /** Its ready messages. Undefined if nothing counts them. */
+  ready: number | undefined;
+}
+
+export interface Sources extends Pick<Evidence, 'isTaken' | 'neverDied'> {
+  stored: SeenQueue | undefined;
+  /** Undefined if we have not asked over AMQP, or were refused. */
+  counted: { ready: number; consumers: number } | undefined;
+  /** Whether any desk has read the queue, so that the running totals of the statistics include a desk's polls. */
+  wasReadByDesk: boolean;
+  /** Whether a consumer of ours may be reading it without having noted that. */
+  hasOlderReader: boolean;
+}
+
+/** An operator who looks into an empty queue polls it, too, but only a few times. */
+const POLLS_OF_OPERATOR = 4;
+/** We have seen a poller once its polls have shown in this many surveys, or have reached this number, within `POLL_WINDOW` milliseconds. */
+const POLLER = { surveys: 4, polls: 15 };
+const POLL_WINDOW = 3_600_000;
+
+/** The polls that have found a queue empty since we began to count. Times are values of `performance.now()`. */
+export interface Polls {
+  since: number;
+  /** The running total in the last survey. */
+  total: number;
+  polls: number;
+  surveys: number;
+}
+
+/** Call this once for each survey, and pass in the `polls` that it has returned for the previous one. */
+export function weigh(
+  queue: SurveyedQueue,
+  sources: Sources,
+  takenAt: number,
+  before: Polls | undefined,
+): { evidence: Evidence; polls: Polls } {
+  const { consumers: tags = [], statistics } = queue;
+  const { stored, counted, isTaken, neverDied } = sources;
+  const mayCountUs = stored?.mayCountUs === true || sources.hasOlderReader || tags.some(isOurs);
+  const hasNamedConsumer = tags.some((tag) => tag !== HIDDEN_CONSUMER && !isOurs(tag));
+  const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0);
+
+  const total = statistics?.emptyPolls ?? 0;
+  const mayBePolled = !mayCountUs && (before ? total > before.total : statistics?.hasRecentEmptyPolls === true);
+  const earlier = before && takenAt - before.since < POLL_WINDOW ? before : { since: takenAt, polls: 0, surveys: 0 };
+  const polls = {
+    ...{ since: earlier.since, total },
+    polls: earlier.polls + (mayBePolled && before ? total - before.total : 0),
+    surveys: earlier.surveys + Number(mayBePolled),
+  };
+  const hasPolledOften = sources.wasReadByDesk
+    ? polls.surveys >= POLLER.surveys || polls.polls >= POLLER.polls
+    : total > POLLS_OF_OPERATOR;
+  const hasReader = hasNamedConsumer || hasNamelessConsumer || (mayBePolled && hasPolledOften);
+
+  const evidence = {
+    readerSeenAgo: hasReader ? 0 : (stored?.readerSeenAgo ?? undefined),
+    wasUsed: stored?.wasUsed === true || showsUse(queue, sources),
+    canCountReaders: statistics !== undefined || counted !== undefined,
+    ready: (counted ?? statistics)?.ready,
+    ...{ mayBePolled, isTaken, neverDied },
+  };
+  return { evidence, polls };
+}
+
+function showsUse(queue: SurveyedQueue, { stored, wasReadByDesk, hasOlderReader }: Sources): boolean {
+  const { delivered = 0, finished = 0, emptyPolls = 0 } = queue.statistics ?? {};
+  if (!wasReadByDesk) return delivered > 0 || finished > 0 || emptyPolls > POLLS_OF_OPERATOR;
+  // A pattern only polls, unless the queue has a single active consumer. So deliveries to a consumer were to another program.
+  const mayHaveSubscribed = stored?.hasCountedUs === true || hasOlderReader || queue.hasSingleActiveConsumer === true;
+  return delivered > 0 && !mayHaveSubscribed;
+}

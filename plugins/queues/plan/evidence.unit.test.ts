@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import { surveyLike } from '../../../rabbitmq/survey.fixture.ts';
+import { type Evidence, type Polls, weigh } from './evidence.ts';
+import { type Known, sourcesOf } from './plan.fixture.ts';
+
+/** Weighs one survey for each running total of the polls that have found the queue empty. */
+function afterPolls(totals: readonly number[], known: Known, interval = 10_000): Evidence | undefined {
+  let last: { evidence: Evidence; polls: Polls } | undefined;
+  for (const [n, total] of totals.entries()) {
+    const [queue] = surveyLike({ queues: { x: { listed: { message_stats: { get_empty: total } } } } }).queues.values();
+    last = queue && weigh(queue, sourcesOf(known), n * interval, last?.polls);
+  }
+  return last?.evidence;
+}
+
+const TAKEN = { isTaken: true };
+
+test.each<[situation: string, totals: number[], Known, isReader: boolean, mayBePolled: boolean]>([
+  ['old polls, which may be ours', [500, 500], TAKEN, false, false],
+  ['an operator who has just looked', [500, 503], TAKEN, false, true],
+  ['an operator who has looked twice', [500, 503, 505, 505], TAKEN, false, false],
+  ['a program that polls each second', [500, 510, 520], TAKEN, true, true],
+  ['a program that polls now and then', [0, 1, 1, 2, 2, 3, 3, 4], TAKEN, true, true],
+  ['a poller of a queue that no desk has read', [2, 8], {}, true, true],
+  ['our own polls', [500, 600, 700], { ...TAKEN, mayCountUs: true }, false, false],
+  ['the polls of an older release', [500, 600, 700], { ...TAKEN, hasOlderReader: true }, false, false],
+  ['a restart of the broker', [500, 0, 0], TAKEN, false, false],
+])('the statistics show %s', (_, totals, known, isReader, mayBePolled) => {
+  expect(afterPolls(totals, known)).toMatchObject({ readerSeenAgo: isReader ? 0 : undefined, mayBePolled });
+});
+
+test('the looks of operators do not add up over days', () => {
+  expect(afterPolls([0, 1, 2, 3, 4, 5, 6], TAKEN, 86_400_000)?.readerSeenAgo).toBeUndefined();
+});
+
+test.each<[Known, readerSeenAgo: number | undefined]>([
+  [{}, 0],
+  [{ mayCountUs: true }, undefined],
+  [{ hasOlderReader: true }, undefined],
+])('a consumer that only AMQP counts is another program unless it may be ours: %o', (known, readerSeenAgo) => {
+  const evidence = afterPolls([0], { ...known, counted: { ready: 0, consumers: 1 } });
+  expect(evidence?.readerSeenAgo).toBe(readerSeenAgo);
+});

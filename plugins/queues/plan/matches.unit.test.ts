@@ -1,0 +1,189 @@
+import { describe, expect, test } from 'vitest';
+import { type Described, surveyLike } from '../../../rabbitmq/survey.fixture.ts';
+import { matchesIn, type Selection } from './matches.ts';
+import { DESK, evidenceIn, type Known } from './plan.fixture.ts';
+import { selectAll } from './plan.ts';
+import { COURTESY } from './verdict.ts';
+
+const to = (queue: string) => ({ 'dead-letter-exchange': '', 'dead-letter-routing-key': queue });
+const statistics = (totals: object) => ({ listed: { message_stats: totals } });
+const POLLED = statistics({ get_empty: 14, get_empty_details: { rate: 1 } });
+const SERVED = { ...to('x'), consumers: 1 };
+
+function match(described: Described, known: Record<string, Known> = {}, selection: Partial<Selection> = {}) {
+  const survey = surveyLike(described);
+  return matchesIn(survey, { ...selectAll(DESK), ...selection }, evidenceIn(survey, known));
+}
+const taken = (...args: Parameters<typeof match>) =>
+  match(...args).flatMap(({ queue, obstacle }) => (obstacle ? [] : queue.name));
+
+type Row = [situation: string, described: Described, known?: Record<string, Known>];
+const counted = (consumers: number) => ({ counted: { ready: 0, consumers } });
+
+describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
+  [
+    'dead-letter queue',
+    true,
+    true,
+    [
+      ['its service is running', { queues: { a: SERVED, x: {} } }],
+      ['we have once seen its service', { queues: { a: to('x'), x: {} } }, { a: { readerSeenAgo: 1e9 } }],
+      ['its service has had deliveries', { queues: { a: { ...to('x'), ...statistics({ deliver: 1 }) }, x: {} } }],
+      ['its service polls', { queues: { a: { ...to('x'), ...POLLED }, x: {} } }],
+      ['a weak tag hides its service', { queues: { a: SERVED, x: {} }, seesAllConsumers: false }],
+      ['one of its services is running', { queues: { a: SERVED, b: to('x'), x: {} } }],
+      ['an operator has looked into it', { queues: { a: SERVED, x: statistics({ get: 3, get_empty: 1 }) } }],
+      ['a policy for all queues lets it dead-letter to itself', { queues: { a: SERVED, x: to('x') } }],
+      ['only AMQP counts', { queues: { a: to('x'), x: {} }, hasStatistics: false }, { a: counted(1), x: counted(0) }],
+      [
+        'the statistics show our own polls',
+        { queues: { a: SERVED, x: statistics({ get: 90, ack: 90, get_empty: 9 }) } },
+        { x: { isTaken: true } },
+      ],
+    ],
+  ],
+  [
+    'ask',
+    false,
+    true,
+    [
+      ['nothing has ever read the queue that feeds it', { queues: { a: to('x'), x: {} } }],
+      [
+        'an operator has looked into its delay queue',
+        { queues: { a: { ...to('x'), 'message-ttl': 500, ...statistics({ get: 1 }) }, x: {} } },
+      ],
+      ['it has a dead-letter exchange', { queues: { a: SERVED, x: to('y'), y: { consumers: 1 } } }],
+      ['a stopped program has read it', { queues: { a: SERVED, x: statistics({ deliver: 2, ack: 2 }) } }],
+      ['a stopped program has polled it', { queues: { a: SERVED, x: statistics({ get_empty: 40 }) } }],
+      ['it was read before the broker restarted', { queues: { a: SERVED, x: {} } }, { x: { wasUsed: true } }],
+      ['nothing counts its consumers', { queues: { a: to('x'), x: {} }, hasStatistics: false }, { a: counted(1) }],
+      [
+        'we have taken it, but it has had a consumer',
+        { queues: { a: SERVED, x: statistics({ deliver: 2 }) } },
+        { x: { isTaken: true } },
+      ],
+      [
+        'we have taken it, but only got messages that never died',
+        { queues: { a: to('x'), x: to('y'), y: { consumers: 1 } } },
+        { x: { isTaken: true, neverDied: 10 } },
+      ],
+    ],
+  ],
+  [
+    'ask',
+    true,
+    true,
+    [
+      ['we have taken it before', { queues: { a: to('x'), x: {} } }, { x: { isTaken: true, neverDied: 1 } }],
+      [
+        'we have taken it before, with its dead-letter exchange',
+        { queues: { a: SERVED, x: to('y'), y: { consumers: 1 } } },
+        { x: { isTaken: true } },
+      ],
+    ],
+  ],
+  [
+    'service',
+    false,
+    false,
+    [
+      ['it has a consumer', { queues: { a: SERVED, x: { consumers: 1 } } }, { x: { isTaken: true } }],
+      ['a weak tag hides its consumer', { queues: { a: SERVED, x: { consumers: 1 } }, seesAllConsumers: false }],
+      ['a program polls it', { queues: { a: SERVED, x: POLLED } }],
+      ['only AMQP counts its consumer', { queues: { a: to('x'), x: {} }, hasStatistics: false }, { x: counted(1) }],
+      ['its reader has just stopped', { queues: { a: SERVED, x: {} } }, { x: { readerSeenAgo: 5, isTaken: true } }],
+      [
+        'it has a dead-letter exchange, and its reader stopped long ago',
+        { queues: { a: to('x'), x: to('y'), y: { consumers: 1 } } },
+        { x: { readerSeenAgo: 1e9 } },
+      ],
+    ],
+  ],
+  [
+    'service',
+    false,
+    true,
+    [['its reader stopped long ago', { queues: { a: SERVED, x: {} } }, { x: { readerSeenAgo: COURTESY + 1 } }]],
+  ],
+])(
+  'the verdict is %s, and whether * and the exact name take the queue is %s and %s',
+  (verdict, byPattern, byName, rows) => {
+    test.each(rows.map(([situation, described, known]) => ({ situation, described, known })))(
+      'if $situation',
+      ({ described, known }) => {
+        const ofQueue = (patterns: string[]) =>
+          match(described, known, { patterns }).find(({ queue }) => queue.name === 'x');
+        const [wild, exact] = [ofQueue(['*']), ofQueue(['x'])];
+        expect([wild?.verdict.is, !wild?.obstacle, !exact?.obstacle]).toEqual([verdict, byPattern, byName]);
+      },
+    );
+  },
+);
+
+test('a question prints the flag that answers it, quoted for a shell', () => {
+  const [found] = match({ queues: { a: to('my queue'), 'my queue': {} } });
+  expect(found?.obstacle?.remedy).toContain("--take 'my queue'");
+});
+
+test("an exact name takes an error queue to which a policy has given a dead-letter exchange, but not a service's queue", () => {
+  const described = {
+    queues: { errors: {}, work: to('x'), x: {} },
+    policies: [{ pattern: '^errors$', definition: to('x') }],
+  };
+  expect(taken(described, {}, { patterns: ['errors', 'work'] })).toEqual(['errors']);
+});
+
+test('a queue belongs to the desk that has claimed it first', () => {
+  const queues = { a: SERVED, x: {} };
+  const [ours, theirs] = [DESK.prefix, 'other.'].map((prefix): [string, string] => [prefix, 'x']);
+  if (!ours || !theirs) expect.unreachable();
+  expect(taken({ queues, claims: [ours, theirs] })).toEqual(['x']);
+  expect(match({ queues, claims: [theirs, ours] })[0]?.obstacle?.text).toContain(
+    'another desk, with the prefix "other."',
+  );
+});
+
+describe('if one death reaches two queues', () => {
+  const served = { 'dead-letter-exchange': 'dlx', consumers: 1 };
+  const described: Described = {
+    queues: { billing: served, mail: served, 'billing.dlq': {}, 'mail.dlq': {}, 'x.all': {} },
+    exchanges: { dlx: 'topic' },
+    bindings: [
+      ['dlx', 'billing', 'billing.dlq'],
+      ['dlx', 'mail', 'mail.dlq'],
+      ['dlx', '#', 'x.all'],
+    ],
+  };
+
+  test('we take the one that gets more, also with retries, and say why', () => {
+    expect(taken(described, {}, { retriesOf: () => true })).toEqual(['x.all']);
+    expect(match(described)[0]?.obstacle?.text).toContain('reach both billing.dlq and x.all');
+  });
+
+  test('an exact name decides', () => {
+    expect(taken(described, {}, { patterns: ['*', 'mail.dlq'] })).toEqual(['billing.dlq', 'mail.dlq']);
+  });
+
+  test('we keep the one that we have taken', () => {
+    expect(taken(described, { 'mail.dlq': { isTaken: true } })).toEqual(['billing.dlq', 'mail.dlq']);
+  });
+
+  test('a kind that names one of them goes first', () => {
+    const named = { namedIn: () => new Set(['mail.dlq']), isNamed: (name: string) => name === 'mail.dlq' };
+    expect(taken(described, {}, named)).toEqual(['billing.dlq']);
+  });
+
+  test('a queue that another program reads does not count', () => {
+    expect(taken(described, { 'x.all': { readerSeenAgo: 0 } })).toEqual(['billing.dlq', 'mail.dlq']);
+  });
+
+  test("we leave the copies of another desk's letters alone", () => {
+    expect(taken({ ...described, claims: [['other.', 'x.all']] })).toEqual([]);
+  });
+
+  test('an outage of the chosen one does not make us take the others', () => {
+    expect(taken({ ...described, queues: { ...described.queues, 'x.all': { listed: { state: 'down' } } } })).toEqual(
+      [],
+    );
+  });
+});

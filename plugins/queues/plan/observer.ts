@@ -1,0 +1,127 @@
+// Gathers the evidence about the queues of a virtual host. Consumers store it, and other processes only read it.
+import { countNeverDied } from '../../../db/destination/dead-letters/queues.ts';
+import {
+  hasOlderConsumer,
+  keepOnlyListed,
+  noteReaders,
+  noteUse,
+  readSeenQueues,
+  type SeenQueue,
+} from '../../../db/destination/dead-letters/seen-queues.ts';
+import { readReceivingSources } from '../../../db/destination/totals.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { claimsIn, isOfDesk, wasClaimed } from '../../../rabbitmq/claims.ts';
+import type { Counts } from '../../../rabbitmq/count-queues.ts';
+import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import { shareReading } from '../../../runtime/abort.ts';
+import { type ForeignQueue, hashOfQueue, sourceOfQueue } from '../queue.ts';
+import { candidatesIn } from './candidates.ts';
+import { type Evidence, type Polls, weigh } from './evidence.ts';
+import type { Selection } from './matches.ts';
+import type { EvidenceOf } from './verdict.ts';
+
+/** RabbitMQ's counts can include one of our readers for this many milliseconds after we have noted it. */
+export const OWN_READING_LASTS = 30_000;
+/** How often to store that a candidate still has its reader, and how often to forget deleted queues, in milliseconds. */
+const REFRESH_INTERVAL = 30_000;
+const CLEANUP_INTERVAL = 3_600_000;
+
+const NO_EVIDENCE: Evidence = {
+  ...{ readerSeenAgo: undefined, wasUsed: false, mayBePolled: false, canCountReaders: false },
+  ...{ isTaken: false, neverDied: 0, ready: undefined },
+};
+
+interface Options extends Pick<Selection, 'desk' | 'patterns'>, Pick<ForeignQueue, 'url'> {
+  /** Without a database, only the broker gives evidence. */
+  pool: Pool | undefined;
+  stores: boolean;
+}
+
+/** Counts these queues over AMQP. The result lacks those for which the broker refuses that. */
+export type Count = (queues: readonly string[]) => Promise<ReadonlyMap<string, Counts>>;
+
+export function createObserver({ desk, patterns, url, pool, stores }: Options) {
+  const idOf = (name: string) => hashOfQueue({ url }, name);
+  const readNeverDied = shareReading(
+    async () => (pool ? countNeverDied(pool) : new Map<string, number>()),
+    (took) => 200 * took,
+  );
+  let polls = new Map<string, Polls>();
+  let countedAt = new Map<string, number>();
+  let olderConsumerSeenAt = -Infinity;
+  let cleanedAt = -Infinity;
+
+  /** Statistics lag, so they leave only new feeders to count. Without them, we count all queues that matter. */
+  function chooseToCount(survey: Survey, hasReader: (name: string) => boolean): string[] {
+    const candidates = candidatesIn(survey, patterns);
+    const feeders = candidates.flatMap(({ from }) => from).filter((name) => !hasReader(name));
+    const wanted = survey.hasStatistics ? feeders : [...feeders, ...candidates.map(({ queue }) => queue.name)];
+    const due = [...new Set(wanted)].filter((name) => {
+      // Counting renews a queue's `x-expires`, which must not keep an unused queue alive.
+      const interval = survey.hasStatistics ? Infinity : 2 * (survey.queues.get(name)?.expires ?? 0);
+      const last = countedAt.get(name);
+      return last === undefined || survey.takenAt - last >= interval;
+    });
+    countedAt = new Map([...countedAt].filter(([name]) => survey.queues.has(name)));
+    for (const name of due) countedAt.set(name, survey.takenAt);
+    return due;
+  }
+
+  async function store(survey: Survey, evidence: Map<string, Evidence>, storedOf: StoredOf, database: Pool) {
+    const candidates = new Set(candidatesIn(survey, patterns).map(({ queue }) => queue.name));
+    // Programs declare temporary queues by the thousand.
+    const lasting = [...evidence].filter(([name]) => candidates.has(name) || !isTemporary(survey.queues.get(name)));
+    const withReader = lasting.filter(([name, { readerSeenAgo }]) => {
+      const storedAgo = storedOf(name)?.readerSeenAgo ?? undefined;
+      return readerSeenAgo === 0 && (storedAgo === undefined || (candidates.has(name) && storedAgo > REFRESH_INTERVAL));
+    });
+    const used = lasting.filter(([name, { wasUsed }]) => wasUsed && !storedOf(name)?.wasUsed);
+    const idsOf = (entries: typeof lasting) => entries.map(([name]) => idOf(name));
+    await noteReaders(database, idsOf(withReader));
+    await noteUse(database, idsOf(used));
+    if (survey.takenAt - cleanedAt < CLEANUP_INTERVAL) return;
+    await keepOnlyListed(database, idsOf(lasting));
+    cleanedAt = survey.takenAt;
+  }
+
+  /** Call this once for each survey. Rejects if a server is unavailable. */
+  return async (survey: Survey, count: Count): Promise<EvidenceOf> => {
+    const ids = new Map([...survey.queues.keys()].map((name) => [name, idOf(name)]));
+    const readStored = async (): Promise<StoredOf> => {
+      const rows = pool && (await readSeenQueues(pool, [...ids.values()]));
+      return (name) => rows?.get(ids.get(name) ?? '');
+    };
+    let storedOf = await readStored();
+    const hasReader = (name: string) =>
+      typeof storedOf(name)?.readerSeenAgo === 'number' || Boolean(survey.queues.get(name)?.consumers?.length);
+    const toCount = chooseToCount(survey, hasReader);
+    const counts = toCount.length > 0 ? await count(toCount) : new Map<string, Counts>();
+    // Our readers note themselves before they subscribe, so these rows must be younger than the counts.
+    if (counts.size > 0) storedOf = await readStored();
+    const sources = new Set(pool && (await readReceivingSources(pool)));
+    const neverDied = await readNeverDied();
+    if (pool && (await hasOlderConsumer(pool))) olderConsumerSeenAt = survey.takenAt;
+
+    const [evidence, nextPolls] = [new Map<string, Evidence>(), new Map<string, Polls>()];
+    for (const [name, queue] of survey.queues) {
+      const source = sourceOfQueue(name);
+      const isTaken = sources.has(source) || (claimsIn(survey).get(name) ?? []).some((one) => isOfDesk(one, desk));
+      const known = {
+        ...{ isTaken, stored: storedOf(name), counted: counts.get(name), neverDied: neverDied.get(source) ?? 0 },
+        wasReadByDesk: isTaken || wasClaimed(survey, name),
+        hasOlderReader: isTaken && survey.takenAt - olderConsumerSeenAt < OWN_READING_LASTS,
+      };
+      const weighed = weigh(queue, known, survey.takenAt, polls.get(name));
+      evidence.set(name, weighed.evidence);
+      nextPolls.set(name, weighed.polls);
+    }
+    if (pool && stores) await store(survey, evidence, storedOf, pool);
+    polls = nextPolls;
+    return (name) => evidence.get(name) ?? NO_EVIDENCE;
+  };
+}
+
+type StoredOf = (queue: string) => SeenQueue | undefined;
+
+const isTemporary = (queue: SurveyedQueue | undefined): boolean =>
+  !queue?.deadLettering && (queue?.isExclusive === true || queue?.isAutoDelete === true);

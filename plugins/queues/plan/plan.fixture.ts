@@ -1,0 +1,27 @@
+import type { SeenQueue } from '../../../db/destination/dead-letters/seen-queues.ts';
+import type { Survey } from '../../../rabbitmq/survey.ts';
+import { type Sources, weigh } from './evidence.ts';
+import { planOf, selectAll } from './plan.ts';
+import type { EvidenceOf } from './verdict.ts';
+
+export const DESK = { prefix: 'ingestion.', home: '%2F' };
+
+/** What we know of a queue apart from the survey. */
+export type Known = Partial<Omit<Sources, 'stored'> & SeenQueue>;
+
+export function sourcesOf({ readerSeenAgo = null, wasUsed = false, mayCountUs = false, ...known }: Known): Sources {
+  const { isTaken = false, hasCountedUs = mayCountUs } = known;
+  return {
+    ...{ counted: undefined, neverDied: 0, hasOlderReader: false, wasReadByDesk: isTaken, isTaken, ...known },
+    stored: { readerSeenAgo, wasUsed, mayCountUs, hasCountedUs },
+  };
+}
+
+export const evidenceIn =
+  (survey: Survey, known: Record<string, Known> = {}): EvidenceOf =>
+  (name) =>
+    weigh(survey.queues.get(name) ?? { name, type: '', bindings: [] }, sourcesOf(known[name] ?? {}), 0, undefined)
+      .evidence;
+
+/** The plan of a first look without a database. */
+export const planIn = (survey: Survey) => planOf(survey, selectAll(DESK), evidenceIn(survey));

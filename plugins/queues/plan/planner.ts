@@ -1,0 +1,51 @@
+// Keeps the list of the queues that the patterns of a kind take, for the consumer that reads them.
+import type { Pool } from '../../../db/pool.ts';
+import { hasOlderConsumer, noteReaders, readSeenQueues } from '../../../db/destination/dead-letters/seen-queues.ts';
+import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
+import { countQueues } from '../../../rabbitmq/count-queues.ts';
+import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
+import { STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
+import { hashOfQueue, type ReadQueue } from '../queue.ts';
+import { type Match, matchesIn } from './matches.ts';
+import { createObserver } from './observer.ts';
+import { selectionOf } from './selection.ts';
+
+export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: Pool) {
+  const { kind, queue: many, readerOf } = read;
+  const selection = selectionOf(read, rabbitmq);
+  const observe = createObserver({ ...selection, url: many.url, pool, stores: true });
+  /** When each queue first appeared in a survey, according to `performance.now()`. */
+  let listedAt = new Map<string, number>();
+
+  /** The statistics need a few seconds to show a program that polls a new queue. */
+  function knownAt({ queue, isExact, evidence }: Match, { hasStatistics }: Survey): number {
+    const needsTime = hasStatistics && !isExact && !evidence.isTaken;
+    return needsTime ? (listedAt.get(queue.name) ?? Infinity) + STATISTICS_LAG : -Infinity;
+  }
+
+  return {
+    /** Call this once for each survey. A survey that begins at `nextAt` or later can add queues to `free`. */
+    async plan(connection: BrokerConnection, survey: Survey) {
+      const evidenceOf = await observe(survey, async (names) => (await countQueues(connection, names)).counts);
+      listedAt = new Map([...survey.queues.keys()].map((name) => [name, listedAt.get(name) ?? survey.takenAt]));
+      const matches = matchesIn(survey, selection, evidenceOf).filter(
+        ({ queue }) => readerOf(queue.name)?.name === kind.name,
+      );
+      const open = matches.filter(({ obstacle, evidence }) => !obstacle && !evidence.mayBePolled);
+      const young = open.map((match) => knownAt(match, survey)).filter((at) => at > survey.takenAt);
+      return {
+        matches,
+        free: open.flatMap((match) => (knownAt(match, survey) > survey.takenAt ? [] : match.queue.name)),
+        nextAt: young.reduce((earliest, at) => Math.min(earliest, at), Infinity),
+      };
+    },
+
+    /** Call this if AMQP has counted a consumer of the queue. Unless that may be one of ours, it is remembered. */
+    async isOfAnotherProgram(name: string): Promise<boolean> {
+      const id = hashOfQueue(many, name);
+      if ((await readSeenQueues(pool, [id])).get(id)?.mayCountUs || (await hasOlderConsumer(pool))) return false;
+      await noteReaders(pool, [id]);
+      return true;
+    },
+  };
+}
