@@ -7,6 +7,7 @@ import { isError, reasonOf } from '../runtime/errors.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { loginIn, withoutPassword } from '../runtime/url-login.ts';
+import { acceptAllHeaders } from './frames.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
 
 /** The broker is not responding, or has closed a connection or channel. A retry may succeed. */
@@ -120,6 +121,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
     clientProperties: { connection_name: options.name },
   });
   joinWrites(socketOf(model));
+  acceptAllHeaders(model);
   let blocked = false;
   let lastError: Error | undefined;
   model.on('error', (error: Error) => (lastError = error));

@@ -3,22 +3,17 @@
 import type { Writable } from 'node:stream';
 import type { ConfirmChannel, Message } from 'amqplib';
 import type { BrokerConnection } from './connection.ts';
+import { splitTable } from './field-tables.ts';
+import { endOfFrame, FRAME_START, type FrameReader, HEADER_FRAME, HEADER_START } from './frames.ts';
 
-interface Internals {
-  /** The bytes that have been received but not parsed yet. */
-  rest: Buffer;
-  recvFrame: () => false | { fields?: object };
+interface Internals extends FrameReader {
   frameMax: number;
   channels: ({ buffer: Writable } | null)[];
   sendContent: (channel: number, body: Buffer) => boolean;
 }
 
 const METHOD_FRAME = 1;
-const HEADER_FRAME = 2;
 const FRAME_END = 206;
-/** Byte offsets. A frame's payload begins at `FRAME_START`. Within a header frame's payload, the properties begin at `HEADER_START`. */
-const FRAME_START = 7;
-const HEADER_START = 12;
 const BASIC_CLASS = 60;
 const PUBLISH_METHOD = 40;
 
@@ -30,7 +25,7 @@ export function keepRawProperties({ model }: Pick<BrokerConnection, 'model'>): v
   const receive = connection.recvFrame.bind(connection);
   connection.recvFrame = () => {
     const { rest } = connection;
-    const end = rest.length >= FRAME_START ? FRAME_START + rest.readUInt32BE(3) : Infinity;
+    const end = endOfFrame(rest);
     // If the frame is incomplete, the library reads more and calls this function again.
     const frame = receive();
     if (end < rest.length && frame && frame.fields) {
@@ -84,12 +79,6 @@ export type SplitProperties = Partial<Record<Exclude<(typeof PROPERTIES)[number]
   headers?: [name: string, value: Buffer][];
 };
 
-/** Maps each fixed-width header type to its size in bytes. All other types are length-prefixed. */
-const SIZES: Partial<Record<string, number>> = {
-  ...{ V: 0, t: 1, b: 1, B: 1, s: 2, u: 2 },
-  ...{ I: 4, i: 4, f: 4, D: 5, l: 8, d: 8, T: 8 },
-};
-
 const flagOf = (place: number): number => 0x8000 >> place;
 
 /** Throws a `RangeError` if the input is truncated. */
@@ -104,18 +93,6 @@ export function splitProperties(raw: Buffer): SplitProperties {
     else split[name] = take(form === 'text' ? take(1).readUInt8() : form);
   }
   return split;
-}
-
-/** Splits an AMQP table into entries. To split an array, set `hasNames` to false. */
-export function splitTable(table: Buffer, hasNames = true): [string, Buffer][] {
-  const entries: [string, Buffer][] = [];
-  for (let at = 0; at < table.length;) {
-    const value = hasNames ? at + 1 + table.readUInt8(at) : at;
-    const size = SIZES[table.toString('latin1', value, value + 1)] ?? 4 + table.readUInt32BE(value + 1);
-    entries.push([table.toString('latin1', at + 1, value), table.subarray(value, value + 1 + size)]);
-    at = value + 1 + size;
-  }
-  return entries;
 }
 
 /** The inverse of `splitProperties`. */

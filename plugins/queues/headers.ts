@@ -3,7 +3,8 @@ import type { Message } from 'amqplib';
 import { fieldsOf } from '../../messages/body.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
-import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '../../rabbitmq/raw-properties.ts';
+import { splitTable } from '../../rabbitmq/field-tables.ts';
+import { rawPropertiesOf, rawRoutingKeyOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
 
 /**
  * Returns two views of a delivery. The `exact` view, used to derive the key, restores the 64-bit integers and invalid UTF-8 that amqplib
@@ -53,7 +54,7 @@ const rereadTable = (table: unknown, entries: [string, Buffer][], decode: Decode
 function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
   if (!mayHaveChanged(value)) return value;
   const [type, content] = [raw.toString('latin1', 0, 1), raw.subarray(5)];
-  if (type === 'l') return raw.readBigInt64BE(1);
+  if (type === 'l' || type === 'L') return raw.readBigInt64BE(1);
   if (type === 'T') return raw.readBigUInt64BE(1);
   if (type === 'S') return decode(content);
   if (type === 'F') return rereadTable(value, splitTable(content), decode);
@@ -71,11 +72,14 @@ function plain(value: unknown): unknown {
   if (Buffer.isBuffer(value)) return value.toString(isUtf8(value) ? 'utf8' : 'base64');
   if (Array.isArray(value)) return value.map(plain);
   const { '!': type, value: typed } = fieldsOf(value);
-  if (type === 'timestamp' && typeof typed === 'number') return timeOf(typed);
+  // A publisher's own table can have the same fields, with any values.
+  if (type === 'timestamp' && typeof typed === 'number' && typed >= 0 && Number.isFinite(typed)) return timeOf(typed);
   const { digits, places } = fieldsOf(typed);
-  if (type === 'decimal' && typeof digits === 'number' && typeof places === 'number') return decimalOf(digits, places);
+  if (type === 'decimal' && typeof digits === 'number' && isByte(places)) return decimalOf(digits, places);
   return plainHeaders(value);
 }
+
+const isByte = (value: unknown): value is number => typeof value === 'number' && value === (value & 0xff);
 
 /** The end of the year 9999, in Unix seconds. Larger timestamps are probably in milliseconds, so we don't convert them to dates. */
 const LATEST = 253_402_300_799;

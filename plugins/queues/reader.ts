@@ -7,6 +7,8 @@ import {
   closeQuietly,
   openConnection,
 } from '../../rabbitmq/connection.ts';
+import { getMessage } from '../../rabbitmq/frames.ts';
+import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import { keepRawProperties } from '../../rabbitmq/raw-properties.ts';
 import { BATCH_BYTES, createSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
 import { type Name, realName } from '../../rabbitmq/topology.ts';
@@ -38,7 +40,7 @@ export interface InletOptions {
 
 /** Whether the broker would drop the message if it returned to its queue. */
 export const isLastDelivery = ({ properties }: Message, deliveryLimit = Infinity): boolean =>
-  Number(properties.headers?.['x-delivery-count'] ?? 0) >= deliveryLimit;
+  readCount(properties.headers, HEADERS.deliveries) >= deliveryLimit;
 
 interface Source {
   /** Resolves with an empty list once the signal is aborted, and nothing is left to yield. */
@@ -105,7 +107,7 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
     const batch: Message[] = [];
     let bytes = 0;
     while (!signal.aborted && batch.length < options.batchSize && bytes < BATCH_BYTES) {
-      const message = await channel.get(realName(connection, name));
+      const message = await getMessage(channel, realName(connection, name));
       if (!message || message.fields.messageCount === 0) options.onEmpty?.(!message);
       if (message) {
         batch.push(message);

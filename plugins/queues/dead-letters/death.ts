@@ -148,10 +148,10 @@ const JUST_NOW = 2_000;
 
 function timeOf(report: Report, entry: Headers | undefined, entries: readonly Headers[]): Date | undefined {
   // An entry keeps the time of its first death, so after several rounds, another entry may be closer to the last one.
-  const recorded = entry && Number(entry.count ?? 1) <= 1 ? [entry] : entries;
+  const recorded = entry && Number(textOf(entry.count) ?? 1) <= 1 ? [entry] : entries;
   // NServiceBus writes 2027-01-04 09:30:00:123456 Z.
   const reported = Date.parse(report.time?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z') ?? '');
-  const time = reported || Math.max(0, ...recorded.map((one) => Date.parse(String(one.time)) || 0));
+  const time = reported || Math.max(0, ...recorded.map((one) => Date.parse(textOf(one.time) ?? '') || 0));
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
 }
 

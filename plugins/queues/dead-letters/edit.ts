@@ -28,6 +28,7 @@ const NUMBERS: Partial<Record<string, [size: number, write: (bytes: Buffer, text
   I: [4, (bytes, text) => bytes.writeInt32BE(Number(text))],
   i: [4, (bytes, text) => bytes.writeUInt32BE(Number(text))],
   l: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
+  L: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
   f: [4, (bytes, text) => bytes.writeFloatBE(Number(text))],
   d: [8, (bytes, text) => bytes.writeDoubleBE(Number(text))],
 };

@@ -6,6 +6,7 @@ import { storableError } from '../../../messages/failure.ts';
 import { maskOfBody } from '../../../messages/hide.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { getMessage } from '../../../rabbitmq/frames.ts';
 import { describeHazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { incomingOf } from '../store.ts';
 import { deathOf } from './death.ts';
@@ -43,7 +44,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   // Closing the channel requeues the messages in their original positions. A subscription would also delete an auto-delete queue.
   await onChannel(connection, async (channel) => {
     while (preview.read < Math.min(found, MAX_READ) && !signal.aborted) {
-      const delivery = await channel.get(queue);
+      const delivery = await getMessage(channel, queue);
       if (!delivery) break;
       count(delivery);
     }

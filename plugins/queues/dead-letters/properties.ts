@@ -62,6 +62,6 @@ function reset(name: string, value: Buffer): Buffer {
   if (name === 'rascal') return filterTable(value, ([field]) => field !== 'error' && field !== 'recovery');
   if (!RETRY_COUNTER.test(name)) return value;
   const encoded = value.toString('latin1');
-  if (/^[bBsuIilfd]/.test(encoded)) return Buffer.from(value).fill(0, 1);
+  if (/^[bBsuIilLfd]/.test(encoded)) return Buffer.from(value).fill(0, 1);
   return /^S.{4}\d+$/s.test(encoded) ? headerValueOf('0') : value;
 }
