@@ -68,6 +68,7 @@ export const ODD_HEADERS: [name: string, headers: Entry[], shown: object][] = [
       ['twice', text('b')],
       ['\0\xff', text('\0')],
     ],
-    { '': 'a', twice: 'b' },
+    // RabbitMQ 4 may reorder the two values of a repeated name.
+    { '': 'a' },
   ],
 ];
