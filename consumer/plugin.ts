@@ -22,6 +22,8 @@ export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kind
   isConsuming: () => boolean;
   /** Call with the reason the plugin isn't ready, or undefined once it is. The consumer reports "starting" until the first call. */
   onState: (problem: string | undefined) => void;
+  /** Reports a problem to `status` without failing the readiness check. It lasts until the next call with the same `owner`. */
+  onProblem: (owner: object, problem: string | undefined) => void;
   /** Aborted at shutdown. In-flight work may continue until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;

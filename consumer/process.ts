@@ -169,7 +169,8 @@ export function consumerService(
       ? attachBroker({ attemptLog, ttl, rabbitmq, logger, metrics }, stop.signal)
       : undefined;
     // With a broker, processing continues without the attempt log, so its outage is reported, but does not fail the readiness check.
-    const problem = () => state ?? broker?.outage();
+    const partProblems = new Map<object, string | undefined>();
+    const problem = () => [state ?? broker?.outage(), ...partProblems.values()].filter(Boolean).join('; ') || undefined;
     const write: SendReport = (one) => writeReport(pool, one);
     startReporting({ role: 'consumer', rabbitmq: broker && rabbitmq, notReady: problem, write }, host);
     const activity = createActivity(kinds);
@@ -213,6 +214,7 @@ export function consumerService(
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
         isConsuming: () => laneState.outage === undefined,
+        onProblem: (owner, problem) => void partProblems.set(owner, problem),
         onState: (problem) => {
           partStates.set(index, problem);
           report();

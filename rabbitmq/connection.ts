@@ -1,4 +1,4 @@
-import type { Duplex } from 'node:stream';
+import type { Socket } from 'node:net';
 import type { Channel, ChannelModel } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
@@ -46,6 +46,9 @@ export interface BrokerConnection {
   isBlocked: () => boolean;
   /** Stops reading from the socket to apply backpressure to the broker. Call the returned function once to resume. Pauses may overlap. */
   pause: () => () => void;
+  bytesReceived: () => number;
+  /** Ends the connection without waiting for the broker. `error` becomes its `lastError`. */
+  destroy: (error: Error) => void;
   /** Never rejects, even if the connection is already closed. */
   close: () => Promise<void>;
 }
@@ -168,6 +171,8 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
         resume?.();
       };
     },
+    bytesReceived: () => socketOf(model).bytesRead,
+    destroy: (error) => void socketOf(model).destroy(error),
     close,
   };
 }
@@ -233,7 +238,7 @@ async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
 }
 
 /** Coalesces all writes made in the same tick. amqplib would otherwise make one system call per message. */
-function joinWrites(stream: Duplex): void {
+function joinWrites(stream: Socket): void {
   const write = stream.write.bind(stream) as (...args: unknown[]) => boolean;
   stream.write = (...args: unknown[]) => {
     if (stream.writableCorked === 0) {
@@ -244,7 +249,7 @@ function joinWrites(stream: Duplex): void {
   };
 }
 
-const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
+const socketOf = (model: ChannelModel): Socket => (model.connection as unknown as { stream: Socket }).stream;
 
 /** Tests whether the node can reach most of its cluster. Redeclares an existing binding, which changes nothing but requires a majority. */
 async function askForMajority(node: Node): Promise<Answer> {

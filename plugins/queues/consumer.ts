@@ -21,6 +21,7 @@ import { readersOf } from './plan/selection.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
+import { createStallMonitor } from './stalls.ts';
 import { createSteps, type Step } from './steps.ts';
 
 /** How often to check whether the lane was paused or has reopened, in milliseconds. */
@@ -85,11 +86,15 @@ async function consumeQueue(
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = needsSendOrder(kind) ? createSoleReader(queue, pool) : undefined;
-  const lookout = createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view));
 
   const steps = createSteps(`queue ${queueName}`, { ...context, logger }, onProblem);
   const { problems, report, fails, succeeds, tryOnce } = steps;
-  const pass = await createPass(read, context, { steps, lane, logger });
+  const stalls = createStallMonitor({ ...context, logger }, { isFailing: () => problems.size > 0 });
+  const lookout = stalls.watch(
+    queueName,
+    createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view)),
+  );
+  const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
   const custody = kind.sendsBack && createCustody(read, { ...context, logger }, steps);
   const roomOfLane = async (): Promise<Room> => (await tryOnce('checking the lane', lane.room())) ?? 'closed';
   const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
@@ -161,14 +166,15 @@ async function consumeQueue(
       keepsOrder: !!soleReader,
       onOpen,
     });
+    const store = async (batch: Parameters<typeof pass>[0]) => {
+      const [room] = await Promise.all([
+        roomOfLane(),
+        pass(batch, { source, queueName, virtualHost: custody?.virtualHost() }),
+      ]);
+      if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
+    };
     try {
-      await lookout.read(connection, outlook, inlet.read({ signal }), async (batch) => {
-        const [room] = await Promise.all([
-          roomOfLane(),
-          pass(batch, { source, queueName, virtualHost: custody?.virtualHost() }),
-        ]);
-        if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
-      });
+      await lookout.read(connection, outlook, inlet.read({ signal }), store, () => enough.abort());
     } finally {
       enough.abort();
       release();

@@ -52,13 +52,13 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
      */
     async settle(connection: BrokerConnection): Promise<boolean> {
       const at = performance.now();
-      if (settled?.connection === connection && at - settled.at < RENEW_INTERVAL) return true;
       if (at - refusedAt < REFUSAL_INTERVAL) return false;
+      if (settled?.connection === connection && at - settled.at < RENEW_INTERVAL) return true;
       try {
         settled = { connection, at, host: await unlessAborted(renew(connection), stop) };
       } catch (error) {
         if (!(error instanceof WrongVirtualHostError)) throw error;
-        [settled, refusedAt] = [undefined, at];
+        refusedAt = at;
         steps.fails('checking its virtual host', error);
         return false;
       }

@@ -18,6 +18,7 @@ import { createPlanner } from './plan/planner.ts';
 import { type ReadQueue, sourceOfQueue } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createRota } from './rota.ts';
+import { createStallMonitor } from './stalls.ts';
 import { createSteps } from './steps.ts';
 
 /** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
@@ -36,11 +37,16 @@ export async function consumeMatches(
   const logger = context.logger.child({ kind: kind.name });
   const lane = openLaneAccess(context.lanes.of(kind.name), `consumer: tickets of ${kind.name}`, context);
   const steps = createSteps(`the queues of ${kind.name}`, { ...context, logger }, onProblem);
-  const pass = await createPass(read, context, { steps, lane, logger });
+  const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
+  const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
+  const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
   const lookoutOf = rememberingAll((name: string) =>
-    createLookout({ ...read, queue: { source: sourceOfQueue(name), name, url: many.url } }, surveyor, logger),
+    stalls.watch(
+      name,
+      createLookout({ ...read, queue: { source: sourceOfQueue(name), name, url: many.url } }, surveyor, logger),
+    ),
   );
-  const rota = createRota();
+  const rota = createRota(stalls);
   const said = new Map<string, string>();
   const planner = createPlanner(read, rabbitmq, pool);
   const custody = createCustody(read, { ...context, logger }, steps);
@@ -63,7 +69,8 @@ export async function consumeMatches(
     if (error === undefined) steps.succeeds('checking it');
     else steps.fails('checking it', new Error(needsManagement(error)));
     if (!survey || survey === planned) return;
-    const { matches, free, nextAt } = await planner.plan(connection, survey);
+    const count = async (names: readonly string[]) => (await stalls.count(connection, names)).counts;
+    const { matches, free, nextAt } = await planner.plan(survey, count);
     const { patterns = [] } = many;
     const unmatched = unmatchedIn(candidatesIn(survey, patterns), patterns);
     for (const pattern of patterns)

@@ -188,7 +188,9 @@ for (const { title, broker } of eachBroker()) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
         const [stream] = queuesPart.sources?.(defineConfig({ kinds: [kind] }).kinds) ?? [];
-        expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([{ state: 'unsupported' }]);
+        expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([
+          { state: 'unsupported' },
+        ]);
       }
 
       await allowWriting('^from_a$');

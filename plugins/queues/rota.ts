@@ -1,7 +1,7 @@
 // Chooses which of many queues to ask for letters, so that the cost of asking does not grow with their number.
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
-import { countQueues } from '../../rabbitmq/count-queues.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
+import type { StallMonitor } from './stalls.ts';
 
 /** A round asks this many quiet queues, and as many that have had letters in the last `LATELY` milliseconds. */
 const PER_ROUND = 25;
@@ -9,7 +9,7 @@ const LATELY = 900_000;
 /** How long we leave a queue out after a visit or a question has had no result, in milliseconds. */
 const REST = 2_000;
 
-export function createRota() {
+export function createRota(stalls: StallMonitor) {
   /** Maps each queue to the time when it last had letters. The one that has waited longest for its turn comes first. */
   let queues = new Map<string, number>();
   const restsUntil = new Map<string, number>();
@@ -21,7 +21,7 @@ export function createRota() {
     for (const [name, until] of restsUntil) if (until < now) restsUntil.delete(name);
     for (const [name, at] of queues) {
       const list = lists[now - at < LATELY ? 1 : 0];
-      if (list.length < PER_ROUND && !restsUntil.has(name)) list.push(name);
+      if (list.length < PER_ROUND && !restsUntil.has(name) && !stalls.skips(name)) list.push(name);
     }
     return lists.flat();
   }
@@ -37,6 +37,7 @@ export function createRota() {
     /** Returns true if the queues have changed. */
     set(names: readonly string[]): boolean {
       const [before, wanted] = [queues, new Set(names)];
+      stalls.keepOnly(wanted);
       const added = names.flatMap((name): [string, number][] => (before.has(name) ? [] : [[name, -Infinity]]));
       queues = new Map([...added, ...[...before].filter(([name]) => wanted.has(name))]);
       return added.length > 0 || queues.size !== before.size;
@@ -45,7 +46,7 @@ export function createRota() {
     remove: (name: string) => void queues.delete(name),
     /** Counts this round's queues. Resolves with those that have a consumer, and with those of the others that have letters. */
     async ask(connection: BrokerConnection, survey: Survey | undefined) {
-      const { counts, refusals } = await countQueues(connection, next());
+      const { counts, refusals } = await stalls.count(connection, next());
       const [filled, consumed]: [string[], string[]] = [[], []];
       for (const [name, { ready, consumers }] of counts) {
         if (consumers > 0) consumed.push(name);

@@ -135,7 +135,9 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: PROCESSES,
     meaning:
       'A process has not been ready for about 5 seconds, or for 40 seconds if it is only slow to start. ' +
-      'A consumer also reports an outage of the attempt log this way, and a source that it cannot publish. The report of a killed process expires after 20 seconds. ' +
+      'A consumer also reports an outage of the attempt log this way, and a source that it cannot publish. ' +
+      "A consumer that makes no progress on another program's queue for 30 seconds reports it this way, too. " +
+      'The report of a killed process expires after 20 seconds. ' +
       'A process that reaches neither your database nor RabbitMQ cannot report, and only shows through the work that it leaves undone.',
     action: 'Remove the cause that the problem names. `doctor` checks the settings and the servers.',
     fields: ['`process`', '`since`, and the reason in `detail`'],

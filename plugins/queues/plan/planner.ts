@@ -1,13 +1,11 @@
 // Keeps the list of the queues that the patterns of a kind take, for the consumer that reads them.
 import type { Pool } from '../../../db/pool.ts';
 import { hasOlderConsumer, noteReaders, readSeenQueues } from '../../../db/destination/dead-letters/seen-queues.ts';
-import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
-import { countQueues } from '../../../rabbitmq/count-queues.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
 import { hashOfQueue, type ReadQueue } from '../queue.ts';
 import { type Match, matchesIn } from './matches.ts';
-import { createObserver } from './observer.ts';
+import { type Count, createObserver } from './observer.ts';
 import { selectionOf } from './selection.ts';
 
 export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: Pool) {
@@ -25,8 +23,8 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
 
   return {
     /** Call this once for each survey. A survey that begins at `nextAt` or later can add queues to `free`. */
-    async plan(connection: BrokerConnection, survey: Survey) {
-      const evidenceOf = await observe(survey, async (names) => (await countQueues(connection, names)).counts);
+    async plan(survey: Survey, count: Count) {
+      const evidenceOf = await observe(survey, count);
       listedAt = new Map([...survey.queues.keys()].map((name) => [name, listedAt.get(name) ?? survey.takenAt]));
       const matches = matchesIn(survey, selection, evidenceOf).filter(
         ({ queue }) => readerOf(queue.name)?.name === kind.name,
