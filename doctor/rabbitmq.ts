@@ -10,6 +10,7 @@ import {
   requireNodes,
 } from '../rabbitmq/declare.ts';
 import { ManagementError, readQueue } from '../rabbitmq/management.ts';
+import { remedyForRefusal } from '../rabbitmq/management-refusals.ts';
 import { findMissingPermissions, mayPublish } from '../rabbitmq/permissions.ts';
 import { createPublisher, PROBE } from '../rabbitmq/publisher.ts';
 import { takeSurvey } from '../rabbitmq/survey.ts';
@@ -240,8 +241,10 @@ async function checkManagement(report: Report, env: NodeJS.ProcessEnv, { rabbitm
       (url) => targetOf(env, setting, url ?? '', 0).user,
     );
     const user = users.find((name) => name !== '') ?? 'guest';
-    const reason =
-      error.status === 401
+    const remedy = remedyForRefusal(error.message);
+    const reason = remedy
+      ? `management API: ${error.message}. ${remedy}`
+      : error.status === 401
         ? `the management API at ${address} refuses user ${user}: run rabbitmqctl set_user_tags ${user} monitoring, unless the password in ${setting} is wrong`
         : `management API: ${explainConnectionError(error, target)}`;
     complain('management', `${reason} (${need})`);

@@ -3,6 +3,7 @@ import { reasonOf } from '../runtime/errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
+import { BASIC_AUTH_OFF, LAVINMQ, NOT_RABBITMQ, REDIRECTS } from './management-refusals.ts';
 import { type Name, realName } from './topology.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
 
@@ -25,6 +26,8 @@ export function ignoreManagementError(error: unknown): undefined {
 export interface Management {
   /** The base URLs of the cluster's nodes, without credentials. They are tried in order. */
   readonly addresses: readonly string[];
+  /** True if no setting names the addresses, so that they are derived from the AMQP ports. */
+  readonly isGuessed?: boolean;
   /** URL-encoded, for use in API paths. */
   readonly vhost: string;
   /** Fetches a path under `/api`. Resolves with the parsed JSON, or rejects with a `ManagementError`. `timeout` is in milliseconds. */
@@ -35,21 +38,27 @@ export interface Management {
 const TIMEOUT = 5_000;
 /** The offset between RabbitMQ's AMQP and management ports: 5672 and 15672, or 5671 and 15671 with TLS. */
 const PORT_DISTANCE = 10_000;
+const STANDARD_PORTS = ['15672', '15671'];
+/** How long a check of who answers on a port is valid, in milliseconds. RabbitMQ 4.3 logs a warning for each check. */
+const IDENTITY_LIFETIME = 600_000;
 
 /**
- * Creates a management API client for the broker at `rabbitmqUrl`. If `managementUrl` is empty, uses the broker's host and the AMQP port
- * plus `PORT_DISTANCE`. If `managementUrl` has no credentials, takes them from `rabbitmqUrl`.
+ * Creates a management API client for the broker at `rabbitmqUrl`. If `managementUrl` is empty, uses the hosts of `nodeUrls` and their
+ * AMQP ports plus `PORT_DISTANCE`. If `managementUrl` has no credentials, takes them from `rabbitmqUrl`.
  */
-export function managementOf(rabbitmqUrl: string, managementUrl: string): Management {
-  const brokers = splitUrls(rabbitmqUrl).map((url) => new URL(url));
-  const given = managementUrl === '' ? [] : splitUrls(managementUrl).map((url) => new URL(url));
-  const user = brokers[0];
-  const targets = (given.length > 0 ? given : brokers.flatMap(besideBroker)).map((url) => ({
+export function managementOf(rabbitmqUrl: string, managementUrl: string, nodeUrls = rabbitmqUrl): Management {
+  const parse = (urls: string) => splitUrls(urls).map((url) => new URL(url));
+  const given = managementUrl === '' ? [] : parse(managementUrl);
+  const [user] = parse(rabbitmqUrl);
+  const isGuessed = given.length === 0;
+  const targets = (isGuessed ? parse(nodeUrls).flatMap(besideBroker) : given).map((url): Target => ({
     base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
     authorization: basicAuthorization(loginIn(url.username === '' && user ? user : url) ?? ['guest', 'guest']),
+    isDoubtful: isGuessed && !STANDARD_PORTS.includes(url.port),
   }));
   return {
     addresses: targets.map(({ base }) => base),
+    isGuessed,
     vhost: user ? virtualHostIn(user.href) : '%2F',
     async get(path, timeout = TIMEOUT) {
       let failure = new ManagementError('the address of the management API is unknown: set RABBITMQ_MANAGEMENT_URL');
@@ -59,6 +68,8 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
         } catch (error) {
           if (!(error instanceof ManagementError)) throw error;
           failure = error;
+          // Another program may take over the port, for example after a tunnel has closed.
+          if (error.status === undefined) target.identity = undefined;
           // After a 4xx error, don't try other nodes, which would return it too. The exception is 404: a node cut off from the cluster misses new queues.
           const { status } = error;
           if (status !== undefined && status < 500 && status !== 404) break;
@@ -81,26 +92,86 @@ function besideBroker(broker: URL): URL[] {
   return port > 65_535 ? [] : [new URL(`${isTls ? 'https' : 'http'}://${broker.hostname}:${port}`)];
 }
 
-async function request(
-  { base, authorization }: { base: string; authorization: string },
-  path: string,
-  timeout: number,
-): Promise<unknown> {
-  let status: number;
-  let text: string;
+interface Target {
+  base: string;
+  authorization: string;
+  /** True for a guessed port that RabbitMQ does not define. Any program may listen there. */
+  isDoubtful: boolean;
+  /** The last check of who answers on a doubtful port. `until` is a value of `performance.now()`. */
+  identity?: { check: Promise<void>; until: number } | undefined;
+  /** Whether an earlier answer has shown this. */
+  isLavinMq?: boolean;
+}
+
+async function request(target: Target, path: string, timeout: number): Promise<unknown> {
+  const { base, authorization } = target;
+  if (target.isDoubtful) {
+    const now = performance.now();
+    if (!target.identity || now > target.identity.until)
+      target.identity = { check: checkIdentity(target, timeout), until: now + IDENTITY_LIFETIME };
+    await target.identity.check;
+  }
+  // `fetch` drops the password when it follows a redirect to another origin.
+  const answer = await ask(base, path, timeout, { headers: { authorization } });
+  const { ok, status, url } = answer.response;
+  if (ok) {
+    const parsed = jsonIn(answer, base);
+    if (fieldsOf(parsed).lavinmq_version !== undefined) target.isLavinMq = true;
+    return parsed;
+  }
+  const isRefused = status === 401 || status === 403;
+  const isElsewhere = answer.response.redirected && new URL(url).origin !== new URL(base).origin;
+  const reason = isRefused
+    ? isElsewhere
+      ? `${REDIRECTS} (${new URL(url).origin})`
+      : refusalIn(answer, target)
+    : undefined;
+  throw new ManagementError(`${base} responded with ${status}: ${reason ?? reasonIn(answer.text)}`, { status });
+}
+
+interface Answer {
+  response: Response;
+  text: string;
+}
+
+async function ask(base: string, path: string, timeout: number, options: RequestInit): Promise<Answer> {
   try {
     const response = await fetch(`${base}/api${path}`, {
-      headers: { authorization },
+      ...options,
       signal: AbortSignal.timeout(responseTimeout(timeout)),
     });
-    status = response.status;
-    text = await response.text();
-    if (response.ok) return JSON.parse(text) as unknown;
+    return { response, text: await response.text() };
   } catch (error) {
     throw new ManagementError(`${base} does not respond: ${reasonOf(error)}`, { cause: error });
   }
-  throw new ManagementError(`${base} responded with ${status}: ${reasonIn(text)}`, { status });
 }
+
+function jsonIn({ text }: Answer, base: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new ManagementError(`${base} does not respond: ${reasonOf(error)}`, { cause: error });
+  }
+}
+
+/** Asks without credentials, and rejects unless the server demands them as RabbitMQ does. */
+async function checkIdentity(target: Target, timeout: number): Promise<void> {
+  // A server that only redirects to RabbitMQ must not pass.
+  const answer = await ask(target.base, '/overview', timeout, { redirect: 'manual' });
+  const { status, headers } = answer.response;
+  if (status === 401 && headers.get('www-authenticate')?.includes('realm="RabbitMQ Management"')) return;
+  throw new ManagementError(`${target.base} responded with ${status}: ${refusalIn(answer, target) ?? NOT_RABBITMQ}`);
+}
+
+function refusalIn({ response, text }: Answer, target: Target): string | undefined {
+  if (target.isLavinMq === true || response.headers.has('lavinmq-version')) return LAVINMQ;
+  // RabbitMQ 4.3 gives the second reason to a request without credentials. With basic authentication on, it sends a challenge instead.
+  return /HTTP access denied: (basic auth disabled|no credentials)/.test(text) ? BASIC_AUTH_OFF : undefined;
+}
+
+/** The server properties of AMQP name the product even if the management API refuses every request. */
+export const isLavinMq = ({ model }: BrokerConnection): boolean =>
+  fieldsOf(model.connection.serverProperties).product === 'LavinMQ';
 
 /** The maximum number of response characters to quote in an error message. */
 const LONGEST_REASON = 300;

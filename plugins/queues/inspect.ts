@@ -17,7 +17,9 @@ export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSetting
   if (url === undefined) return management;
   const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
   const isOurBroker = hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
-  return managementOf(url, isOurBroker ? management.addresses.join(',') : '');
+  if (!isOurBroker) return managementOf(url, '');
+  // A guessed address must not be passed on as a given one, which would get the password without a check.
+  return managementOf(url, management.isGuessed ? '' : management.addresses.join(','), rabbitmq.url);
 }
 
 const surveyorsByOwner = new WeakMap<object, Map<string | undefined, Surveyor>>();

@@ -1,3 +1,4 @@
+import { remedyForRefusal } from '../management-refusals.ts';
 import { CONSUMER_TAG } from '../subscription.ts';
 import type { SurveyedQueue } from '../survey.ts';
 /** A risk of reading another program's queue, or of sending to it. */
@@ -20,10 +21,13 @@ export const describeHazard = ({ text, remedy }: Hazard): string => `${text}. ${
 export const obstacleIn = <T extends Hazard>(hazards: readonly T[]): T | undefined =>
   hazards.find(({ verdict }) => verdict === 'refuse') ?? hazards.find(({ verdict }) => verdict === 'wait');
 
+export const remedyForManagement = (error: string): string =>
+  remedyForRefusal(error) ?? 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring';
+
 export const unchecked = (what: string, error = 'it does not list the queue'): Hazard => ({
   verdict: 'go on',
   text: `${what} could not be checked without the management API (${error})`,
-  remedy: 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring',
+  remedy: remedyForManagement(error),
   topic: 'management',
 });
 

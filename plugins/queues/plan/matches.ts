@@ -1,7 +1,7 @@
 // Decides which queues the patterns of a config take. It is a pure function of the survey and the evidence.
 import type { Desk } from '../../../rabbitmq/claims.ts';
 import { byCoverage, chooseAmong, ofCopies } from '../../../rabbitmq/hazards/copies.ts';
-import { type Hazard, hazard, isOurs, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
+import { type Hazard, hazard, isOurs, obstacleIn, remedyForManagement } from '../../../rabbitmq/hazards/hazard.ts';
 import { readingHazards } from '../../../rabbitmq/hazards/reading.ts';
 import type { RetriesOf } from '../../../rabbitmq/hazards/retries.ts';
 import { queueDown } from '../../../rabbitmq/hazards/sending.ts';
@@ -81,7 +81,9 @@ function judge(survey: Survey, candidate: Candidate, selection: Selection, evide
     ...readingHazards(
       { survey },
       {
-        ...{ name, type, isAutoDelete, retriesOf, major: survey.major, consumers: consumers?.length },
+        ...{ name, type, isAutoDelete, retriesOf, major: survey.major },
+        // The verdict covers other programs' consumers.
+        consumers: 0,
         purpose: 'dead letters',
         readers: { desk, isReadInstead: () => false },
       },
@@ -97,4 +99,4 @@ export const matchesNothing = (pattern: string): string =>
   `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. "order-ingestion desk" lists them. Name the queue that holds the failed messages, and not the service's own. If a program fills it itself, give its exact name`;
 
 export const needsManagement = (error = ''): string =>
-  `patterns need the management API, but ${error}. Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring`;
+  `patterns need the management API, but ${error}. ${remedyForManagement(error)}`;

@@ -6,7 +6,8 @@ import { explainConnectionError, targetOf } from '../../../doctor/connection-err
 import { type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
 import { countQueues } from '../../../rabbitmq/count-queues.ts';
 import { type BrokerSettings, brokerOf } from '../../../rabbitmq/declare.ts';
-import { ManagementError } from '../../../rabbitmq/management.ts';
+import { isLavinMq, ManagementError } from '../../../rabbitmq/management.ts';
+import { LAVINMQ, remedyForRefusal } from '../../../rabbitmq/management-refusals.ts';
 import { findMissingToRead } from '../../../rabbitmq/permissions.ts';
 import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
@@ -50,8 +51,9 @@ export async function withSurvey<T>(
         error.status === 401 || error.status === 403
           ? `Run: rabbitmqctl set_user_tags ${target.user || 'guest'} monitoring, adding any tags that it has now`
           : 'Enable the plugin rabbitmq_management, or set RABBITMQ_MANAGEMENT_URL to its address';
+      const reason = isLavinMq(connection) ? LAVINMQ : error.message;
       throw new ConfigurationError(
-        `Only the management API shows the dead-letter queues, but ${error.message}. ${remedy}`,
+        `Only the management API shows the dead-letter queues, but ${reason}. ${remedyForRefusal(reason) ?? remedy}`,
       );
     });
     return await use({ env, survey, connection }, rabbitmq);
