@@ -118,8 +118,9 @@ async function reportMatches(report: Report, read: ReadQueue, selection: Selecti
   );
   for (const pattern of unmatchedIn(candidatesIn(look.survey, patterns), patterns))
     report.warning('queue', matchesNothing(pattern));
-  for (const { queue, obstacle } of matches)
+  for (const { queue, obstacle, hazards } of matches)
     if (obstacle) report.warning('queue', `we leave ${queue.name} alone: ${describeHazard(obstacle)}`);
+    else for (const one of hazards) report.warning('queue', describeHazard(one));
   report.ok('queue', `we can take ${matches.filter(({ obstacle }) => !obstacle).length} dead-letter queues`);
 }
 

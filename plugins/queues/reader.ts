@@ -78,8 +78,10 @@ export const queueInlet = (connection: BrokerConnection, queue: Name, options: I
 const BATCHES_AHEAD = 2;
 
 async function subscribe(connection: BrokerConnection, queue: Name, signal: AbortSignal, options: InletOptions) {
-  const { batchSize, batchWait, startsNarrow = false } = options;
-  const subscription = await createSubscription(connection, queue, BATCHES_AHEAD * batchSize, { startsNarrow });
+  const { batchWait, startsNarrow = false } = options;
+  // With a delivery limit of 0, a crash drops every message that we hold.
+  const [batchSize, batches] = options.deliveryLimit === 0 ? [1, 1] : [options.batchSize, BATCHES_AHEAD];
+  const subscription = await createSubscription(connection, queue, batches * batchSize, { startsNarrow });
   const drain = () => subscription.drain();
   signal.addEventListener('abort', drain);
   if (signal.aborted) drain();

@@ -42,9 +42,11 @@ export interface Way {
 export function wayToRead({ survey }: View, { name, type, isAutoDelete, consumers, seen }: Reading): Way {
   const queue = survey?.queues.get(name);
   const hasLastDeliveries = seen?.lastDelivery === true && queue?.hasSingleActiveConsumer === false && !consumers;
+  // With a limit of 0, every delivery is the last one. Polling holds only one message at a time, so a crash drops at most that one.
+  const dropsReturns = queue?.deliveryLimit === 0 && queue.hasSingleActiveConsumer === false;
   return {
     // In doubt, we subscribe beside another consumer. An auto-delete queue ends with that one anyway, and polling would ignore a single active one.
-    polls: hasLastDeliveries || (isAutoDelete ?? (type === 'classic' && !consumers)),
+    polls: hasLastDeliveries || dropsReturns || (isAutoDelete ?? (type === 'classic' && !consumers)),
     deliveryLimit: queue || type === 'classic' ? queue?.deliveryLimit : DEFAULT_DELIVERY_LIMIT,
   };
 }
@@ -61,7 +63,7 @@ export function readingHazards({ survey, error }: View, reading: Reading): Hazar
     reading.purpose === 'dry run' && ofDryRun(reading),
     survey && ofOtherReaders(survey, reading),
     ofConsumers(queue, reading),
-    ofDeliveryLimit(queue, reading),
+    survey && queue?.deliveryLimit === 0 ? ofZeroLimit(survey, queue, reading) : ofDeliveryLimit(queue, reading),
     ofInheritedCounts(survey, reading),
     ofPriorities(queue, reading),
     reading.isAutoDelete &&
@@ -186,6 +188,22 @@ function ofDeliveryLimit(queue: SurveyedQueue | undefined, { isOrdered }: Readin
   );
 }
 
+/** On RabbitMQ 3, the survey also reports a negative limit as 0. That is usually an attempt to turn the limit off, as RabbitMQ 4 allows. */
+function ofZeroLimit(
+  { major }: Survey,
+  { name, deadLettering }: SurveyedQueue,
+  { purpose, isOrdered }: Reading,
+): Hazard {
+  const limit = major < 4 ? '0 or less (-1 means unlimited only since RabbitMQ 4)' : '0';
+  // A dry run returns all that it reads, and an ordered kind returns messages at each pause or stop.
+  const verdict = isOrdered ? 'refuse' : purpose === 'dry run' ? 'wait' : 'go on';
+  return hazard(
+    verdict,
+    `queue ${name} has a delivery limit of ${limit}, so it ${deadLettering ? 'dead-letters' : 'drops'} every message that returns to it, as after a crash of its reader`,
+    `Raise the limit to ${DEFAULT_DELIVERY_LIMIT} or more. A policy cannot raise the argument x-delivery-limit, so replace a queue that has it`,
+  );
+}
+
 /** The answers of `isFedByLimits`, which looks at every queue. */
 const fedByLimits = new WeakMap<SurveyedQueue, boolean>();
 
@@ -217,7 +235,7 @@ function ofInheritedCounts(survey: Survey | undefined, reading: Reading): Hazard
   return hazard(
     isPreview ? 'wait' : 'go on',
     `letters keep their delivery count in queue ${name}, so one that died at a delivery limit is dropped if it returns there, as after a crash`,
-    'Set "delivery-limit": -1 in a policy for that queue',
+    'Set "delivery-limit": -1 in a policy for that queue, which means unlimited since RabbitMQ 4',
   );
 }
 

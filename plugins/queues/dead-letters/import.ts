@@ -52,7 +52,9 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
     for (const one of inspection.hazards) logger.warn(describeHazard(one));
     const { queue, as, signal = new AbortController().signal } = options;
     await requireAddress(env);
-    const found = opened.found || (await readCounts(connection, queue)).ready;
+    // Confirming that a queue is empty can return a message to it, which a delivery limit of 0 would drop.
+    const mayConfirm = opened.found === 0 && inspection.deliveryLimit !== 0;
+    const found = mayConfirm ? (await readCounts(connection, queue)).ready : opened.found;
     await prepareDestination(settings.DESTINATION_DATABASE_URL, kinds, logger, settings.MIGRATE === 'on');
     const pool = createDestinationPool(settings.DESTINATION_DATABASE_URL, { name: 'import-queue', logger, max: 1 });
     const lanes = await locateLanes(pool, lanesOf(kinds)).catch(async (error: unknown) => {
