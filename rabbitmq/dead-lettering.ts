@@ -1,6 +1,7 @@
 // Where the messages of each queue go when they die. That can depend on their routing keys, which we infer from the bindings.
-import { type Address, deadLetterRouteOf, matchesTopic } from './routing.ts';
-import type { Survey, SurveyedQueue } from './survey.ts';
+import { type Address, deadLetterRouteOf, matchesTopic, routeOf } from './routing.ts';
+import type { Binding, Survey, SurveyedQueue } from './survey.ts';
+import { overlapOf } from './topic-overlap.ts';
 
 interface WayOut {
   /** Has no keys if any key is possible. */
@@ -27,15 +28,48 @@ export function waysOutOf(survey: Survey, queue: SurveyedQueue): WayOut[] {
     if (type === 'direct' || (type === 'topic' && !/[*#]/.test(binding.key))) keys.set(binding.key, true);
     else if (type !== 'topic') isOpen = true;
     else {
-      const known =
-        survey.exchanges.get(deadLettering.exchange)?.bindings.filter(({ key }) => matchesTopic(binding, key)) ?? [];
+      const likely = likelyKeysOf(survey, binding, deadLettering.exchange);
       // A pattern that no binding covers stands for the keys that match it.
-      for (const { key } of known.length > 0 ? known : [binding])
-        keys.set(key, keys.get(key) === true || known.length === 0);
+      if (likely.length === 0) keys.set(binding.key, true);
+      for (const key of likely) keys.set(key, keys.get(key) === true);
     }
   }
   const ways = [...keys].map(([key, isCertain]) => wayOf({ keys: [key] }, isCertain));
   return isOpen && ways.every(({ route }) => route.length === 0) ? [...ways, wayOf({}, true)] : ways;
+}
+
+/** Returns keys that match a binding with wildcards, and that the dead-letter exchange expects. */
+function likelyKeysOf(survey: Survey, binding: Binding, exchange: string): string[] {
+  const bindings = survey.exchanges.get(exchange)?.bindings ?? [];
+  const covered = bindings.filter(({ key }) => matchesTopic(binding, key)).map(({ key }) => key);
+  const isRouted = (key: string) => routeOf(survey, exchange, { keys: [key] }).length > 0;
+  if ((covered.length > 0 ? covered : [binding.key]).some(isRouted)) return covered;
+  // Two patterns can share keys although neither covers the other, as in the delay levels of NServiceBus and Celery.
+  return [...covered, ...sharedKeysOf(survey, exchange, binding.key, new Set())];
+}
+
+/** Returns keys that match the pattern and lead from the exchange to a queue. It only follows other exchanges if it finds no queue here. */
+function sharedKeysOf(survey: Survey, name: string, pattern: string, visited: Set<string>): string[] {
+  const exchange = survey.exchanges.get(name);
+  if (!exchange || visited.has(name)) return [];
+  visited.add(name);
+  const shared = exchange.bindings.flatMap((binding) => {
+    const key = keyThrough(exchange.type, binding.key, pattern);
+    return key === undefined ? [] : { binding, key };
+  });
+  const toQueues = shared.flatMap(({ binding, key }) => (binding.isToQueue ? key : []));
+  if (toQueues.length > 0) return toQueues;
+  return [
+    ...shared.flatMap(({ binding, key }) => sharedKeysOf(survey, binding.destination, key, visited)),
+    ...(exchange.alternate === undefined ? [] : sharedKeysOf(survey, exchange.alternate, pattern, visited)),
+  ];
+}
+
+function keyThrough(type: string, bound: string, pattern: string): string | undefined {
+  if (type !== 'topic' && type !== 'direct') return pattern;
+  const shared = overlapOf(pattern, bound);
+  // A direct exchange has no wildcards.
+  return type === 'topic' || shared === bound ? shared : undefined;
 }
 
 type Feeder = [queue: SurveyedQueue, address: Address];
