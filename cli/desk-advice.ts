@@ -5,10 +5,18 @@ import { escapedJson, plain, section, wrap } from './desk/text.ts';
 
 const FILLED_BY_PROGRAM =
   'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';
+const ERROR_QUEUES =
+  'These have the name of an error queue, and we see no consumer, so they need no policy. Take one with --take and its exact name. ' +
+  "If it is a stopped service's queue, start the service, and run this command again.";
 
 export function describeAdvice(plan: Plan & { virtual_host: string }, width: number): string[] {
-  const { virtual_host: vhost, losing, fix } = plan;
+  const { virtual_host: vhost, losing, error_queues: errorQueues, fix } = plan;
   return [
+    ...section(
+      'QUEUES THAT A PROGRAM MAY FILL WITH ITS FAILED MESSAGES',
+      errorQueues.map((queue) => `  ${plain(queue)}`),
+    ),
+    ...(errorQueues.length > 0 ? [...wrap(ERROR_QUEUES, width), ''] : []),
     ...section(
       'QUEUES THAT LOSE REJECTED MESSAGES',
       losing.flatMap(({ queue, why }) => wrap(`${queue}: ${why}.`, width, '  ')),
@@ -18,15 +26,18 @@ export function describeAdvice(plan: Plan & { virtual_host: string }, width: num
   ];
 }
 
-function describeFix({ queue, policies }: Fix, vhost: string, width: number): string[] {
+function describeFix({ queue, queue_exists: exists, policies }: Fix, vhost: string, width: number): string[] {
   const commands = policies.flatMap(({ name, pattern, priority, definition, extends: current }) => [
     ...(current === null
       ? []
       : [`  # This repeats policy ${plain(current)}. If you change that one, change this one, too.`]),
     `  rabbitmqctl set_policy --vhost=${shellWord(vhost)} --apply-to=queues --priority=${priority} ${[name, pattern, escapedJson(definition)].map(shellWord).join(' ')}`,
   ]);
+  const steps = exists
+    ? `set these policies, which use the existing queue ${queue}`
+    : `declare a durable queue ${queue}, and then set these policies`;
   const lead =
-    `To give a dead-letter exchange to those that have none, declare a durable queue ${queue}, and then set these policies. ` +
+    `To give a dead-letter exchange to those that have none, ${steps}. ` +
     'Messages that expire or overflow then go there, too.';
   return [...wrap(lead, width), ...commands, ''];
 }

@@ -166,25 +166,30 @@ const UNSUPPORTED: Partial<Record<string, RegExp>> = {
   quorum: new RegExp(`^(${OF_STREAMS}|${MIRRORING}|single-active-consumer)$`),
   stream: new RegExp(`^(${MIRRORING}|${OF_QUORUM_QUEUES}|expires|message-ttl|dead-letter-.*|max-length|overflow)$`),
 };
-/** Classic queues of RabbitMQ 3.10 accept `max-in-memory-length` and `max-in-memory-bytes`, but not `queue-leader-locator`. */
-const UNSUPPORTED_BEFORE_4: typeof UNSUPPORTED = {
-  ...UNSUPPORTED,
-  classic: new RegExp(`^(${OF_STREAMS}|delivery-limit|dead-letter-strategy|queue-leader-locator)$`),
-};
+/** Classic queues of RabbitMQ 3 also ignore a policy with `queue-leader-locator`. */
+const CLASSIC_BEFORE_4 = new RegExp(`^(${OF_STREAMS}|${OF_QUORUM_QUEUES}|queue-leader-locator)$`);
+/** Up to 3.12.6, they accept `max-in-memory-length`, `max-in-memory-bytes` and `target-group-size`. */
+const CLASSIC_BEFORE_3_12_7 = new RegExp(`^(${OF_STREAMS}|delivery-limit|dead-letter-strategy|queue-leader-locator)$`);
+
+function unsupportedKeysOf(type: string, version: string): RegExp | undefined {
+  const [major = 0, minor = 0, patch = 0] = version.split('.').map((part) => Number.parseInt(part, 10));
+  if (type !== 'classic' || major !== 3) return UNSUPPORTED[type];
+  return minor < 12 || (minor === 12 && patch < 7) ? CLASSIC_BEFORE_3_12_7 : CLASSIC_BEFORE_4;
+}
 
 /**
  * Returns the highest-priority matching policy, and then the highest-priority matching operator policy. `type` is `exchange` or a type of
  * queue. `applied` has the names of the policy and the operator policy that the broker has reported for it. They lag, so they only decide
- * what the rules leave open. `major` is the broker's version.
+ * what the rules leave open. `version` is the broker's, such as `3.13.7`.
  */
 export function policiesFor(
   type: string,
   name: string,
   policies: readonly Policy[],
   applied: readonly unknown[] = [],
-  major = 4,
+  version = '4',
 ): Policy[] {
-  const unsupported = (major < 4 ? UNSUPPORTED_BEFORE_4 : UNSUPPORTED)[type];
+  const unsupported = unsupportedKeysOf(type, version);
   const scopes = ['all', ...(type === 'exchange' ? ['exchanges'] : ['queues', `${type}_queues`, `${type}s`])];
   const isApplied = (policy: Policy) => applied[policy.isOperator ? 1 : 0] === policy.name;
   const matching = policies.filter(

@@ -12,6 +12,7 @@ export interface Described {
   bindings?: [exchange: string, key: string, queue: string][];
   policies?: (Partial<Policy> & Pick<Policy, 'definition'>)[];
   major?: number;
+  version?: string;
   hasStatistics?: boolean;
   seesAllConsumers?: boolean;
   /** Each is a desk's prefix, and the queue that it has claimed. */
@@ -20,14 +21,14 @@ export interface Described {
 
 /** Builds a survey from the answers that the management API would give. */
 export function surveyLike(described: Described): Survey {
-  const { queues, bindings = [], policies = [], claims = [], major = 4 } = described;
+  const { queues, bindings = [], policies = [], claims = [], major = 4, version } = described;
   const { hasStatistics = true, seesAllConsumers = true } = described;
   const markers = claims.map(([prefix]): [string, string] => [deskMarkerOf(prefix, 'id'), 'fanout']);
   const exchanges = { ...described.exchanges, ...Object.fromEntries(markers) };
   const tags = (name: string, count: number, prefix: string) =>
     Array.from({ length: count }, (_, n) => ({ queue: { name }, consumer_tag: `${prefix}${n}` }));
   const survey = surveyOf({
-    ...{ major, seesAllConsumers },
+    ...{ major, version, seesAllConsumers },
     policies: policies.map((one) => ({ name: 'p', vhost: '/', pattern: '', 'apply-to': 'all', priority: 0, ...one })),
     queues: Object.entries(queues).map(([name, { type = 'classic', listed, ...given }]) => ({
       ...{ name, type, consumers: (given.consumers ?? 0) + (given.ours ?? 0), ...listed },

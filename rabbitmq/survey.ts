@@ -13,8 +13,10 @@ export interface Survey {
   /** The default exchange is not included. */
   exchanges: ReadonlyMap<string, SurveyedExchange>;
   policies: readonly Policy[];
-  /** False if the broker collects none. Only AMQP then counts messages and consumers, and nothing shows a program that polls. */
+  /** False if the broker collects none. Only AMQP then counts messages and consumers. */
   hasStatistics: boolean;
+  /** Whether the statistics count deliveries, which is the only way to see a program that polls. */
+  seesPollers: boolean;
 }
 
 export interface Binding {
@@ -41,6 +43,7 @@ export interface SurveyedQueue {
   type: string;
   isAutoDelete?: boolean;
   isExclusive?: boolean;
+  isTransient?: boolean;
   isDown?: boolean;
   hasPriorities?: boolean;
   hasSingleActiveConsumer?: boolean;
@@ -91,7 +94,7 @@ const PAGE_SIZE = 500;
 const LISTING_TIMEOUT = 20_000;
 
 const QUEUE_COLUMNS = [
-  ...['name', 'type', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
+  ...['name', 'type', 'durable', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
   ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats', 'consumers'],
 ];
 
@@ -112,8 +115,9 @@ export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
   }
 
   // This request has the short timeout, so an unreachable API does not delay the caller for long.
-  const overview = fieldsOf(await get('/overview?disable_stats=true&columns=rabbitmq_version'));
-  const major = Number.parseInt(String(overview.rabbitmq_version), 10);
+  const overview = fieldsOf(await get('/overview?disable_stats=true&columns=rabbitmq_version,rates_mode'));
+  const version = String(overview.rabbitmq_version);
+  const major = Number.parseInt(version, 10);
   const [policies, queues, exchanges, bindings, consumers, user] = await Promise.all([
     readPolicies({ get, vhost }),
     listPages(`/queues/${vhost}?columns=${QUEUE_COLUMNS.join(',')}`),
@@ -126,7 +130,9 @@ export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
   // Older versions separate the tags with commas, as `String` does.
   const tags = String(fieldsOf(user).tags).split(',');
   const seesAllConsumers = tags.includes('monitoring') || tags.includes('administrator');
-  return { takenAt, ...surveyOf({ major, policies, queues, exchanges, bindings, consumers, seesAllConsumers }) };
+  const lists = { policies, queues, exchanges, bindings, consumers };
+  const hasRates = overview.rates_mode !== 'none';
+  return { takenAt, ...surveyOf({ ...lists, major, version, seesAllConsumers, hasRates }) };
 }
 
 function itemsOf(answer: unknown): Fields[] {
@@ -137,10 +143,14 @@ function itemsOf(answer: unknown): Fields[] {
 /** The answers of the management API. */
 interface Listings extends Record<'queues' | 'exchanges' | 'bindings', readonly Fields[]> {
   major: number;
+  /** The full version, such as `3.13.7`. */
+  version?: string | undefined;
   policies: readonly Policy[];
   consumers: readonly Fields[] | undefined;
   /** Otherwise, `consumers` has only those of our own user. */
   seesAllConsumers: boolean;
+  /** False if the statistics have only depths and consumers. */
+  hasRates?: boolean;
 }
 
 export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
@@ -165,8 +175,9 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
     const tags = queues.get(String(name))?.consumers;
     while (tags && tags.length < Number(count)) tags.push(HIDDEN_CONSUMER);
   }
-  const { major, policies, consumers } = listings;
-  return { major, queues, exchanges, policies, hasStatistics: consumers !== undefined };
+  const { major, policies, consumers, hasRates = true } = listings;
+  const hasStatistics = consumers !== undefined;
+  return { major, queues, exchanges, policies, hasStatistics, seesPollers: hasStatistics && hasRates };
 }
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
@@ -180,9 +191,9 @@ function exchangeOf(listed: Fields, { policies }: Listings): SurveyedExchange {
   return { name, type: String(listed.type), isInternal: listed.internal === true, alternate, bindings: [] };
 }
 
-function queueOf(listed: Fields, { major, policies, consumers }: Listings): SurveyedQueue {
+function queueOf(listed: Fields, { major, version = String(major), policies, consumers }: Listings): SurveyedQueue {
   const [name, type] = [String(listed.name), String(listed.type)];
-  const applying = policiesFor(type, name, policies, [listed.policy, listed.operator_policy], major);
+  const applying = policiesFor(type, name, policies, [listed.policy, listed.operator_policy], version);
   const settings = settingsOf(applying);
   const valuesOf = (key: string) => [fieldsOf(listed.arguments)[`x-${key}`], settings.get(key)?.value];
   const numbersOf = (key: string) => valuesOf(key).filter((value) => typeof value === 'number');
@@ -204,6 +215,7 @@ function queueOf(listed: Fields, { major, policies, consumers }: Listings): Surv
     type,
     isAutoDelete: listed.auto_delete === true,
     isExclusive: listed.exclusive === true,
+    isTransient: listed.durable === false,
     isDown: ['down', 'crashed', 'stopped', 'minority'].includes(String(listed.state)),
     hasPriorities: Number(valuesOf('max-priority')[0]) > 0,
     hasSingleActiveConsumer: valuesOf('single-active-consumer')[0] === true,

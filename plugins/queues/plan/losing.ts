@@ -1,11 +1,14 @@
 // Finds the queues that lose rejected messages. It is a pure function of the survey.
 import { waysOutOf } from '../../../rabbitmq/dead-lettering.ts';
-import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
+import { isServed, listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
-import { type Fix, fixFor } from './policies.ts';
+import { isNamedLikeErrorQueue } from './error-queues.ts';
+import { type Fix, fixFor, targetIn } from './policies.ts';
 
 export interface Losses {
   losing: { queue: string; why: string }[];
+  /** The queues that a program seems to fill with its failed messages. They get no policy, and only their exact name takes them. */
+  error_queues: string[];
   /** Null if no policy would help. */
   fix: Fix | null;
 }
@@ -16,21 +19,24 @@ export function lossesIn(
   queues: readonly SurveyedQueue[],
   deadLetterQueues: ReadonlySet<SurveyedQueue>,
 ): Losses {
-  const losing = queues.flatMap((queue) => {
-    const why =
-      deadLetterQueues.has(queue) || queue.isExclusive || queue.type === 'stream'
-        ? undefined
-        : whyLosing(survey, queue);
+  const target = targetIn(survey);
+  const candidates = queues.filter(
+    (queue) => !deadLetterQueues.has(queue) && queue.name !== target && !queue.isExclusive && queue.type !== 'stream',
+  );
+  const losing = candidates.flatMap((queue) => {
+    const why = isErrorQueue(queue) ? undefined : whyLosing(survey, queue);
     return why === undefined ? [] : { queue, why };
   });
+  const unprotected = losing.flatMap(({ queue }) => (queue.deadLettering ? [] : queue));
   return {
     losing: losing.map(({ queue, why }) => ({ queue: queue.name, why })),
-    fix: fixFor(
-      survey,
-      losing.flatMap(({ queue }) => (queue.deadLettering ? [] : queue)),
-    ),
+    error_queues: candidates.filter(isErrorQueue).map(({ name }) => name),
+    fix: fixFor(survey, unprotected, target),
   };
 }
+
+/** Polling does not count as a service here, because we poll an error queue ourselves once we have taken it. */
+const isErrorQueue = (queue: SurveyedQueue): boolean => isNamedLikeErrorQueue(queue.name) && !isServed(queue);
 
 function whyLosing(survey: Survey, queue: SurveyedQueue): string | undefined {
   if (!queue.deadLettering) return 'it has no dead-letter exchange';

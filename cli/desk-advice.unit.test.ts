@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import { planOf } from '../plugins/queues/plan/plan.ts';
+import { type Described, surveyLike } from '../rabbitmq/survey.fixture.ts';
+import { describeAdvice } from './desk-advice.ts';
+
+const adviceFor = (queues: Described['queues']) =>
+  describeAdvice({ ...planOf(surveyLike({ queues })), virtual_host: '/' }, Infinity).join('\n');
+
+test('the advice asks to declare the dead-letter queue only while it is missing', () => {
+  expect(adviceFor({ orders: {} })).toContain('declare a durable queue dead-letters,');
+  const later = adviceFor({ orders: {}, 'dead-letters': {} });
+  expect(later).toContain('use the existing queue dead-letters.');
+  expect(later).not.toMatch(/declare|dead-letters-2/);
+});
+
+test('an error queue is not listed as losing, and the advice says how to take it', () => {
+  const advice = adviceFor({ orders_error: {} });
+  expect(advice).toMatch(/orders_error\n.*--take and its exact name/s);
+  expect(advice).not.toMatch(/LOSE|set_policy/);
+});
