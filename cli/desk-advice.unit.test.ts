@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { planOf } from '../plugins/queues/plan/plan.ts';
+import { planIn } from '../plugins/queues/plan/plan.fixture.ts';
 import { type Described, surveyLike } from '../rabbitmq/survey.fixture.ts';
 import { describeAdvice } from './desk-advice.ts';
 
 const adviceFor = (queues: Described['queues']) =>
-  describeAdvice({ ...planOf(surveyLike({ queues })), virtual_host: '/' }, Infinity).join('\n');
+  describeAdvice({ ...planIn(surveyLike({ queues })), virtual_host: '/' }, Infinity).join('\n');
 
 test('the advice asks to declare the dead-letter queue only while it is missing', () => {
   expect(adviceFor({ orders: {} })).toContain('declare a durable queue dead-letters,');

@@ -1,51 +1,19 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { connect } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { conditionOfAction } from '../db/destination/dead-letters/operations.ts';
 import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../index.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { createEndput } from '../test/harness/databases.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
 import { eventually } from '../test/harness/eventually.ts';
-import { withoutSettings } from '../test/harness/environment.ts';
 import { callManagement } from '../test/harness/management.ts';
-import { nodeProgram, startServer } from '../local/services/node-program.ts';
-import { createVhost, eachBroker } from '../test/harness/vhosts.ts';
 import { KIND, SETTINGS } from './desk-settings.ts';
+import { broker, desk, openChannel, openVhost, openWorld, run, startDesk } from './desk.fixture.ts';
 import { retryNow } from './desk/messages.ts';
 import { runAction } from './desk/terminal.fixture.ts';
 
-const run = promisify(execFile);
-const broker = eachBroker()[0]?.broker ?? expect.unreachable('there is no broker');
-
-async function openVhost() {
-  const vhost = await createVhost(broker);
-  onTestFinished(async () => {
-    await vhost.delete();
-  });
-  return vhost;
-}
-
-async function desk(settings: NodeJS.ProcessEnv, ...args: string[]) {
-  const env = { ...withoutSettings(process.env), RABBITMQ_MANAGEMENT_URL: broker.managementUrl, ...settings };
-  return (await run(process.execPath, [...(await nodeProgram('desk')), ...args], { env })).stdout;
-}
-
-async function startDesk(settings: NodeJS.ProcessEnv, args: string[]) {
-  const env = { ...withoutSettings(process.env), ...settings };
-  const server = await startServer({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env });
-  onTestFinished(() => server.kill());
-  await server.ready();
-  return server;
-}
-
 test('the printed policies stop the losses, keep the existing limits, and treat names as text', async () => {
   const vhost = await openVhost();
-  const connection = await connect(vhost.url);
-  onTestFinished(() => connection.close());
-  const channel = await connection.createConfirmChannel();
+  const channel = await openChannel(vhost.url);
   const names = ['limited', `it's $(echo a) "b" .*|(`, '\u001b[31mré\u202ed'];
   for (const name of names) await channel.assertQueue(name);
   const setPolicy = (name: string, policy: object) =>
@@ -65,10 +33,12 @@ test('the printed policies stop the losses, keep the existing limits, and treat 
       definition: JSON.parse(definition) as object,
     });
   }
+  const { consumerTag } = await channel.consume('limited', () => undefined);
   expect(JSON.parse(await desk({ RABBITMQ_URL: vhost.url }, '--json'))).toMatchObject({
     dead_letter_queues: [{ queue: 'dead-letters', from: names.toSorted(), obstacle: null }],
     losing: [],
   });
+  await channel.cancel(consumerTag);
 
   // The first message of the limited queue overflows.
   for (const name of ['limited', ...names]) channel.sendToQueue(name, Buffer.from('a'));
@@ -93,11 +63,7 @@ test('bad settings get an error that says what to do', async () => {
 });
 
 test('a desk takes the queues that it may, retries, and gives everything back', async () => {
-  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
-  onTestFinished(database.drop);
-  const connection = await connect(vhost.url);
-  onTestFinished(() => connection.close());
-  const channel = await connection.createConfirmChannel();
+  const { vhost, database, env, channel, states } = await openWorld();
   async function declare(queue: string) {
     await channel.assertQueue(`${queue}.dlq`);
     await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: `${queue}.dlq` });
@@ -108,30 +74,20 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   const [billing, audit] = [await declare('billing'), await declare('audit'), await declare('gone')];
   const archive = await startService(channel, 'audit.dlq', () => 'ack');
   await eventually(async () =>
-    expect(await desk({ RABBITMQ_URL: vhost.url })).toContain('consumers that are not ours'),
+    expect(await desk({ RABBITMQ_URL: vhost.url })).toContain('another program reads queue audit.dlq'),
   );
 
-  const env = {
-    RABBITMQ_URL: vhost.url,
-    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
-    DESTINATION_DATABASE_URL: database.url,
-  };
   const args = ['--take', '*.dlq', '--retry', '50ms,1h', '--hide', 'tenant'];
   const running = await startDesk(env, args);
-  const [, token] = /#token=(\S+)/.exec(running.lastLines()) ?? [];
   const get = (path: string, headers = {}) => fetch(running.url + path, { headers });
   expect((await get('/v0/dead-letters')).status).toBe(401);
-  expect(await (await get('/metrics', { authorization: `Bearer ${String(token)}` })).text()).toContain('consumer_');
+  expect(await (await get('/metrics', running.headers)).text()).toContain('consumer_');
 
   await channel.deleteQueue('gone.dlq');
   const later = await declare('later');
   for (const queue of ['billing', 'audit', 'later']) for (const name of ['flaky', 'hopeless']) send(queue, name);
   channel.sendToQueue('billing.dlq', Buffer.of(0xff, 0), { headers: { CC: ['nowhere'] }, contentType: 'a/b' });
   channel.sendToQueue('later.dlq', Buffer.from('with an ID'), { messageId: 'old' });
-  const states = async () =>
-    (await queryOnce<{ state: string }>(database.url, 'select state from ingestion.jobs order by 1')).map(
-      ({ state }) => state,
-    );
   await eventually(async () =>
     expect(await states()).toEqual(['dead', 'dead', 'retrying', 'retrying', 'stored', 'stored']),
   );
@@ -180,31 +136,16 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
 });
 
 test('letters that were given back get their retries again, also from the config of the quick start', async () => {
-  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
-  onTestFinished(database.drop);
-  const connection = await connect(vhost.url);
-  onTestFinished(() => connection.close());
-  const channel = await connection.createConfirmChannel();
+  const { database, env, channel, untilStates } = await openWorld();
   await channel.assertQueue('billing.dlq');
   await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
   const next = (queue: string) =>
     eventually(async () => (await channel.get(queue)) || expect.unreachable(`${queue} is empty`));
   channel.sendToQueue('billing', Buffer.from('{"name":"a"}'));
   channel.reject(await next('billing'), false);
-  const env = {
-    RABBITMQ_URL: vhost.url,
-    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
-    DESTINATION_DATABASE_URL: database.url,
-  };
-  const until = (...states: string[]) =>
-    eventually(async () =>
-      expect(await queryOnce(database.url, 'select state from ingestion.jobs order by 1')).toEqual(
-        states.map((state) => ({ state })),
-      ),
-    );
   async function takeUntil(...states: string[]) {
     const running = await startDesk(env, ['--take', '*', '--retry', '1h']);
-    await until(...states);
+    await untilStates(...states);
     await running.stop();
   }
 
@@ -223,16 +164,12 @@ test('letters that were given back get their retries again, also from the config
   for (const running of [consumer, web]) onTestFinished(() => running.stop());
   const login = { DESK_OPERATOR_PASSWORD: settings.DESK_OPERATOR_PASSWORD };
   await runAction(web.url, (terminal) => retryNow(terminal, KIND), false, login);
-  await until('discarded', 'stored');
+  await untilStates('discarded', 'stored');
   await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
 });
 
 test('letters return in the order of their queue, but not to a queue that would drop them', async () => {
-  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
-  onTestFinished(database.drop);
-  const connection = await connect(vhost.url);
-  onTestFinished(() => connection.close());
-  const channel = await connection.createConfirmChannel();
+  const { vhost, database, env, channel } = await openWorld();
   for (const [queue, messageTtl] of Object.entries({ week: 7 * 86_400_000, hour: 3_600_000 })) {
     await channel.assertQueue(`${queue}.dlq`, { messageTtl });
     await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: `${queue}.dlq` });
@@ -246,12 +183,7 @@ test('letters return in the order of their queue, but not to a queue that would 
   channel.sendToQueue('hour.dlq', Buffer.from('short-lived'));
   await channel.waitForConfirms();
 
-  const env = {
-    RABBITMQ_URL: vhost.url,
-    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
-    DESTINATION_DATABASE_URL: database.url,
-  };
-  const running = await startDesk(env, ['--take', '*']);
+  const running = await startDesk(env, ['--take', 'week.dlq', '--take', 'hour.dlq']);
   const dead = () => queryOnce(database.url, `select from ingestion.jobs where state = 'dead'`);
   await eventually(async () => expect(await dead()).toHaveLength(251));
   await running.stop();

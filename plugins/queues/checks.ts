@@ -24,9 +24,9 @@ import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { inspectQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
 import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
-import { matchesIn, matchesNothing, needsManagement, type Selection } from './plan/matches.ts';
+import { matchesNothing, needsManagement, type Selection } from './plan/matches.ts';
 import { type Look, observeOnce } from './plan/read.ts';
-import { readersOf, selectionOf } from './plan/selection.ts';
+import { matchesOfKind, readersOf, selectionOf } from './plan/selection.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -113,9 +113,7 @@ async function checkQueue(
 async function reportMatches(report: Report, read: ReadQueue, selection: Selection, look: Look): Promise<void> {
   const { patterns = [], url } = read.queue;
   const evidenceOf = await observeOnce({ ...selection, url }, look);
-  const matches = matchesIn(look.survey, selection, evidenceOf).filter(
-    ({ queue }) => read.readerOf(queue.name)?.name === read.kind.name,
-  );
+  const matches = matchesOfKind(read, look.survey, selection, evidenceOf);
   for (const pattern of unmatchedIn(candidatesIn(look.survey, patterns), patterns))
     report.warning('queue', matchesNothing(pattern));
   for (const { queue, obstacle, hazards } of matches)

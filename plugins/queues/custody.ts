@@ -16,8 +16,9 @@ import type { Steps } from './steps.ts';
 /** How often to renew what we have stored, and how long a shutdown waits for the database, in milliseconds. */
 const RENEW_INTERVAL = Math.min(IN_USE_FOR, OWN_READING_LASTS) / 3;
 const LEAVE_TIMEOUT = 1_000;
-/** How soon to ask again after a refusal, in milliseconds. */
+/** How soon to ask again after a refusal, and to repeat a claim that the surveys lack, in milliseconds. */
 const REFUSAL_INTERVAL = 2_000;
+const RECLAIM_INTERVAL = 60_000;
 
 export function createCustody(read: ReadQueue, { configuration, pool, logger, stop }: PartContext, steps: Steps) {
   const { kind, queue, isSelected } = read;
@@ -25,7 +26,7 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
   const names = namesOf(kind);
   let settled: { connection: BrokerConnection; host: VirtualHost; at: number } | undefined;
   let refusedAt = -Infinity;
-  const announcedAt = new Map<string, number>();
+  const [announcedAt, claimedAt] = [new Map<string, number>(), new Map<string, number>()];
   let mayClaim = true;
 
   function giveUpClaiming(): void {
@@ -78,7 +79,10 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
       if (!exchange || !mayClaim) return false;
       const claims = claimsIn(survey);
       const since = new Date().toISOString();
-      const added = queues.flatMap((name) => (claims.has(name) ? [] : { ...desk, exchange, queue: name, since }));
+      // The node that answers a survey may not show a claim at once.
+      const isDue = (name: string) =>
+        !claims.has(name) && survey.takenAt - (claimedAt.get(name) ?? -Infinity) > RECLAIM_INTERVAL;
+      const added = queues.filter(isDue).map((name) => ({ ...desk, exchange, queue: name, since }));
       const stale = [...claims.values()]
         .flat()
         .filter((claim) => (isOfDesk(claim, desk) ? !isSelected(claim.queue) : claim.exchange === exchange));
@@ -87,7 +91,8 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
         if (replyCodeOf(error) !== 403) throw error;
         giveUpClaiming();
       });
-      return mayClaim;
+      for (const claim of added) claimedAt.set(claim.queue, performance.now());
+      return mayClaim && added.length > 0;
     },
 
     /** Call this before subscribing to a queue, or after polling it in vain, so that none of our consumers takes us for another program. */

@@ -18,8 +18,6 @@ export interface Sending extends Address {
   /** The dead-letter queue that we read, and whether the letter was imported from another one. */
   deadLetterQueue: string;
   isImported?: boolean;
-  /** Whether AMQP says so. The survey takes a few seconds to show it. */
-  isDeadLetterQueueDown?: boolean;
   isCanary?: boolean;
   /** Only set for an automatic retry. */
   retriesOf?: RetriesOf | undefined;
@@ -54,10 +52,7 @@ export const standingHazards = (hazards: readonly SendingHazard[], depth: Depth 
   });
 
 export function sendingHazards({ survey, error }: View, sending: Sending): SendingHazard[] {
-  const { name, death, isImported, deadLetterQueue } = sending;
-  // The bindings of a queue can vanish while its node is down, so the other hazards would refuse the letter for no lasting reason.
-  if (sending.isDeadLetterQueueDown === true || survey?.queues.get(deadLetterQueue)?.isDown === true)
-    return [deadLetterQueueDown(deadLetterQueue)];
+  const { name, death, isImported } = sending;
   const queue = survey?.queues.get(name);
   const ofRetry = sending.retriesOf ? [whileUnserved(name, 'a retry could not be received')] : [];
   if (!survey || !queue)
@@ -106,7 +101,7 @@ function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: Surv
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
 
-const deadLetterQueueDown = (name: string): Hazard =>
+export const deadLetterQueueDown = (name: string): Hazard =>
   hazard(
     'wait',
     `the dead-letter queue ${name} is down, so RabbitMQ would drop a letter that fails again`,

@@ -229,27 +229,43 @@ for (const { title, broker } of eachBroker()) {
       await system.untilProblem({ code: 'retries_endless', name: 'billing' });
     });
 
-    test.each([
-      ['the topology shows', {}],
-      ['only the letters show', withoutManagement(broker)],
-    ])('are refused if two dead-letter queues would both retry, which %s', async (sign, env) => {
+    async function rejectIntoTwoQueues(env: object) {
       const kinds = ['billing.dlq', 'long.dlq'].map((name) =>
         deadLettersOf(name, { retries: { attempts: 4, delays: ['2s'] } }),
       );
-      const system = await systemFor(broker, { kinds, prepare: () => Promise.resolve(env) });
+      const system = await systemFor(broker, {
+        kinds,
+        async prepare(channel) {
+          await channel.assertQueue('billing', { deadLetterExchange: 'dlx' });
+          await channel.bindQueue('billing', 'events', 'to.billing');
+          for (const queue of ['billing.dlq', 'long.dlq']) await channel.bindQueue(queue, 'dlx', 'to.billing');
+          return env;
+        },
+      });
       const { channel } = system;
-      await system.declare('billing', 'billing.dlq');
-      await channel.bindQueue('long.dlq', 'dlx', 'to.billing');
       const service = await startService(channel, 'billing', () => 'reject');
       channel.publish('events', 'to.billing', Buffer.from('{"name":"a"}'));
+      return { system, service };
+    }
+
+    test('come from only one of two dead-letter queues that get the same deaths, and the other keeps its letters', async () => {
+      const { system, service } = await rejectIntoTwoQueues({});
+      await system.untilLetters('', [{ state: 'dead', cycle: 3 }]);
+      expect(service.counts()).toEqual({ a: 4 });
+      expect((await system.channel.checkQueue('long.dlq')).messageCount).toBe(4);
+      await eventually(async () =>
+        expect(JSON.stringify(await system.get('/v0/overview'))).toContain('we read only billing.dlq'),
+      );
+    });
+
+    test('are refused if two dead-letter queues would both retry, which only the letters show', async () => {
+      const { system, service } = await rejectIntoTwoQueues(withoutManagement(broker));
       const names = /queue billing dead-letters to (billing.dlq, long.dlq|long.dlq, billing.dlq)/;
       await system.untilLetters(
         '',
         [0, 1].map(() => ({ state: 'dead', error_message: expect.stringMatching(names) as string })),
       );
       expect(service.counts()).toEqual({ a: 1 });
-      if (sign === 'the topology shows')
-        await eventually(async () => expect(JSON.stringify(await system.get('/v0/overview'))).toMatch(names));
     });
   });
 }

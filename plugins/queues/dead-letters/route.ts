@@ -3,7 +3,12 @@ import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import type { RetriesOf } from '../../../rabbitmq/hazards/retries.ts';
-import { queueDown, type SendingHazard, sendingHazards } from '../../../rabbitmq/hazards/sending.ts';
+import {
+  deadLetterQueueDown,
+  queueDown,
+  type SendingHazard,
+  sendingHazards,
+} from '../../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../rabbitmq/routing.ts';
 import type { Survey, View } from '../../../rabbitmq/survey.ts';
 import { deadLetteringOf, hasFrameworkError } from './death.ts';
@@ -54,9 +59,12 @@ export async function planReturn(letter: KeptLetter, options: PlanOptions, broke
   if (signed && !resetStamps(signed, '').equals(signed))
     return { refusal: 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message' };
   const { survey } = broker.view;
-  const target = await targetOf(letter, options, { survey, depthOf: broker.depthOf });
+  const isWaiting = await isDown(options.deadLetterQueue, broker);
+  // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
+  const target = await targetOf(letter, options, { survey: isWaiting ? undefined : survey, depthOf: broker.depthOf });
   if ('refusal' in target) return target;
   const { queue } = target;
+  if (isWaiting) return { route: target, through: '', hazards: [deadLetterQueueDown(options.deadLetterQueue)] };
   const depth = await broker.depthOf(queue);
   if (depth === 'missing') return missingQueue(queue);
 
@@ -74,7 +82,6 @@ export async function planReturn(letter: KeptLetter, options: PlanOptions, broke
     death: deadLetteringOf(letter.headers ?? {}, queue),
     isGuess: isInferred,
     deadLetterQueue: options.deadLetterQueue,
-    isDeadLetterQueueDown: await isDown(options.deadLetterQueue, broker),
     isImported: letter.queue !== options.deadLetterQueue,
     isCanary: options.isCanary,
     retriesOf: options.retriesOf,
@@ -92,7 +99,8 @@ export async function planReturn(letter: KeptLetter, options: PlanOptions, broke
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
 }
 
-async function isDown(queue: string, { depthOf }: Lookups): Promise<boolean> {
+async function isDown(queue: string, { view, depthOf }: Lookups): Promise<boolean> {
+  if (view.survey?.queues.get(queue)?.isDown) return true;
   const depth = await depthOf(queue);
   // A quorum queue without a leader answers, but its counts are not real.
   return depth === 'down' || (typeof depth === 'object' && depth.ready === Infinity);

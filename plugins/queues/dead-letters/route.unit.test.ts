@@ -36,7 +36,8 @@ function plan(
     mayDeclare = true,
     options = { returnTo: 'billing' },
     view = { survey },
-  }: { mayDeclare?: boolean; options?: object; view?: View } = {},
+    down = '',
+  }: { mayDeclare?: boolean; options?: object; view?: View; down?: string } = {},
 ) {
   const death = { ...deathOf(headers, { deadLetterQueue: 'dead' }), hashes };
   return planReturn(
@@ -45,6 +46,7 @@ function plan(
     {
       ...{ view, major: 3 },
       depthOf(name) {
+        if (name === down) return Promise.resolve('down');
         const queue = survey.queues.get(name);
         return Promise.resolve(queue ? { ready: 0, consumers: queue.consumers?.length ?? 0 } : 'missing');
       },
@@ -183,4 +185,23 @@ test('a signed message of Symfony is refused if its body would have to change', 
     btoa(String.raw`O:36:\"${name}\\Envelope\" ${name}\\Stamp\\${stamp}\";a: Envelope\0message`);
   expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('RedeliveryStamp') })).toEqual(refused('signature'));
   expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('BusNameStamp') })).toHaveProperty('route');
+});
+
+test.each([
+  ['AMQP', { down: 'dead' }],
+  ['AMQP without a survey', { down: 'dead', view: {} }],
+  [
+    'AMQP, while its bindings are gone',
+    { down: 'dead', view: { survey: surveyLike({ ...BROKER, bindings: [['dlx', 'other', 'audit']] }) } },
+  ],
+  [
+    'the survey',
+    { view: { survey: surveyLike({ ...BROKER, queues: { ...BROKER.queues, dead: { listed: { state: 'down' } } } }) } },
+  ],
+])('a letter waits while its dead-letter queue is down, according to %s', async (_, broker) => {
+  const found = await plan(died('strict', 'rejected', 'paid', 'shop'), {}, broker);
+  expect('hazards' in found && found.hazards[0]).toMatchObject({
+    verdict: 'wait',
+    text: expect.stringContaining('the dead-letter queue dead is down') as string,
+  });
 });

@@ -90,7 +90,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
     if (!belongsTo(letter, origin)) throw notSent(fromElsewhere(name));
   }
 
-  /** Without a survey, only the letters show that two of our kinds retry them. */
+  /** Two of our kinds can get the same death if there is no survey, or until their readers have seen the next one. */
   async function findRival(letter: KeptLetter, queue: string, query: Query): Promise<Hazard | undefined> {
     if (rivals.length === 0) return undefined;
     const { nth, rows } = await readAlike(query, { ...letter.death.hashes, id: undefined, queueHash: hashOf(queue) });
@@ -141,7 +141,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
     if ('refusal' in plan) throw refuse(plan);
     if (redrive.isCanceled && obstacleIn(plan.hazards)) throw notSent('its redrive was canceled');
     const { queue } = plan.route;
-    const rival = retry && !broker.view.survey ? await findRival(letter, queue, query) : undefined;
+    const rival = retry && (await findRival(letter, queue, query));
     if (rival) throw notSent(describeHazard(rival));
     const isLimited = redrive.isCanary || plan.hazards.some(({ room }) => room !== undefined);
     const readDepth = async (since = isLimited ? performance.now() - FRESH : undefined) => {

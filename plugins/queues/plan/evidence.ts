@@ -39,8 +39,8 @@ const POLL_WINDOW = 3_600_000;
 /** The polls that have found a queue empty since we began to count. Times are values of `performance.now()`. */
 export interface Polls {
   since: number;
-  /** The running total in the last survey. */
-  total: number;
+  /** The running total in the last survey. Undefined if that lacked it, so that a gap in the statistics does not look like a rise. */
+  total: number | undefined;
   polls: number;
   surveys: number;
 }
@@ -59,11 +59,15 @@ export function weigh(
   const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0);
 
   const total = statistics?.emptyPolls ?? 0;
-  const mayBePolled = !mayCountUs && (before ? total > before.total : statistics?.hasRecentEmptyPolls === true);
+  const rise = before?.total === undefined ? undefined : total - before.total;
+  // A rate needs two samples, which a new queue may not have yet.
+  const isFirstSign = statistics?.hasRecentEmptyPolls === true || (before !== undefined && total > 0);
+  const mayBePolled = !mayCountUs && (rise === undefined ? isFirstSign : rise > 0);
   const earlier = before && takenAt - before.since < POLL_WINDOW ? before : { since: takenAt, polls: 0, surveys: 0 };
   const polls = {
-    ...{ since: earlier.since, total },
-    polls: earlier.polls + (mayBePolled && before ? total - before.total : 0),
+    since: earlier.since,
+    total: statistics?.emptyPolls,
+    polls: earlier.polls + (mayBePolled ? (rise ?? 0) : 0),
     surveys: earlier.surveys + Number(mayBePolled),
   };
   const hasPolledOften = sources.wasReadByDesk

@@ -4,7 +4,7 @@ import { type Evidence, type Polls, weigh } from './evidence.ts';
 import { type Known, sourcesOf } from './plan.fixture.ts';
 
 /** Weighs one survey for each running total of the polls that have found the queue empty. */
-function afterPolls(totals: readonly number[], known: Known, interval = 10_000): Evidence | undefined {
+function afterPolls(totals: readonly (number | undefined)[], known: Known, interval = 10_000): Evidence | undefined {
   let last: { evidence: Evidence; polls: Polls } | undefined;
   for (const [n, total] of totals.entries()) {
     const [queue] = surveyLike({ queues: { x: { listed: { message_stats: { get_empty: total } } } } }).queues.values();
@@ -15,7 +15,7 @@ function afterPolls(totals: readonly number[], known: Known, interval = 10_000):
 
 const TAKEN = { isTaken: true };
 
-test.each<[situation: string, totals: number[], Known, isReader: boolean, mayBePolled: boolean]>([
+test.each<[situation: string, totals: (number | undefined)[], Known, isReader: boolean, mayBePolled: boolean]>([
   ['old polls, which may be ours', [500, 500], TAKEN, false, false],
   ['an operator who has just looked', [500, 503], TAKEN, false, true],
   ['an operator who has looked twice', [500, 503, 505, 505], TAKEN, false, false],
@@ -24,6 +24,8 @@ test.each<[situation: string, totals: number[], Known, isReader: boolean, mayBeP
   ['a poller of a queue that no desk has read', [2, 8], {}, true, true],
   ['our own polls', [500, 600, 700], { ...TAKEN, mayCountUs: true }, false, false],
   ['the polls of an older release', [500, 600, 700], { ...TAKEN, hasOlderReader: true }, false, false],
+  ['a gap', [500, undefined, 500, 500], TAKEN, false, false],
+  ['the first poll of a new queue', [undefined, 1], {}, false, true],
   ['a restart of the broker', [500, 0, 0], TAKEN, false, false],
 ])('the statistics show %s', (_, totals, known, isReader, mayBePolled) => {
   expect(afterPolls(totals, known)).toMatchObject({ readerSeenAgo: isReader ? 0 : undefined, mayBePolled });

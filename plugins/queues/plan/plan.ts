@@ -23,7 +23,7 @@ export interface DeadLetterQueue {
 
 export interface Plan extends Losses {
   dead_letter_queues: DeadLetterQueue[];
-  /** False if the broker collects no statistics. */
+  /** False if the broker collects no statistics on deliveries. */
   sees_pollers: boolean;
 }
 
@@ -45,7 +45,7 @@ export function planOf(survey: Survey, selection: Selection, evidenceOf: Evidenc
       needs_answer: verdict.is === 'ask' && obstacle !== undefined && obstacle === objection,
       notes: obstacle ? [] : hazards.map(describeHazard),
     })),
-    sees_pollers: survey.hasStatistics,
+    sees_pollers: survey.seesPollers,
     ...lossesIn(survey, queues, new Set(fed.map(({ queue }) => queue))),
   };
 }

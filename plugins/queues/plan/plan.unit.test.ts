@@ -51,7 +51,7 @@ test.each([0, 1])(
 
 test('a queue that another program reads is left alone', () => {
   const [found] = plan({ queues: { a: { ...to('x'), consumers: 1 }, x: { consumers: 1 } } }).dead_letter_queues;
-  expect(found?.obstacle).toContain('consumers that are not ours');
+  expect(found?.obstacle).toContain('another program reads queue x');
 });
 
 test('a queue loses messages unless each of its keys reaches a queue', () => {

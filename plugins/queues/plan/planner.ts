@@ -4,20 +4,20 @@ import { hasOlderConsumer, noteReaders, readSeenQueues } from '../../../db/desti
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
 import { hashOfQueue, type ReadQueue } from '../queue.ts';
-import { type Match, matchesIn } from './matches.ts';
+import type { Match } from './matches.ts';
 import { type Count, createObserver } from './observer.ts';
-import { selectionOf } from './selection.ts';
+import { matchesOfKind, selectionOf } from './selection.ts';
 
 export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: Pool) {
-  const { kind, queue: many, readerOf } = read;
+  const { queue: many } = read;
   const selection = selectionOf(read, rabbitmq);
   const observe = createObserver({ ...selection, url: many.url, pool, stores: true });
   /** When each queue first appeared in a survey, according to `performance.now()`. */
   let listedAt = new Map<string, number>();
 
   /** The statistics need a few seconds to show a program that polls a new queue. */
-  function knownAt({ queue, isExact, evidence }: Match, { hasStatistics }: Survey): number {
-    const needsTime = hasStatistics && !isExact && !evidence.isTaken;
+  function knownAt({ queue, isExact, evidence }: Match, { seesPollers }: Survey): number {
+    const needsTime = seesPollers && !isExact && !evidence.isTaken;
     return needsTime ? (listedAt.get(queue.name) ?? Infinity) + STATISTICS_LAG : -Infinity;
   }
 
@@ -26,9 +26,7 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
     async plan(survey: Survey, count: Count) {
       const evidenceOf = await observe(survey, count);
       listedAt = new Map([...survey.queues.keys()].map((name) => [name, listedAt.get(name) ?? survey.takenAt]));
-      const matches = matchesIn(survey, selection, evidenceOf).filter(
-        ({ queue }) => readerOf(queue.name)?.name === kind.name,
-      );
+      const matches = matchesOfKind(read, survey, selection, evidenceOf);
       const open = matches.filter(({ obstacle, evidence }) => !obstacle && !evidence.mayBePolled);
       const young = open.map((match) => knownAt(match, survey)).filter((at) => at > survey.takenAt);
       return {

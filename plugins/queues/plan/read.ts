@@ -9,7 +9,7 @@ import { type BrokerSettings, brokerOf } from '../../../rabbitmq/declare.ts';
 import { isLavinMq, ManagementError } from '../../../rabbitmq/management.ts';
 import { LAVINMQ, remedyForRefusal } from '../../../rabbitmq/management-refusals.ts';
 import { findMissingToRead } from '../../../rabbitmq/permissions.ts';
-import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
+import { HIDDEN_CONSUMER, type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
@@ -85,9 +85,21 @@ export async function observeOnce(
   });
 }
 
+/** Fills in the consumers that a survey without statistics lacks, because the advice depends on those of every queue. */
+async function countConsumers({ survey, connection }: Look): Promise<void> {
+  const shared = [...survey.queues.values()].filter(({ isExclusive }) => !isExclusive);
+  const { counts } = await countQueues(
+    connection,
+    shared.map(({ name }) => name),
+  );
+  for (const queue of shared)
+    queue.consumers = Array<string>(counts.get(queue.name)?.consumers ?? 0).fill(HIDDEN_CONSUMER);
+}
+
 export const readPlan = (env: NodeJS.ProcessEnv): Promise<Plan & { virtual_host: string }> =>
   withSurvey(env, async (look, rabbitmq) => {
     const { survey, connection } = look;
+    if (!survey.hasStatistics) await countConsumers(look);
     const selection = selectAll(deskOf(rabbitmq));
     const evidenceOf = await observeOnce({ ...selection, url: undefined }, look);
     const forbidden = new Set<string>();

@@ -15,9 +15,9 @@ import { surveyorOf } from '../inspect.ts';
 import { type ReadQueue, sourceOfQueue } from '../queue.ts';
 import { connectTo } from '../reader.ts';
 import { reportOf, viewOf } from '../report.ts';
-import { type Match, matchesIn } from './matches.ts';
+import type { Match } from './matches.ts';
 import { createObserver } from './observer.ts';
-import { selectionOf } from './selection.ts';
+import { matchesOfKind, selectionOf } from './selection.ts';
 import { COURTESY } from './verdict.ts';
 
 interface Review {
@@ -46,9 +46,7 @@ function createReviewer(read: ReadQueue, env: NodeJS.ProcessEnv, pool: Pool): ()
     const evidenceOf = await observe(survey, async (names) =>
       survey.hasStatistics ? new Map() : countOnce(read, rabbitmq, names),
     );
-    const matches = matchesIn(survey, selection, evidenceOf).filter(
-      ({ queue }) => read.readerOf(queue.name)?.name === read.kind.name,
-    );
+    const matches = matchesOfKind(read, survey, selection, evidenceOf);
     const isOwnedByRival = ({ queue }: Match) => rivalOf(survey, queue.name, selection.desk) !== undefined;
     return {
       reports: matches

@@ -7,12 +7,21 @@ import type { Reading } from '../../../rabbitmq/hazards/reading.ts';
 import type { Survey, View } from '../../../rabbitmq/survey.ts';
 import { realName } from '../../../rabbitmq/topology.ts';
 import type { ReadQueue } from '../queue.ts';
-import type { Selection } from './matches.ts';
+import { type Match, matchesIn, type Selection } from './matches.ts';
+import type { EvidenceOf } from './verdict.ts';
 
 export const deskOf = ({ prefix, replication }: BrokerSettings): Desk => ({
   prefix,
   home: replication.management.vhost,
 });
+
+/** The patterns of all kinds compete for the queues, and this returns the share of one kind. */
+export const matchesOfKind = (
+  { kind, readerOf }: ReadQueue,
+  survey: Survey,
+  selection: Selection,
+  evidenceOf: EvidenceOf,
+): Match[] => matchesIn(survey, selection, evidenceOf).filter(({ queue }) => readerOf(queue.name)?.name === kind.name);
 
 /** Returns what the hazards of a named dead-letter queue need to know about its other readers. */
 export function readersOf(read: ReadQueue, rabbitmq: BrokerSettings, { survey }: View): Reading['readers'] {

@@ -66,6 +66,6 @@ export function objectionTo(
   }
   if (hasExchange) return leave("It is that program's own queue. Take its dead-letter queue instead");
   if (!isExact)
-    return leave(`We leave it alone. If that program is gone for good, take it with ${takeFlagFor(queue.name)}`);
+    return leave(`If that program goes for good, ${takeFlagFor(queue.name)} takes the queue ten minutes later`);
   return readerSeenAgo < COURTESY ? leave('We take it ten minutes after that program has stopped') : undefined;
 }

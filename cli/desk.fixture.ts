@@ -1,0 +1,71 @@
+// Runs the command `desk` beside the queues of other programs.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { connect } from 'amqplib';
+import { expect, onTestFinished } from 'vitest';
+import { nodeProgram, startServer } from '../local/services/node-program.ts';
+import { closeQuietly } from '../rabbitmq/connection.ts';
+import { createEndput } from '../test/harness/databases.ts';
+import { withoutSettings } from '../test/harness/environment.ts';
+import { eventually } from '../test/harness/eventually.ts';
+import { queryOnce } from '../test/harness/query-once.ts';
+import { createVhost, installedBroker } from '../test/harness/vhosts.ts';
+
+export const run = promisify(execFile);
+export const broker = installedBroker();
+
+export async function openVhost() {
+  const vhost = await createVhost(broker);
+  onTestFinished(async () => {
+    await vhost.delete();
+  });
+  return vhost;
+}
+
+export async function openChannel(url: string) {
+  const connection = await connect(url);
+  // Deleting a virtual host closes its connections.
+  connection.on('error', () => undefined);
+  onTestFinished(() => closeQuietly(connection));
+  return connection.createConfirmChannel();
+}
+
+/** Creates a virtual host and a database, and the settings for a desk that uses both. */
+export async function openWorld() {
+  const [vhost, database] = await Promise.all([openVhost(), createEndput()]);
+  onTestFinished(database.drop);
+  const env = {
+    RABBITMQ_URL: vhost.url,
+    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
+    DESTINATION_DATABASE_URL: database.url,
+  };
+  const states = async () =>
+    (await queryOnce<{ state: string }>(database.url, 'select state from ingestion.jobs order by 1')).map(
+      ({ state }) => state,
+    );
+  const untilStates = (...expected: string[]) => eventually(async () => expect(await states()).toEqual(expected));
+  return { vhost, database, env, states, untilStates, channel: await openChannel(vhost.url) };
+}
+
+/** Resolves with the command's output, and rejects if it fails. */
+export async function runCommand(name: string, settings: NodeJS.ProcessEnv, ...args: string[]) {
+  const env = { ...withoutSettings(process.env), RABBITMQ_MANAGEMENT_URL: broker.managementUrl, ...settings };
+  return (await run(process.execPath, [...(await nodeProgram(name)), ...args], { env })).stdout;
+}
+
+export const desk = (settings: NodeJS.ProcessEnv, ...args: string[]) => runCommand('desk', settings, ...args);
+
+export async function startDesk(settings: NodeJS.ProcessEnv, args: string[]) {
+  const env = { ...withoutSettings(process.env), ...settings };
+  const server = await startServer({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env });
+  onTestFinished(() => server.kill());
+  await server.ready();
+  const [, token] = /#token=(\S+)/.exec(server.lastLines()) ?? [];
+  const headers = { authorization: `Bearer ${String(token)}` };
+  return {
+    ...server,
+    headers,
+    /** Resolves with the problems and notes of `status`, as JSON. */
+    overview: async () => (await fetch(`${server.url}/v0/overview`, { headers })).text(),
+  };
+}
