@@ -40,6 +40,11 @@ async function openWorldWithRetry() {
   return world;
 }
 
+const atOtherAddress = (env: { RABBITMQ_URL: string }) => ({
+  ...env,
+  RABBITMQ_URL: env.RABBITMQ_URL.replace('127.0.0.1', 'localhost'),
+});
+
 const failsWith = (stream: 'stdout' | 'stderr', text: RegExp) => ({ [stream]: expect.stringMatching(text) as string });
 
 test('letters go to no other virtual host, until an operator says that it replaces theirs', async () => {
@@ -77,8 +82,26 @@ test('letters still go to their broker at a new address, after its definitions w
 
   await manage(`/definitions/${vhost.name}`, 'POST', definitions);
   const service = await startService(await openChannel(vhost.url), 'billing', () => 'ack');
-  await startDesk({ ...env, RABBITMQ_URL: vhost.url.replace('127.0.0.1', 'localhost') }, TAKE);
+  await startDesk(atOtherAddress(env), TAKE);
   await eventually(() => expect(service.counts()).toEqual({ production: 1 }));
+});
+
+test('a desk at another address is only refused if the one that runs is not connected to its broker', async () => {
+  const { env, channel } = await openWorld();
+  await declare(channel);
+  const first = await startDesk(env, TAKE);
+  await eventually(async () =>
+    expect(await queryOnce(env.DESTINATION_DATABASE_URL, 'select from ingestion.letter_origins')).toHaveLength(1),
+  );
+  const second = await startDesk(atOtherAddress(env), TAKE);
+  await Promise.all([first.stop(), second.stop()]);
+
+  // This is how the database looks while a desk runs at the broker from which this one was copied.
+  await queryOnce(
+    env.DESTINATION_DATABASE_URL,
+    `update ingestion.letter_origins set used_at = now() + '1h'; update ingestion.virtual_hosts set address = 'production:5672'`,
+  );
+  await expect(desk(env, ...TAKE)).rejects.toThrow('at production:5672, and is not connected to this broker');
 });
 
 test('a desk without letters moves to another virtual host, but not while it runs elsewhere, and its sent letters stay behind', async () => {

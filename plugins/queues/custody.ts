@@ -1,4 +1,4 @@
-// What a consumer has to settle before it reads dead-letter queues: that its letters belong to this virtual host, and that the queues are ours.
+// Before a consumer reads dead-letter queues, it makes sure that its letters belong to this virtual host, and that it owns the queues.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { IN_USE_FOR, leaveOrigin, touchOrigin, type VirtualHost } from '../../db/destination/dead-letters/origins.ts';
 import { noteOwnReading } from '../../db/destination/dead-letters/seen-queues.ts';
@@ -87,12 +87,15 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
         .flat()
         .filter((claim) => (isOfDesk(claim, desk) ? !isSelected(claim.queue) : claim.exchange === exchange));
       if (added.length + stale.length === 0) return false;
-      await changeClaims(connection, added, stale).catch((error: unknown) => {
+      try {
+        await changeClaims(connection, added, stale);
+      } catch (error) {
         if (replyCodeOf(error) !== 403) throw error;
         giveUpClaiming();
-      });
+        return false;
+      }
       for (const claim of added) claimedAt.set(claim.queue, performance.now());
-      return mayClaim && added.length > 0;
+      return added.length > 0;
     },
 
     /** Call this before subscribing to a queue, or after polling it in vain, so that none of our consumers takes us for another program. */

@@ -107,10 +107,10 @@ export async function consumeMatches(
     const timer = setTimeout(() => enough.abort(), LONGEST_VISIT);
     const { signal, release } = follow(stop, enough.signal);
     let hasStored = false;
-    let hasPolledInVain = false;
+    let emptyPolls = 0;
     // Polls that find the queue empty are how we recognize another program's poller, so we avoid them.
     const onEmpty = (wasInVain: boolean) => {
-      hasPolledInVain = wasInVain;
+      emptyPolls += Number(wasInVain);
       enough.abort();
     };
     try {
@@ -124,7 +124,7 @@ export async function consumeMatches(
       clearTimeout(timer);
       release();
     }
-    if (hasPolledInVain) await custody.announce(name);
+    if (emptyPolls > 0) await custody.announce(name);
     return hasStored;
   }
 

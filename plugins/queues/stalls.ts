@@ -118,7 +118,10 @@ export function createStallMonitor(
         const began = performance.now();
         failed = (await isExpected()) ? 0 : Math.max(failed, stop.aborted ? CHECKS - 2 : 0) + 1;
         if (isSettled) return;
-        if (failed === CHECKS) return reject(drop(connection, queue, `we have waited for RabbitMQ for ${duration}`));
+        if (failed === CHECKS) {
+          reject(drop(connection, queue, `we have waited for RabbitMQ for ${duration}`));
+          return;
+        }
         if (failed === CHECKS_TO_INTERRUPT) wait.interrupt?.();
         // An unanswered count uses up the interval, but the work needs time to react to an interrupt.
         const spent = failed < CHECKS_TO_INTERRUPT ? performance.now() - began : 0;

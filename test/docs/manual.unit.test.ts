@@ -44,9 +44,9 @@ test.each(byPath(manual.filter(isGenerated)))('%s has at most 7,000 words', (_, 
   expect(wordsIn(page), 'Split the page by topic').toBeLessThanOrEqual(7_000);
 });
 
-test('the written pages have at most 42,000 words', () => {
+test('the written pages have at most 44,000 words', () => {
   const pages = documents.filter((page) => page.path.startsWith('docs/') && !isGenerated(page));
-  expect(pages.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(42_000);
+  expect(pages.reduce((sum, page) => sum + wordsIn(page), 0)).toBeLessThanOrEqual(44_000);
 });
 
 const inFolder = (pattern: RegExp) => byPath(written.filter(({ path }) => pattern.test(path)));

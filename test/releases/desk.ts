@@ -66,7 +66,7 @@ export async function createDesk() {
         expect(letters, name).toMatchObject([{ state }]);
         return letters[0]?.id ?? '';
       }),
-    publish(service: Service, name: string, options: Options.Publish = {}) {
+    publish: (service: Service, name: string, options: Options.Publish = {}) => {
       channel.publish('events', service, Buffer.from(JSON.stringify({ name })), { messageId: name, ...options });
       return channel.waitForConfirms();
     },

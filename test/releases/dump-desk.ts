@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
-import { KIND } from '../../cli/desk-config.ts';
+import { KIND } from '../../cli/desk-settings.ts';
 import { giveLettersBack } from '../../plugins/preset/desk.ts';
 import { eventually } from '../harness/eventually.ts';
 import { messagesIn } from '../harness/vhosts.ts';
@@ -44,7 +44,8 @@ export async function dumpDesk(): Promise<{ destination: string; broker: object[
   // Giving back affects every dead and retrying letter, so it comes first.
   await kill('mail', 'returned');
   await running.stop();
-  expect(await giveLettersBack(desk.env, desk.url, KIND, async () => true)).toEqual([]);
+  const confirm = () => Promise.resolve(true);
+  expect(await giveLettersBack(desk.env, { databaseUrl: desk.url, deskKind: KIND, confirm })).toEqual([]);
   // The desk would read the letter again.
   expect(await desk.channel.purgeQueue('mail.dlq')).toEqual({ messageCount: 1 });
   running = await desk.start();

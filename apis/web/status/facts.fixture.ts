@@ -68,7 +68,7 @@ export function factsWith(changes: Changes = {}): Facts {
     balance: balanceWith(),
     reports: [],
     policyLosses: [],
-  queueNotices: [],
+    queueNotices: [],
     losses: [],
     retries: { queues: [], waiting: [] },
     failures: [],

@@ -32,7 +32,7 @@ export const readVirtualHosts = (database: Database, name: string): Promise<Virt
 
 export async function saveVirtualHost(database: Database, { id, name, marker, address, cluster }: VirtualHost) {
   await database.query(
-    'insert into ingestion.virtual_hosts values ($1, $2, $3, $4, $5) on conflict (id) do update set marker = $3',
+    'insert into ingestion.virtual_hosts values ($1, $2, $3, $4, $5) on conflict (id) do update set marker = $3, address = $4, cluster = $5',
     [id, name, marker, address, cluster],
   );
 }

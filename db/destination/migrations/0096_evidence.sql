@@ -20,7 +20,7 @@ create table ingestion.virtual_hosts (
   name      text not null,
   -- The exchange that marks the virtual host. Null if our RabbitMQ user may not declare it.
   marker    text,
-  -- The host and port at which we first saw it, and the name of its cluster. They identify it if there is no marker.
+  -- The host and port at which we last saw it, and the name of its cluster. They identify it if there is no marker.
   address   text not null,
   cluster   text not null
 );

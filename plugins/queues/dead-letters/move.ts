@@ -1,10 +1,13 @@
 // The commands that ask about a kind's virtual host, or change it, without running a consumer.
+import type { Origin } from '../../../db/destination/dead-letters/origins.ts';
 import { type Pool, relationExists } from '../../../db/pool.ts';
 import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
-import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.ts';
+import { type BrokerAccess, type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
+import { markersOf } from '../../../rabbitmq/markers.ts';
+import { ConfigurationError, splitUrls } from '../../../runtime/configuration.ts';
 import { withDatabase } from '../plan/read.ts';
 import { brokerUrlOf } from '../queue.ts';
-import { describePlace, examineOrigin, placeOf, replaceOrigin } from './origin.ts';
+import { addressIn, describePlace, examineOrigin, findOrigin, placeOf, replaceOrigin } from './origin.ts';
 
 const connectFor = ({ reads }: AnyKind, rabbitmq: BrokerAccess) =>
   openConnection(reads ? brokerUrlOf(reads.queue, rabbitmq) : rabbitmq.url, {
@@ -19,8 +22,23 @@ export const requireOwnOrigin = (url: string, kind: AnyKind, rabbitmq: BrokerAcc
     if (!(await relationExists(pool, 'ingestion.pairing'))) return;
     const connection = await connectFor(kind, rabbitmq);
     const holder = { names: namesOf(kind), isAtHome: kind.reads?.queue.url === undefined };
-    await examineOrigin(pool, connection, holder).finally(() => connection.close());
+    try {
+      await examineOrigin(pool, connection, holder);
+      if (holder.isAtHome) await refuseCopy(await findOrigin(pool, holder.names), connection, rabbitmq);
+    } finally {
+      await connection.close();
+    }
   });
+
+/** A broker that was built from the other's definitions has its markers, too. It only shows as a copy while a desk runs at the original. */
+async function refuseCopy(origin: Origin | undefined, connection: BrokerConnection, { url }: BrokerAccess) {
+  if (!origin?.isInUse || splitUrls(url).map(addressIn).includes(origin.host.address)) return;
+  if (await markersOf(connection).hasConsumers()) return;
+  throw new ConfigurationError(
+    `a desk is using this database with ${describePlace(origin.host)}, and is not connected to this broker. Give each environment ` +
+      'its own database. If this broker replaces the other one, stop that desk first. If it was killed, wait a minute',
+  );
+}
 
 /** Lets the kind's letters go to the virtual host that it reads now, and resolves with a description of that. */
 export async function replaceBroker(pool: Pool, kind: AnyKind, rabbitmq: BrokerAccess): Promise<string> {

@@ -13,7 +13,7 @@ export interface DeadLettersOptions {
    * Reads all dead-letter queues whose names match one of these patterns, such as `['*.dlq']`, including queues that appear later. `*`
    * matches any text. The first argument of `deadLettersOf` then only names the kind.
    *
-   * This needs the management API. It skips the same queues as `order-ingestion desk`.
+   * This needs the management API. It skips the same queues as `order-ingestion desk`, which also says when a queue needs its exact name.
    */
   patterns?: readonly string[];
   /** The kind's previous names, oldest first. */

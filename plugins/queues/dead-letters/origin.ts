@@ -32,11 +32,14 @@ export interface Holder {
 
 type Place = Pick<VirtualHost, 'name' | 'address' | 'cluster'>;
 
-export function placeOf({ url, model }: BrokerConnection): Place {
+export function addressIn(url: string): string {
   const { hostname, port, protocol } = new URL(url);
+  return `${hostname}:${port || (protocol === 'amqps:' ? 5671 : 5672)}`;
+}
+
+export function placeOf({ url, model }: BrokerConnection): Place {
   const { cluster_name: cluster = '' } = model.connection.serverProperties as { cluster_name?: string };
-  const address = `${hostname}:${port || (protocol === 'amqps:' ? 5671 : 5672)}`;
-  return { name: virtualHostIn(url), address, cluster: encodeURIComponent(cluster) };
+  return { name: virtualHostIn(url), address: addressIn(url), cluster: encodeURIComponent(cluster) };
 }
 
 export const describePlace = ({ name, address }: Place): string =>
@@ -97,11 +100,11 @@ export async function examineOrigin(database: Database, connection: BrokerConnec
   return { replaces: [] };
 }
 
-/** Tries to mark the virtual host unless it has a marker. */
+/** Stores where the virtual host is now, and tries to mark it unless it has a marker. */
 async function marked(database: Database, connection: BrokerConnection, host: VirtualHost): Promise<VirtualHost> {
-  if (host.marker !== null) return host;
-  const marker = deskMarkerOf(connection.prefix, host.id);
-  const saved = { ...host, marker: (await markersOf(connection).declareDeskMarker(marker)) ? marker : null };
+  const name = deskMarkerOf(connection.prefix, host.id);
+  const marker = host.marker ?? ((await markersOf(connection).declareDeskMarker(name)) ? name : null);
+  const saved = { ...placeOf(connection), id: host.id, marker };
   await saveVirtualHost(database, saved);
   return saved;
 }

@@ -26,12 +26,12 @@ for (const { title, broker } of eachBroker()) {
         channel,
         env,
         setPolicy,
-        async follow(fix: Fix | null) {
+        follow: async (fix: Fix | null) => {
           if (fix && !fix.queue_exists) await channel.assertQueue(fix.queue);
           for (const { name, pattern, priority, definition, 'apply-to': scope } of fix?.policies ?? [])
             await setPolicy(name, { pattern, priority, definition, 'apply-to': scope });
         },
-        async rejectOneIn(queues: readonly string[]) {
+        rejectOneIn: async (queues: readonly string[]) => {
           for (const queue of queues) channel.sendToQueue(queue, Buffer.from(queue));
           await channel.waitForConfirms();
           for (const queue of queues)

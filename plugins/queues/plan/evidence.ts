@@ -26,7 +26,7 @@ export interface Sources extends Pick<Evidence, 'isTaken' | 'neverDied'> {
   counted: { ready: number; consumers: number } | undefined;
   /** Whether any desk has read the queue, so that the running totals of the statistics include a desk's polls. */
   wasReadByDesk: boolean;
-  /** Whether a consumer of ours may be reading it without having noted that. */
+  /** Whether an older release may be reading it, which does not announce that. */
   hasOlderReader: boolean;
 }
 

@@ -11,7 +11,7 @@ import { type Candidate, candidatesIn } from './candidates.ts';
 import type { Evidence } from './evidence.ts';
 import { type EvidenceOf, objectionTo, type Verdict, verdictOf } from './verdict.ts';
 
-/** What a config wants to read in one virtual host. */
+/** Describes the queues that a config wants to read in one virtual host. */
 export interface Selection {
   desk: Desk;
   /** The patterns of all its kinds. */

@@ -37,7 +37,7 @@ interface Options extends Pick<Selection, 'desk' | 'patterns'>, Pick<ForeignQueu
   stores: boolean;
 }
 
-/** Counts these queues over AMQP. The result lacks those for which the broker refuses that. */
+/** Counts these queues over AMQP. The result omits those that the broker refuses to count. */
 export type Count = (queues: readonly string[]) => Promise<ReadonlyMap<string, Counts>>;
 
 export function createObserver({ desk, patterns, url, pool, stores }: Options) {

@@ -6,7 +6,7 @@ import type { EvidenceOf } from './verdict.ts';
 
 export const DESK = { prefix: 'ingestion.', home: '%2F' };
 
-/** What we know of a queue apart from the survey. */
+/** Has the facts about a queue that the survey lacks. */
 export type Known = Partial<Omit<Sources, 'stored'> & SeenQueue>;
 
 export function sourcesOf({ readerSeenAgo = null, wasUsed = false, mayCountUs = false, ...known }: Known): Sources {

@@ -36,7 +36,7 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
       };
     },
 
-    /** Call this if AMQP has counted a consumer of the queue. Unless that may be one of ours, it is remembered. */
+    /** Call this if AMQP has counted a consumer of the queue. It is stored as a reader, unless it may be our own. */
     async isOfAnotherProgram(name: string): Promise<boolean> {
       const id = hashOfQueue(many, name);
       if ((await readSeenQueues(pool, [id])).get(id)?.mayCountUs || (await hasOlderConsumer(pool))) return false;
