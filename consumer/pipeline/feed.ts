@@ -11,6 +11,8 @@ export interface Feed<Raw = unknown> {
   run(): Promise<void>;
   /** Whether a message may run in this lane. If not, it goes to `retryLater`. */
   belongsHere(message: Message): boolean;
+  /** Returns false while a message must not start. The feed then calls the limiter's `startNext`, or takes the message back. */
+  isReady?(message: Message): boolean;
   /** Whether the feed has taken this work back, so that another consumer may have it. */
   isReturned(raw: Raw): boolean;
   /** Called for work whose messages are all done. */

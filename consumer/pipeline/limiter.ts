@@ -48,11 +48,12 @@ export function createLimiter<Item>(options: {
   bytesOf?: (item: Item) => number;
   /** See `Feed`. */
   isRationed?: (item: Item) => boolean;
+  isReady?: (item: Item) => boolean;
   /** Called with the hold when it begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
 }) {
   const { concurrency, rate } = options.lane;
-  const { handlerOf = () => '', bytesOf = () => 0, isRationed = () => false } = options;
+  const { handlerOf = () => '', bytesOf = () => 0, isRationed = () => false, isReady = () => true } = options;
   const starts = rate && createRate(rate);
   let waiting: Item[] = [];
   let onChange: (() => void) | undefined;
@@ -78,9 +79,10 @@ export function createLimiter<Item>(options: {
   const refusedItems = new Set<Item>();
 
   const fits = (item: Item) => bytesOf(item) === 0 || bytes + bytesOf(item) <= MAX_BYTES;
+  const freeSlots = (): number =>
+    isPaused || isSuspended || isClosed ? 0 : held ? Number(held.isDue) : Math.max(0, allowed - running);
   const mayStart = (): boolean => {
-    if (isPaused || isSuspended || isClosed || waiting.length === 0) return false;
-    if (held ? !held.isDue : running >= allowed) return false;
+    if (waiting.length === 0 || freeSlots() === 0 || !isReady(waiting[0] as Item)) return false;
     if (sentBytes > MAX_BYTES || (bytes > 0 && !fits(waiting[0] as Item))) return false;
     slice ??= { endsAt: performance.now() + TIME_SLICE, isOver: false, next: setImmediate(nextSlice) };
     slice.isOver = performance.now() > slice.endsAt;
@@ -189,7 +191,7 @@ export function createLimiter<Item>(options: {
       const perSecond = rate ? Math.ceil((1_000 * rate.starts) / rate.milliseconds) : Infinity;
       if (others > 0) return Math.max(0, Math.min(most, others, held ? 1 : allowed, perSecond) - leased);
       if (leased > 0 || !isWithinRate()) return 0;
-      const free = Math.max(0, Math.min(most, held ? Number(held.isDue) : allowed - running));
+      const free = Math.max(0, Math.min(most, freeSlots()));
       return starts ? starts.left(free) : free;
     },
     /** Whether only leased items wait, and each of them starts as soon as a slot is free. */
@@ -252,6 +254,9 @@ export function createLimiter<Item>(options: {
       startNext();
     },
     waiting: (): readonly Item[] => waiting,
+    /** Returns the waiting items for which a slot is free. */
+    upNext: (): Item[] => waiting.slice(0, freeSlots()),
+    startNext,
     /** Removes and returns any of these items that haven't started yet. */
     takeBack(items: ReadonlySet<Item>): Item[] {
       const taken = waiting.filter((item) => items.has(item));

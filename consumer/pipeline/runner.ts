@@ -38,7 +38,8 @@ export function createRunner(context: RunnerContext, parts: Parts, attempts: () 
   const hasTimeouts = [...lanes.all.values()].some((one) => one.hasTimeouts);
   const handlerOf = ({ kind, progress }: Message) => `${kind} ${nextStep(kinds.get(kind), progress?.results) ?? ''}`;
   const isRationed = (message: Message) => feedOf(message)?.isRationed === true;
-  const limiter = createLimiter<Message>({ lane, start, handlerOf, bytesOf, isRationed, onHold });
+  const isReady = (message: Message) => feedOf(message)?.isReady?.(message) !== false;
+  const limiter = createLimiter<Message>({ lane, start, handlerOf, bytesOf, isRationed, isReady, onHold });
   context.cutOff.addEventListener('abort', () => limiter.close());
   /** Process one batch at a time during ramp-up, and while nothing can be announced. */
   const isCareful = () => blockage() !== undefined || batchSize.isRising();

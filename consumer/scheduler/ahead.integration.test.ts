@@ -37,7 +37,7 @@ test('jobs that were leased behind a long one go to an idle consumer, or can be 
   const findReturned = () =>
     rowsOf<{ id: string }>(
       pool,
-      'select message_id as id from ingestion.line where lease is null and job_lease < 0 order by place',
+      'select message_id as id from ingestion.line where lease is null and ahead_lease is not null order by place',
     );
   let returned: { id: string }[] = [];
   // A consumer that stalls at the wrong moment leases nothing ahead.

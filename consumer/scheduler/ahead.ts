@@ -1,5 +1,5 @@
 // Decides how many jobs a lane leases before it has slots for them, so that no slot stays empty during a poll.
-import { LONGEST_AHEAD } from '../../db/destination/scheduler/poll.ts';
+import { LONGEST_AHEAD } from '../../db/destination/scheduler/ahead.ts';
 import type { Lane } from '../../messages/lanes.ts';
 
 /** A lane leases the jobs that it expects to start within this many milliseconds. */

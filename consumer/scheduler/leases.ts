@@ -1,4 +1,5 @@
 import pLimit from 'p-limit';
+import type { LeasedAhead } from '../../db/destination/scheduler/ahead.ts';
 import { leaveToExpire } from '../../db/destination/scheduler/jobs.ts';
 import {
   type GrantedLease,
@@ -24,7 +25,10 @@ const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 const LINGER = 500;
 
 /** A lease that this process holds. */
-export interface Held extends GrantedLease {
+export interface Held extends Omit<GrantedLease, 'ahead'> {
+  /** True if it was granted before a slot was free. Its job is `unchecked` until we have seen that it may still start. */
+  isAhead: boolean;
+  unchecked: LeasedAhead | undefined;
   /** Aborted when the lease is lost. Shared by all leases from the same poll, because they expire together and signals are expensive. */
   lost: AbortController;
   /** The start time of the poll that last granted or renewed this lease. */
@@ -95,13 +99,14 @@ export function createLeases({ lane, pool, keeper, cutOff, interrupted, onDue }:
     if (leases.length === 0 || isClosed) return [];
     ticks ??= setInterval(onTick, leaseTime / TICKS.perLease);
     const lost = new AbortController();
-    return leases.map(({ messageId, number, redelivered, expiries, isAhead = false }) => {
+    return leases.map(({ messageId, number, redelivered, expiries, ahead }) => {
       const lease: Held = {
         messageId,
         number,
         redelivered,
         expiries,
-        isAhead,
+        isAhead: ahead !== undefined,
+        unchecked: ahead,
         lost,
         confirmed,
         endsAt: Infinity,

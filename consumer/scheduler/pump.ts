@@ -1,4 +1,4 @@
-import { LONGEST_AHEAD } from '../../db/destination/scheduler/poll.ts';
+import { LONGEST_AHEAD } from '../../db/destination/scheduler/ahead.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { NO_GROUP } from '../../messages/placement.ts';
@@ -15,6 +15,7 @@ import { replaceCanceledJobs } from './canceled.ts';
 import { POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
 import { withoutLongJobs } from './long-jobs.ts';
+import { createRecheck } from './recheck.ts';
 import { createHandOver, type HandOverContext } from './suspects.ts';
 
 export type PumpContext = RunnerContext & Pick<HandOverContext, 'workerFor'> & Needs<'wakeUps' | 'keeper'>;
@@ -52,6 +53,7 @@ export function createPump(
   let noAlarmUntil = 0;
 
   const lookahead = createLookahead(lane);
+  const recheck = createRecheck({ lane: lane.name, pool: context.pool, leases, limiter, activities, takeBack });
   /** False if the last poll that asked for early leases got too few, so that asking again is not worth an extra poll. */
   let wantsAhead = false;
 
@@ -171,6 +173,7 @@ export function createPump(
   const stopListening = wakeUps.listen(lane.name, wakeUp);
   limiter.onChange(() => {
     lookahead.note(limiter.load());
+    if (open > 0) recheck.wake();
     if (wantsRoom || open > 0) wake();
   });
   // A previous session may have ended leases without reporting them.
@@ -181,6 +184,7 @@ export function createPump(
     isRationed: true,
     run: () => new Promise((resolve) => (onStop = resolve)),
     belongsHere: () => true,
+    isReady: recheck.isReady,
     // A lost lease interrupts its handler instead.
     isReturned: () => false,
     done: release,

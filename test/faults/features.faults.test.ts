@@ -9,6 +9,7 @@ import { handoversIn } from './checker/steps.ts';
 import { startBeats } from './features/beats.ts';
 import { watchLeasesAhead } from './features/ahead.ts';
 import { watchBudget } from './features/budget.ts';
+import { startBursts } from './features/bursts.ts';
 import { FAULTS, FAULTS_OF_DESTINATION } from './features/faults.ts';
 import { holdOldSnapshot } from './features/old-snapshot.ts';
 import { startOperator } from './features/operator.ts';
@@ -34,6 +35,7 @@ import { tick } from './features/tick.ts';
 import { createVerdict } from './features/verdict.ts';
 import { type Deployment, DEPLOYMENTS, roleOf } from './features/versions.ts';
 import { seed as seedOfAllFaults, wantedGround } from './form.ts';
+import { createRandom, seedFor } from './random.ts';
 import { groundsHere } from './transports.ts';
 import { JOB_STATES } from '../../messages/job-state.ts';
 
@@ -63,8 +65,9 @@ for (const { title, broker, transport } of groundsHere()) {
     const senders = createSenders(stage, plan.kinds);
     const background = startFamilies(stage, senders);
     const endBeats = startBeats(stage, seed);
+    const bursts = startBursts(stage, createRandom(seedFor(seed, 'bursts')));
     const operator = startOperator(stage, senders.sent);
-    const verdict = createVerdict(stage, plan.kinds, senders.sent, operator);
+    const verdict = createVerdict(stage, plan.kinds, senders.sent, { operator, bursts });
     const standstills = watchStandstills(stage);
     const expectWithinBudget = watchBudget(stage, plan.surroundings);
 
@@ -93,6 +96,7 @@ for (const { title, broker, transport } of groundsHere()) {
       ...plan.aborted.map((job) => abortJob(stage, senders, job)),
       keepTransactionOpen(stage, senders, plan.uncommitted),
       senders.sendSeries({ after: 0, messages: plan.ahead }),
+      bursts.debounce(),
       ...play(plan.calm),
     ]);
     await verdict.checkAfter([outlastLeases(stage, senders, plan.interrupted)]);
@@ -113,6 +117,7 @@ for (const { title, broker, transport } of groundsHere()) {
       // A consumer that starts would resume the schedule.
       stage.deploy(DEPLOYMENTS.last).then(() => Promise.all([endSchedule(stage), runJobsAhead(stage, plan.ahead)])),
       endBeats(),
+      bursts.end(),
       endLongWait(stage, senders, plan.longWait),
       background.untilSent(),
     ]);
@@ -158,6 +163,7 @@ for (const { title, broker, transport } of groundsHere()) {
     standstills.expectReported();
     expectWithinBudget();
     if (seed === FIXED_SEED) await expectLeasesAhead();
+    if (seed === FIXED_SEED) bursts.expectAllTried();
     await expectNothingBelowCursors();
     await stage.expectPoolerUndisturbed?.();
     const injected = [...plan.earlyRounds, ...plan.lateRounds].flatMap(({ faults }) => faults);

@@ -1,8 +1,22 @@
 -- Leases for jobs that a consumer expects to start in a moment. See "Leasing ahead" in contributing/scheduler.md.
 
--- Leases up to `most` more messages. Call it after `turn`, in the same statement. It only takes messages whose early lease nobody can
--- notice, and stops at one that may have crashed a consumer, because the expiry of these leases counts no crash.
+-- A shared limit counts a job when it is leased, so its job must start at once.
+create or replace function ingestion.may_lease_ahead(l ingestion.lanes) returns boolean language sql immutable
+  return l.paused_at is null and l.concurrency is null and l.spacing is null;
+
+-- Whether a job was leased ahead, and has not reported yet that it is running.
+create or replace function ingestion.is_ahead(e ingestion.line) returns boolean language sql immutable
+  return (e.ahead_lease = e.lease and e.job_lease is distinct from e.lease) is true;
+
+-- Release 1.7.0 calls this, and would start the jobs without checking them again. So it gets none.
 create or replace function ingestion.lease_ahead(lane_name text, moment timestamptz, lease_time interval, most integer)
+returns uuid[] language sql return null::uuid[];
+
+-- Leases up to `most` more messages. Call it after `turn`, in the same statement. It stops at the first message that has one of these:
+--   a priority, or an earlier lease that may have crashed a consumer, because the expiry of these leases counts no crash;
+--   a debounce key, because a newer message could not replace it;
+--   an earlier attempt, because the outcomes that its next step gets are in other rows, which the consumer does not check again.
+create or replace function ingestion.grant_ahead(lane_name text, moment timestamptz, lease_time interval, most integer)
 returns uuid[] language plpgsql
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
@@ -14,15 +28,17 @@ declare
     select g from ingestion.groups g where lane = c.lane and ready_at between c.ready_from and moment + interval '1 us' order by ready_at limit 2);
   ids uuid[];
 begin
-  if not (l.paused_at, l.concurrency, l.spacing, ready[1].held_since) is null or cardinality(ready) <> 1 or ready[1].key <> '' then
+  if not ingestion.may_lease_ahead(l) or ready[1].held_since is not null or cardinality(ready) <> 1 or ready[1].key <> '' then
     return null;
   end if;
   with candidates as (
-    select spot, bool_or(redelivered or f.place >> 48 <> 0) over (order by f.place) as is_barred
+    select spot, bool_or(redelivered or f.place >> 48 <> 0 or is_plain is not true) over (order by f.place) as is_barred
       from ingestion.first_waiting(c.lane, '', ready[1].spans, most) f
-     cross join lateral (select redelivered from ingestion.line where ctid = f.spot limit 1) e
+     cross join lateral (select message_id, redelivered from ingestion.line where ctid = f.spot limit 1) e
+      left join lateral (select attempt = 0 and (debounce is null or ingestion.is_unique(debounce)) as is_plain
+                           from ingestion.messages where message_id = e.message_id limit 1) m on true
   ), leased as (
-    update ingestion.line set lease = (select ingestion.turn_number()), job_lease = -(select ingestion.turn_number()), until = moment + lease_time
+    update ingestion.line set lease = (select ingestion.turn_number()), ahead_lease = (select ingestion.turn_number()), until = moment + lease_time
      where ctid = any (array(select spot from candidates where not is_barred)) returning message_id, place
   )
   select array_agg(message_id order by place) into ids from leased;

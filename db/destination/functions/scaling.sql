@@ -74,8 +74,8 @@ declare
     union all (select g from ingestion.groups g where lane = c.lane and ready_at is null and stamp >= c.busy_from order by stamp) limit 1000);
 begin
   -- A job that was leased ahead counts as queued until it reports.
-  select count(*) filter (where job_lease is distinct from -lease), count(*) filter (where job_lease = -lease) into running, queued
-    from ingestion.line where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity')));
+  select count(*) filter (where not ingestion.is_ahead(e)), count(*) filter (where ingestion.is_ahead(e)) into running, queued
+    from ingestion.line e where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity')));
   -- With many groups, one scan of the index is faster, even if it passes finished messages.
   queued := queued + (select count(*) from ingestion.due_entries(c, now())) + case
     when cardinality(live_groups) = 1000 then (select count(*) from ingestion.line where lane = c.lane and lease is null)

@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 import { laneOf } from '../../../messages/lanes.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
+import { findUnchanged } from './ahead.ts';
+import { leaveToExpire } from './jobs.ts';
 import { returnUnused } from './poll.ts';
 import { readQueuePosition } from './queue-position.ts';
 import { type LaneRules, registerRules } from './rules.ts';
@@ -41,7 +43,7 @@ test('a crash does not count against it, and it is not leased ahead again, so a 
   const countsExpiriesUntil = new Date(Date.now() + HOUR);
   expect(await poll({ room: 1, ahead: 9, countsExpiriesUntil })).toEqual(['_1']);
   expect(await poll({ room: 2, ahead: 9 })).toEqual(['_2', '_3', '_4']);
-  expect(NAMES.map(leaseOf).map(({ expiries, isAhead = false }) => [expiries, isAhead])).toEqual([
+  expect(NAMES.map(leaseOf).map(({ expiries, ahead }) => [expiries, ahead !== undefined])).toEqual([
     [1, false],
     [0, false],
     [0, false],
@@ -66,4 +68,60 @@ test('a paused lane leases nothing ahead', async () => {
   await accept(NAMES);
   await pool.query('update ingestion.lanes set paused_at = now() where name = $1', [lane]);
   expect(await poll({ room: 0, ahead: 2 })).toEqual([]);
+});
+
+test.each([
+  ['an earlier attempt', 'attempt = 1'],
+  ['a debounce key', `debounce = '{"wait": 0}'`],
+])('leasing ahead stops at a job with %s', async (_, set) => {
+  const { accept, poll, idOf } = await openLane();
+  await accept(NAMES);
+  await poll({ room: 0 });
+  await pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf('_3')]);
+  expect(await poll({ room: 1, ahead: 3 })).toEqual(['_1', '_2']);
+});
+
+test.each([
+  ['nothing', 'select $1::uuid', ['_2', '_3']],
+  ['any change of its row', 'update ingestion.messages set title = title where message_id = $1', ['_3']],
+  ['its deletion', 'delete from ingestion.messages where message_id = $1', ['_3']],
+  [
+    'a pause',
+    'update ingestion.lanes set paused_at = now() where name = (select lane from ingestion.messages where message_id = $1)',
+    [],
+  ],
+  [
+    'a new shared limit',
+    'update ingestion.lanes set concurrency = 1 where name = (select lane from ingestion.messages where message_id = $1)',
+    [],
+  ],
+])('the check before the start of a job notices %s', async (_, change, expected) => {
+  const { lane, accept, poll, leaseOf, idOf } = await openLane();
+  await accept(NAMES);
+  await poll({ room: 1, ahead: 2 });
+  await pool.query(change, [idOf('_2')]);
+  const jobs = ['_2', '_3'].flatMap((name) => leaseOf(name).ahead ?? []);
+  expect(await findUnchanged(pool, lane, jobs)).toEqual(new Set(expected.map(idOf)));
+});
+
+test('release 1.7.0 gets no job ahead, because it would not check it again', async () => {
+  const { lane, accept, poll } = await openLane();
+  await accept(NAMES);
+  await poll({ room: 1 });
+  expect(await rowsOf(pool, `select ingestion.lease_ahead($1, now(), '1h', 2) as ids`, [lane])).toEqual([
+    { ids: null },
+  ]);
+});
+
+test('a lease that is abandoned, also by release 1.7.0, counts no crash and is not shown as waiting', async () => {
+  const scheduler = await openLane();
+  const { lane, accept, poll, leaseOf, idOf } = scheduler;
+  await accept(NAMES);
+  await poll({ room: 3 });
+  await leaveToExpire(pool, lane, [leaseOf('_1')]);
+  await pool.query('update ingestion.line set job_lease = -lease where message_id = $1', [idOf('_2')]);
+  expect((await readQueuePosition(pool, idOf('_1')))?.status).toBe('running');
+  await scheduler.pass(2 * HOUR);
+  await poll({ countsExpiriesUntil: new Date(Date.now() + HOUR) });
+  expect(NAMES.map((name) => leaseOf(name).expiries)).toEqual([0, 0, 1, 0]);
 });

@@ -26,7 +26,7 @@ export async function reportJobs(pool: Pool, lane: string, jobs: readonly JobRep
 /** Marks leases that their consumer lets expire on purpose, so that `requeue_leases` counts no crash. */
 export async function leaveToExpire(pool: Pool, lane: string, leases: readonly Lease[]): Promise<void> {
   await pool.query(
-    `update ingestion.line set job_lease = -lease
+    `update ingestion.line set abandoned_lease = lease, job_lease = null
       where lane = (select name from ingestion.lock_lane($1)) collate "C" and message_id = any ($2) and lease = ($3::bigint[])[array_position($2, message_id)]`,
     [lane, leases.map(({ messageId }) => messageId), leases.map(({ number }) => number)],
   );

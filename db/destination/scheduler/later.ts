@@ -15,15 +15,13 @@ import { inTime } from '../../../runtime/abort.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { readMessages } from '../messages/messages.ts';
+import { untilNotAhead } from './ahead.ts';
 import { REPORT_INTERVAL } from './jobs.ts';
-import { LONGEST_AHEAD } from './poll.ts';
 
 export interface LaterContext extends RecordContext {
   pool: Pool;
   lanes: Pick<Lanes, 'of'>;
 }
-
-const IS_AHEAD = 'select from ingestion.line where message_id = $1 and job_lease = -lease';
 
 /** All canceled messages share one cause, regardless of who canceled them. */
 const CAUSE = causeKey('canceled', 'canceled', 'canceled');
@@ -39,10 +37,7 @@ export async function cancelMessage(
   context: LaterContext,
   issued?: number,
 ): Promise<'canceled' | 'too_late' | 'unknown' | 'table_row'> {
-  // A job that was leased ahead soon starts or returns to the queue. Only in the first case is it too late.
-  const deadline = performance.now() + 2 * LONGEST_AHEAD;
-  while (performance.now() < deadline && (await hasRow(context.pool, IS_AHEAD, [messageId])))
-    await sleep(LONGEST_AHEAD / 4);
+  await untilNotAhead(context.pool, messageId);
   const message = await readAndRecord(messageId, context);
   if (message?.version) return 'table_row';
   const body = message?.body();

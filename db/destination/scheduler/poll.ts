@@ -7,9 +7,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { AT_BREAKPOINT } from '../messages/claims.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { MESSAGE_COLUMNS, messagesOfJson } from '../messages/messages.ts';
-
-/** A job that has not started this many milliseconds after its early lease goes back to the queue. */
-export const LONGEST_AHEAD = 200;
+import type { LeasedAhead } from './ahead.ts';
 
 /** The right to run a message. */
 export interface Lease {
@@ -23,8 +21,8 @@ export interface GrantedLease extends Lease {
   redelivered: boolean;
   /** How many leases have expired since the last release. */
   expiries: number;
-  /** True if it was granted beyond `room`. */
-  isAhead?: boolean;
+  /** Set if it was granted beyond `room`. */
+  ahead?: LeasedAhead;
 }
 
 /** `hold` is the group hold requested by the handler, if any. */
@@ -71,20 +69,22 @@ const escapeHolds = (holds: Hold[]) =>
   holds.map((one) => (one?.service ? { service: escapeUnicode(one.service) } : one));
 
 // The driver reads one JSON value faster than thirty columns, or than arrays.
-const pollOf = (early: string) => `
+const pollOf = (early: string, writers: string) => `
   select json_build_array(coalesce(new_lease, ingestion.turn_number()), taken, taken_lapses, taken_again, renewed,
-                          date_part('epoch', moment) * 1000, wake_in, early, (
+                          date_part('epoch', moment) * 1000, wake_in, early, ${writers}, (
            select json_agg(json_build_array(${MESSAGE_COLUMNS}))
              from ingestion.read_leased(taken || early) r, lateral (select (r.message).*) m,
                   lateral (select (r.content).*, octet_length((r.content).body) as size) b
             where cardinality(taken || early) <= 10 and (true = any (taken_again)) is not true)) as poll
     from ingestion.turn($1, $2, $3 * interval '1 ms', $4 and not ${AT_BREAKPOINT}, $5, $6, $7, $8, $9, $10, $11, $12, $13),
          lateral (select ${early} offset 0) a (early)`;
-const POLL = { name: 'poll', text: pollOf('null::uuid[]') };
+const POLL = { name: 'poll', text: pollOf('null::uuid[]', 'null') };
 const POLL_AHEAD = {
   name: 'poll_ahead',
   text: pollOf(
-    `case when coalesce(cardinality(taken), 0) = $2 then ingestion.lease_ahead($1, moment, $3 * interval '1 ms', $14) end`,
+    `case when coalesce(cardinality(taken), 0) = $2 then ingestion.grant_ahead($1, moment, $3 * interval '1 ms', $14) end`,
+    // This statement's snapshot is older than any read of these rows, so a change in between counts, too.
+    'array(select (select xmin::text from ingestion.messages where message_id = id) from unnest(early) id)',
   ),
 };
 
@@ -97,6 +97,7 @@ type Answer = [
   moment: number,
   wakeIn: number,
   early: string[] | null,
+  writers: (string | null)[] | null,
   rows: unknown[][] | null,
 ];
 
@@ -116,13 +117,14 @@ export async function pollLane(pool: Pool, request: PollRequest): Promise<Poll> 
     rowsOf<{ poll: Answer }>(pool, { ...(ahead > 0 ? POLL_AHEAD : POLL), values: valuesWith(some) }),
   );
   if (!row) throw new TypeError('a poll has returned no row');
-  const [number, taken, expiries, redelivered, renewed, moment, wakeIn, early, rows] = row.poll;
+  const [number, taken, expiries, redelivered, renewed, moment, wakeIn, early, writers, rows] = row.poll;
+  const firstAhead = taken?.length ?? 0;
   const granted = [...(taken ?? []), ...(early ?? [])].map((messageId, n) => ({
     messageId,
     number,
     redelivered: redelivered?.[n] ?? false,
     expiries: expiries?.[n] ?? 0,
-    ...(n >= (taken?.length ?? 0) && { isAhead: true }),
+    ...(n >= firstAhead && { ahead: { messageId, writer: writers?.[n - firstAhead] ?? null } }),
   }));
   return {
     granted,

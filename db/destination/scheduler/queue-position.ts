@@ -34,7 +34,7 @@ export async function readQueuePosition(pool: Pool, messageId: string): Promise<
     text: `
       select m.lane, m.group_key as "group", coalesce(first.message_id, earlier.message_id) as behind, g.held_for as service,
              case when m.state = 'dead' then 'blocking'
-                  when h.lease is not null and h.job_lease is distinct from -h.lease then 'running'
+                  when h.lease is not null and not ingestion.is_ahead(h) then 'running'
                   when h.place is null and ${IS_DEFERRED} and m.due_at > now() then 'scheduled'
                   when ${blockerOf('m.message_id')} is not null then 'blocked'
                   when g.held_since is not null then 'held'

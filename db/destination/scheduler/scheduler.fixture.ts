@@ -26,7 +26,7 @@ const OUTCOMES = {
 export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, string>()) {
   const idOf = (name: string) => ids.get(name) ?? ids.set(name, randomUUID()).get(name) ?? '';
   const leases = new Map<string, GrantedLease>();
-  const leaseOf = (name: string) =>
+  const leaseOf = (name: string): GrantedLease =>
     leases.get(name) ?? { messageId: idOf(name), number: 0, redelivered: false, expiries: 0 };
   const change = (name: string, set: string) =>
     pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf(name)]);

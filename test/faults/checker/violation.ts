@@ -7,6 +7,7 @@ const FINAL = {
   out_of_order: 'the message took effect before an earlier one of its group was done',
   too_early: 'the message started before its time',
   pause_ignored: 'the message started while its lane was paused',
+  change_ignored: 'the job started after it was canceled, erased or replaced',
   wrong_attempt: 'the message took more or fewer attempts than its failures call for',
   wrong_content: 'the effect differs from what was sent',
   concurrency: 'too many handlers ran at the same time',

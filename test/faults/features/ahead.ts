@@ -10,7 +10,7 @@ const WATCH = `
     return null;
   end $$;
   create trigger note_ahead after update of lease on ingestion.line for each row
-    when (new.job_lease = -new.lease or old.job_lease = -old.lease and new.lease is null) execute function public.note_ahead()`;
+    when (new.ahead_lease = new.lease or old.ahead_lease = old.lease and new.lease is null) execute function public.note_ahead()`;
 
 export async function watchLeasesAhead(pool: pg.Pool): Promise<() => Promise<void>> {
   await pool.query(WATCH);

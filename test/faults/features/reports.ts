@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { SlotRun } from '../checker/changes.ts';
 import type { Run } from '../checker/history.ts';
 import type { StepRun } from '../checker/steps.ts';
 import type { RowWrite } from '../checker/stored.ts';
@@ -20,22 +21,33 @@ const readLines = <Line>(folder: string, file: string): Line[] =>
     .map((line) => JSON.parse(line) as Line);
 
 /** Runs the work of a handler, and reports its start and its end. `work` gets an ID of this run. */
-export async function reporting<T>(
+export function reporting<T>(
   { name, lane, group, messageId }: Pick<ReportedRun, 'name' | 'lane' | 'group' | 'messageId'>,
   work: (run: string) => Promise<T> | T,
 ): Promise<T> {
-  const report = { id: randomUUID(), name, lane, group, messageId, pid: process.pid, start: Date.now() };
-  append('runs', report);
+  return reportIn('runs', { name, lane, group, messageId }, work);
+}
+
+async function reportIn<T>(file: string, about: object, work: (run: string) => Promise<T> | T): Promise<T> {
+  const report = { id: randomUUID(), ...about, pid: process.pid, start: Date.now() };
+  append(file, report);
   try {
     return await work(report.id);
   } finally {
-    append('runs', { ...report, end: Date.now() });
+    append(file, { ...report, end: Date.now() });
   }
 }
 
-export const readRuns = (folder: string): ReportedRun[] => [
-  ...new Map(readLines<ReportedRun>(folder, 'runs').map((report) => [report.id, report])).values(),
+const readReports = <Report>(folder: string, file: string): Report[] => [
+  ...new Map(readLines<Report & { id: string }>(folder, file).map((report) => [report.id, report])).values(),
 ];
+
+export const readRuns = (folder: string): ReportedRun[] => readReports(folder, 'runs');
+
+/** Like `reporting`, for the jobs of which only the start is checked. */
+export const reportingSlot = (about: Pick<SlotRun, 'lane' | 'messageId'>, work: () => Promise<void>): Promise<void> =>
+  reportIn('slots', about, work);
+export const readSlotRuns = (folder: string): SlotRun[] => readReports(folder, 'slots');
 
 /** Nested objects are encoded, because a line that is cut off after an inner brace would look complete. */
 const appendNested = (file: string, line: object) => append(file, { text: encodeURIComponent(JSON.stringify(line)) });

@@ -34,6 +34,7 @@ import { SETTLED_ONCE, whereabouts } from '../checker/system.fixture.ts';
 import { isFinal, type Violation, VIOLATIONS } from '../checker/violation.ts';
 import { judgeWaits, type LoggedAttempt } from '../checker/waits.ts';
 import { despiteOutage } from '../outage.ts';
+import { BURST_KINDS, type Bursts } from './bursts.ts';
 import { RETRIES } from './kinds.ts';
 import { MIRROR_RULES } from './mirror.ts';
 import type { Operator } from './operator.ts';
@@ -66,7 +67,12 @@ const SCHEDULE_CHANGES =
 const WAIT_TABLES = ['ingestion.waits', 'ingestion.awaited', 'ingestion.wait_changes'];
 const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
 
-export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: readonly Planned[], operator: Operator) {
+export function createVerdict(
+  stage: Stage,
+  kinds: readonly KindPlan[],
+  sent: readonly Planned[],
+  { operator, bursts }: { operator: Operator; bursts: Bursts },
+) {
   const { pools, reports, pauses, desk, urls } = stage;
   const lanesIn = (version: Version) => ({
     ...Object.fromEntries(kinds.map((kind) => [kind.lane, rulesIn(version, kind)])),
@@ -121,6 +127,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       ...judgeSteps({ sent, effects, attempts, names, runs: readSteps(reports), roleOf }),
       ...judgeWaits({ ...history, continuations, attempts, names }),
       ...outcomes.found,
+      ...bursts.judge(),
       ...judgeDebounce(history, [...replacedBy.keys()]),
       ...judgeUnique(history, replacedBy),
       ...judgePriorities(history),
@@ -164,10 +171,15 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
     const options = readOptions([...whereabouts({ urls, systemName: () => 'shop' }), ...SETTLED_ONCE], {});
     if (options === 'help') throw new Error('the checker has not read its options');
     const runs = readRuns(reports);
+    const all = await read<{ id: string; kind: string }>(
+      pools.destination,
+      'select message_id as id, kind from ingestion.messages',
+    );
+    const ofBursts = new Set(all.flatMap(({ id, kind }) => (BURST_KINDS.includes(kind) ? id : [])));
     const isExpected = ({ kind, about, detail }: { kind: DeviationKind; about: string; detail: string }) => {
       // That rule assumes one list of steps. `judgeSteps` takes its place.
       if (kind === 'attempt_differs' && detail.includes(' at step ')) return true;
-      const { keep = Infinity, isErased = false } = plannedAs(names.get(about)) ?? {};
+      const { keep = Infinity, isErased = ofBursts.has(about) } = plannedAs(names.get(about)) ?? {};
       // Retention deletes a message, its history and its copies in `dlq_queue` at different times, and leaves the attempt log.
       if (keep < Infinity || runs.some(({ lane, messageId }) => ['tick', 'beat'].includes(lane) && messageId === about))
         return true;
@@ -186,7 +198,11 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       desk<{ balanced: boolean; sources: { replaced?: number }[] }>('GET', '/v0/balance'),
     );
     if (!balance.balanced) differences.push({ about: 'the balance', detail: JSON.stringify(balance) });
-    const counted = balance.sources.reduce((sum, { replaced = 0 }) => sum + replaced, 0);
+    const replacedBursts = await read(
+      pools.destination,
+      `select from ingestion.messages where kind = 'debounced-burst' and reason = 'replaced'`,
+    );
+    const counted = balance.sources.reduce((sum, { replaced = 0 }) => sum + replaced, 0) - replacedBursts.length;
     const extra = counted - withReplaced(sent, runs).filter(({ end }) => end === 'replaced').length;
     if (extra < 0 || extra > sent.filter(({ mayRepeat }) => mayRepeat).length)
       differences.push({ about: 'the balance', detail: `${counted} replaced instead of ${counted - extra}` });
