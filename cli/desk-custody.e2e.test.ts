@@ -188,6 +188,19 @@ test('the desk reports messages that never died, and gives back only their queue
   await untilStates('dead', 'discarded');
 });
 
+test('the status names the letters that a new reader of their queue has missed', async () => {
+  const { env, channel, untilStates } = await openWorld();
+  await declare(channel);
+  await rejectOnce(channel, 'missed');
+  const running = await startDesk(env, TAKE);
+  await untilStates('dead');
+  expect(await running.overview()).not.toContain('--give-back');
+  await startService(channel, 'billing.dlq', () => 'ack');
+  await eventually(async () =>
+    expect(await running.overview()).toMatch(/1 dead letter from queue billing.dlq, .*--give-back --queue billing.dlq/),
+  );
+});
+
 test('the plan and the status ask about a queue whose feeder has never had a reader', async () => {
   const { env, channel, states } = await openWorld();
   await declare(channel);

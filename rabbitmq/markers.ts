@@ -55,9 +55,12 @@ export function markersOf(connection: BrokerConnection) {
       const answer = await ask((channel) => channel.checkExchange(marker));
       return typeof answer === 'object' ? 'found' : answer === 'none' ? answer : 'forbidden';
     },
-    /** Resolves with false if the user lacks the permission. */
+    /**
+     * Resolves with false if the user lacks the permission. It must not be internal: RabbitMQ 4.3 would export its bindings without it, and
+     * then refuse to import those definitions.
+     */
     declareDeskMarker: async (marker: string): Promise<boolean> =>
-      typeof (await ask((channel) => channel.assertExchange(marker, 'fanout', { internal: true }))) === 'object',
+      typeof (await ask((channel) => channel.assertExchange(marker, 'fanout'))) === 'object',
     async hasConsumers(): Promise<boolean> {
       const queue = await answerOf(readConfirmed(connection, PRIMARY_QUEUE));
       return typeof queue === 'object' && queue.consumers > 0;

@@ -47,7 +47,7 @@ export async function consumeMatches(
     ),
   );
   const rota = createRota(stalls);
-  const said = new Map<string, string>();
+  const said = new Map<string, Set<string>>();
   const planner = createPlanner(read, rabbitmq, pool);
   const custody = createCustody(read, { ...context, logger }, steps);
   let planned: Survey | undefined;
@@ -56,9 +56,10 @@ export async function consumeMatches(
 
   /** A queue's obstacle does not make the consumer unready, because the other queues are being read. */
   function sayOnce(subject: string, text: string | undefined): void {
-    if (text !== undefined && said.get(subject) !== text) logger.warn(text);
-    if (text === undefined) said.delete(subject);
-    else said.set(subject, text);
+    if (text === undefined) return void said.delete(subject);
+    const texts = said.get(subject) ?? new Set();
+    if (!texts.has(text)) logger.warn(text);
+    said.set(subject, texts.add(text));
   }
 
   /** Without a current survey, we keep the queues that we have. */
@@ -124,6 +125,7 @@ export async function consumeMatches(
       clearTimeout(timer);
       release();
     }
+    sayOnce(`refusal ${name}`, undefined);
     if (emptyPolls > 0) await custody.announce(name);
     return hasStored;
   }
@@ -148,7 +150,7 @@ export async function consumeMatches(
               const code = replyCodeOf(error) ?? 0;
               // The queue has been deleted, or we may not read it.
               if (![403, 404, 405].includes(code)) throw error;
-              if (code !== 404) sayOnce(`visit ${name}`, `leaving queue ${name} alone: ${String(error)}`);
+              if (code !== 404) sayOnce(`refusal ${name}`, `leaving queue ${name} alone: ${String(error)}`);
               return false;
             });
             if (await visiting) hasStored = true;

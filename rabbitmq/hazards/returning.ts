@@ -25,7 +25,7 @@ export function returningHazards(survey: Survey, { name, letters, bytes, ready }
     hazard(
       limit > LONGEST_DELAY || isServed(queue) ? 'go on' : 'refuse',
       `queue ${name} ${what} ${ms(limit, { long: true })}`,
-      `To keep the letters, remove its ${setting} first`,
+      `Remove its ${setting}, so that it keeps the letters`,
     );
   return [
     // A queue that we would refuse to read does not keep dead letters. For example, a delay queue passes them on to its service.

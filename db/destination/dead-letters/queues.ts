@@ -19,11 +19,19 @@ export const countDeadByQueue = (pool: Pool): Promise<DeadInQueue[]> =>
        from ingestion.messages where died_at is not null and died_in is not null and state = 'dead' group by 1, 2`,
   );
 
-/** Counts the dead letters of each source for which neither RabbitMQ nor a framework has recorded a death. */
-export async function countNeverDied(pool: Pool): Promise<Map<string, number>> {
-  const text = `select source, count(*)::int from ingestion.messages
-                 where died_at is not null and died_in is not null and state = 'dead' and died_of = 'unknown' group by 1`;
-  return new Map(await rowsOf<[string, number]>(pool, { rowMode: 'array', text }));
+export interface DeadFromSource {
+  dead: number;
+  /** How many of them lack a record of a death, both from RabbitMQ and from a framework. */
+  neverDied: number;
+}
+
+export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFromSource>> {
+  const rows = await rowsOf<DeadFromSource & { source: string }>(
+    pool,
+    `select source, count(*)::int as dead, count(*) filter (where died_of = 'unknown')::int as "neverDied" from ingestion.messages
+      where died_at is not null and died_in is not null and state = 'dead' group by 1`,
+  );
+  return new Map(rows.map(({ source, ...counts }) => [source, counts]));
 }
 
 /** The condition can use the index `messages_by_phase`. `$1` lists the kinds. */

@@ -14,13 +14,15 @@ export interface Evidence {
   canCountReaders: boolean;
   /** Whether we have taken the queue before. */
   isTaken: boolean;
-  /** How many of our dead letters from this queue have no record of a death. */
+  /** How many dead letters we hold from this queue. */
+  dead: number;
+  /** How many of those have no record of a death. */
   neverDied: number;
   /** Its ready messages. Undefined if nothing counts them. */
   ready: number | undefined;
 }
 
-export interface Sources extends Pick<Evidence, 'isTaken' | 'neverDied'> {
+export interface Sources extends Pick<Evidence, 'isTaken' | 'dead' | 'neverDied'> {
   stored: SeenQueue | undefined;
   /** Undefined if we have not asked over AMQP, or were refused. */
   counted: { ready: number; consumers: number } | undefined;
@@ -53,7 +55,7 @@ export function weigh(
   before: Polls | undefined,
 ): { evidence: Evidence; polls: Polls } {
   const { consumers: tags = [], statistics } = queue;
-  const { stored, counted, isTaken, neverDied } = sources;
+  const { stored, counted, isTaken, dead, neverDied } = sources;
   const mayCountUs = stored?.mayCountUs === true || sources.hasOlderReader || tags.some(isOurs);
   const hasNamedConsumer = tags.some((tag) => tag !== HIDDEN_CONSUMER && !isOurs(tag));
   const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0);
@@ -80,7 +82,7 @@ export function weigh(
     wasUsed: stored?.wasUsed === true || showsUse(queue, sources),
     canCountReaders: statistics !== undefined || counted !== undefined,
     ready: (counted ?? statistics)?.ready,
-    ...{ mayBePolled, isTaken, neverDied },
+    ...{ mayBePolled, isTaken, dead, neverDied },
   };
   return { evidence, polls };
 }

@@ -1,5 +1,5 @@
 // Gathers the evidence about the queues of a virtual host. Consumers store it, and other processes only read it.
-import { countNeverDied } from '../../../db/destination/dead-letters/queues.ts';
+import { countDeadBySource, type DeadFromSource } from '../../../db/destination/dead-letters/queues.ts';
 import {
   hasOlderConsumer,
   keepOnlyListed,
@@ -28,7 +28,7 @@ const CLEANUP_INTERVAL = 3_600_000;
 
 const NO_EVIDENCE: Evidence = {
   ...{ readerSeenAgo: undefined, wasUsed: false, mayBePolled: false, canCountReaders: false },
-  ...{ isTaken: false, neverDied: 0, ready: undefined },
+  ...{ isTaken: false, dead: 0, neverDied: 0, ready: undefined },
 };
 
 interface Options extends Pick<Selection, 'desk' | 'patterns'>, Pick<ForeignQueue, 'url'> {
@@ -42,8 +42,8 @@ export type Count = (queues: readonly string[]) => Promise<ReadonlyMap<string, C
 
 export function createObserver({ desk, patterns, url, pool, stores }: Options) {
   const idOf = (name: string) => hashOfQueue({ url }, name);
-  const readNeverDied = shareReading(
-    async () => (pool ? countNeverDied(pool) : new Map<string, number>()),
+  const readDead = shareReading(
+    async () => (pool ? countDeadBySource(pool) : new Map<string, DeadFromSource>()),
     (took) => 200 * took,
   );
   let polls = new Map<string, Polls>();
@@ -99,7 +99,7 @@ export function createObserver({ desk, patterns, url, pool, stores }: Options) {
     // Our readers note themselves before they subscribe, so these rows must be younger than the counts.
     if (counts.size > 0) storedOf = await readStored();
     const sources = new Set(pool && (await readReceivingSources(pool)));
-    const neverDied = await readNeverDied();
+    const deadBySource = await readDead();
     if (pool && (await hasOlderConsumer(pool))) olderConsumerSeenAt = survey.takenAt;
 
     const [evidence, nextPolls] = [new Map<string, Evidence>(), new Map<string, Polls>()];
@@ -107,7 +107,8 @@ export function createObserver({ desk, patterns, url, pool, stores }: Options) {
       const source = sourceOfQueue(name);
       const isTaken = sources.has(source) || (claimsIn(survey).get(name) ?? []).some((one) => isOfDesk(one, desk));
       const known = {
-        ...{ isTaken, stored: storedOf(name), counted: counts.get(name), neverDied: neverDied.get(source) ?? 0 },
+        ...{ isTaken, stored: storedOf(name), counted: counts.get(name) },
+        ...(deadBySource.get(source) ?? { dead: 0, neverDied: 0 }),
         wasReadByDesk: isTaken || wasClaimed(survey, name),
         hasOlderReader: isTaken && survey.takenAt - olderConsumerSeenAt < OWN_READING_LASTS,
       };

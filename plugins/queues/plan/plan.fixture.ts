@@ -12,7 +12,7 @@ export type Known = Partial<Omit<Sources, 'stored'> & SeenQueue>;
 export function sourcesOf({ readerSeenAgo = null, wasUsed = false, mayCountUs = false, ...known }: Known): Sources {
   const { isTaken = false, hasCountedUs = mayCountUs } = known;
   return {
-    ...{ counted: undefined, neverDied: 0, hasOlderReader: false, wasReadByDesk: isTaken, isTaken, ...known },
+    ...{ counted: undefined, dead: 0, neverDied: 0, hasOlderReader: false, wasReadByDesk: isTaken, isTaken, ...known },
     stored: { readerSeenAgo, wasUsed, mayCountUs, hasCountedUs },
   };
 }

@@ -55,7 +55,11 @@ function createReviewer(read: ReadQueue, env: NodeJS.ProcessEnv, pool: Pool): ()
           ...reportOf(evidence.ready, hazards),
           match: { name, source: sourceOfQueue(name) },
         })),
-      notices: matches.flatMap((match) => [...leftAlone(match, isOwnedByRival(match)), ...neverDied(match)]),
+      notices: matches.flatMap((match) => [
+        ...leftAlone(match, isOwnedByRival(match)),
+        ...neverDied(match),
+        ...missedByReader(match),
+      ]),
     };
   }
 
@@ -95,11 +99,22 @@ function leftAlone(match: Match, isOwnedByRival: boolean): QueueNotice[] {
   return [{ is: 'note', text: `We do not ${what} queue ${queue.name}: ${describeHazard(obstacle)}` }];
 }
 
+const giveBackRemedy = (queue: string): string =>
+  `To return that queue's messages, stop the desk, and run: order-ingestion desk --give-back --queue ${shellWord(queue)}`;
+
+/** A program that begins to read a taken queue misses the letters that we have stored until we noticed it. */
+function missedByReader({ queue: { name }, evidence, objection }: Match): QueueNotice[] {
+  const { dead, neverDied, readerSeenAgo = Infinity } = evidence;
+  if (!objection || readerSeenAgo > COURTESY || dead === 0 || neverDied > 0) return [];
+  const text = `We hold ${counted(dead, 'dead letter')} from queue ${name}, which another program now reads`;
+  return [{ is: 'note', text: `${text}. ${giveBackRemedy(name)}` }];
+}
+
 /** A program may fill its error queue with messages that have no headers, so this is only a warning if we doubt the queue. */
 function neverDied({ queue: { name }, verdict, evidence, isExact }: Match): QueueNotice[] {
   const { neverDied: messages } = evidence;
   if (messages === 0) return [];
-  const remedy = `To return that queue's messages, stop the desk, and run: order-ingestion desk --give-back --queue ${shellWord(name)}`;
+  const remedy = giveBackRemedy(name);
   const isDoubted = verdict.is === 'service' || (verdict.is === 'ask' && !isExact);
   if (isDoubted) return [{ is: 'never died', queue: name, messages, remedy }];
   const text = `We hold ${counted(messages, 'message')} of queue ${name} with no record of a death, which may never have died`;
