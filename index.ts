@@ -13,6 +13,7 @@ import {
   forConsumer,
   type IdleOptions,
   type StartOptions,
+  hintingAtPrefix,
 } from './config/start-options.ts';
 import type { ShortRun } from './consumer/until-idle/run.ts';
 import type { StoreSteps } from './plugins/preset/migrate.ts';
@@ -163,12 +164,14 @@ export async function consumeUntilIdle(config: Config, options: IdleOptions = {}
 
 async function consumerOf(config: Config, options: ConsumerOptions, shortRun?: ShortRun) {
   const { consumerService } = await import('./consumer/process.ts');
-  const env = environmentFor(config, options);
+  const env = environmentFor(config, options, { isConsumer: true });
   const own = {
     ...forConsumer(configFor(config, options, { isConsumer: true })),
     services: options.services ?? config.services,
   };
-  return consumerService(env, adaptKinds(config.kinds), config.listeners, { ...own, shortRun });
+  return hintingAtPrefix(options, () =>
+    consumerService(env, adaptKinds(config.kinds), config.listeners, { ...own, shortRun }),
+  );
 }
 
 async function consumerOfList(kinds: readonly AnyKind[], options: ConsumerOptions) {
@@ -207,7 +210,11 @@ export async function startWeb(given: Config | readonly AnyKind[], options: Star
   if (hasLoginLink) await requireDatabase(config, options);
   const { webService } = await import('./apis/web/process.ts');
   const own = { ...configFor(config, options), hasLoginLink };
-  return embed(webService(environmentFor(config, options), adaptKinds(config.kinds), own), options);
+  const env = environmentFor(config, options);
+  return embed(
+    hintingAtPrefix(options, () => webService(env, adaptKinds(config.kinds), own)),
+    options,
+  );
 }
 
 export type { DeskHandler, HostUser };
@@ -253,7 +260,7 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
   const { mountWeb } = await import('./apis/web/mount.ts');
   // `app` is typed as `object`, so that the package's types do not depend on Fastify's.
   const host = app as Parameters<typeof mountWeb>[0];
-  mountWeb(host, forMounting({ ...options, logger: host.log }));
+  hintingAtPrefix(options, () => mountWeb(host, forMounting({ ...options, logger: host.log })));
 }
 
 /** The options of {@link deskHandler}. */
@@ -279,7 +286,8 @@ export interface DeskHandlerOptions extends DeskOptions, Pick<StartOptions, 'log
 export async function deskHandler(options: DeskHandlerOptions): Promise<DeskHandler> {
   checkArguments('deskHandler', { options: [options, HANDLER_OPTIONS] });
   refuseInBundle('deskHandler');
-  return (await import('./apis/web/mount.ts')).createHandler(forMounting(options));
+  const { createHandler } = await import('./apis/web/mount.ts');
+  return hintingAtPrefix(options, () => createHandler(forMounting(options)));
 }
 
 const forMounting = <Options extends DeskOptions>(options: Options) => ({
@@ -306,10 +314,9 @@ export async function startSource(config: Config, name: string, options: StartOp
   requireBroker(config.kinds, 'A source');
   const { sourceService } = await import('./apis/source/process.ts');
   const env = environmentForSource(config, name, options);
-  return embed(
-    sourceService(env, adaptKinds(config.kinds), originOf(config, name), configFor(config, options).warnings),
-    options,
-  );
+  const { warnings } = configFor(config, options);
+  const create = () => sourceService(env, adaptKinds(config.kinds), originOf(config, name), warnings);
+  return embed(hintingAtPrefix(options, create), options);
 }
 
 const embed = async <Handle extends object>(service: Service<Handle>, options: StartOptions) =>

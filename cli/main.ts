@@ -11,6 +11,7 @@ try {
 } catch (error) {
   // Our own errors say what to do. For others, the stack is useful.
   if (!(isError(error) && 'code' in error)) throw error;
-  process.stderr.write(`${error.message}\n`);
+  const settings = error.code === 'CONFIGURATION_INVALID' ? await import('../config/settings.ts') : undefined;
+  process.stderr.write(`${settings?.withPrefixHints(error.message, process.env) ?? error.message}\n`);
   process.exit(1);
 }

@@ -17,7 +17,7 @@ export const source = new Command('source')
       );
     // While the system is running locally, `running.env` provides each source's database URL.
     const database =
-      env.INGESTION_SOURCE_DATABASE_URL || ownDatabase || env[`SOURCE_DATABASE_URL_${system.toUpperCase()}`];
+      (process.env.INGESTION_SOURCE_DATABASE_URL ?? ownDatabase) || env[`SOURCE_DATABASE_URL_${system.toUpperCase()}`];
     const { runSource } = await import('../index.ts');
     await runSource(
       pinSettings({ ...env, SYSTEM: system, ...(database && { SOURCE_DATABASE_URL: database }) }),

@@ -16,10 +16,19 @@ import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { useBreakpoints } from '../runtime/debugger.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
-import { overriding } from '../runtime/released-names.ts';
+import { overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
 import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
 import { faultsOfBroker } from './broker.ts';
-import { findSetting, resolvePrefixed, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
+import {
+  findSetting,
+  KNOWN_SETTINGS,
+  pinSettings,
+  prefixedIn,
+  resolvePrefixed,
+  type Settings,
+  unknownSetting,
+  withoutEmpty,
+} from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfCheck, warningsOfDeletions, warningsOfKind, warningsOfMigrations } from './warnings.ts';
 import {
@@ -344,11 +353,13 @@ export function environmentOf(
   env: NodeJS.ProcessEnv,
 ): NodeJS.ProcessEnv {
   const apis = Object.entries(sources).flatMap(([name, { port }]) => (port ? `${name}=http://127.0.0.1:${port}` : []));
-  const given = Object.fromEntries(Object.entries(resolvePrefixed(env)).filter(([, text]) => text));
+  const given = withoutEmpty(resolvePrefixed(env));
   // If the config names a database, its token must not go to another one that the environment names.
   bindPassword(databasePassword, destinationIn(settings) ? settings : given);
   useBreakpoints(given.BREAKPOINTS ?? settings.BREAKPOINTS);
-  return overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given);
+  // An empty prefixed variable hides only the plain one, so it must not hide the config's value when this is resolved again.
+  const emptied = prefixedIn(given).filter((name) => !given[SETTING_PREFIX + name]);
+  return pinSettings(overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given), emptied);
 }
 
 /** Builds the environment for the source named by `SYSTEM`. Its config provides `SOURCE_DATABASE_URL` and the default `HTTP_PORT`. */

@@ -2,7 +2,7 @@ import type { Static, TObject, TProperties } from 'typebox';
 import type { Kinds } from '../messages/message-kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
 import { suggest } from '../runtime/options.ts';
-import { nameIn, namesOf, overriding, type RELEASED_NAMES, SETTING_PREFIX } from '../runtime/released-names.ts';
+import { nameIn, namesOf, type RELEASED_NAMES, SETTING_PREFIX } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { FORMER_CORE_SETTINGS } from './order-settings.ts';
@@ -37,24 +37,49 @@ export function findSetting(name: string): TProperties[string] | undefined {
 /** Lists the settings that `env` has with the prefix. Skips what Kubernetes sets for a service such as `ingestion-web`: INGESTION_WEB_PORT=tcp://… */
 export const prefixedIn = (env: NodeJS.ProcessEnv): string[] =>
   Object.entries(env)
-    .filter(([name, text]) => name.startsWith(SETTING_PREFIX) && text && !text.startsWith('tcp://'))
+    .filter(([name, text]) => name.startsWith(SETTING_PREFIX) && text !== undefined && !text.startsWith('tcp://'))
     .map(([name]) => name.slice(SETTING_PREFIX.length))
     .filter(findSetting);
 
-/** Gives each setting the value of its prefixed variable, if that is set. All other code reads the plain names. */
-export const resolvePrefixed = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
-  overriding(env, Object.fromEntries(prefixedIn(env).map((name) => [name, env[SETTING_PREFIX + name]])));
+/** Gives each setting the value of its prefixed variable. An empty one hides the plain variable. All other code reads the plain names. */
+export function resolvePrefixed(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const prefixed = prefixedIn(env);
+  const hidden = new Set(prefixed.flatMap(namesOf));
+  const values = prefixed.map((name) => [name, env[SETTING_PREFIX + name]] as const).filter(([, text]) => text);
+  return Object.fromEntries([...Object.entries(env).filter(([name]) => !hidden.has(name)), ...values]);
+}
+
+/** Leaves out empty variables, which count as unset. Empty prefixed settings stay, because they hide the plain ones. */
+export function withoutEmpty(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const kept = new Set(prefixedIn(env).map((name) => SETTING_PREFIX + name));
+  return Object.fromEntries(Object.entries(env).filter(([name, text]) => kept.has(name) || text));
+}
 
 /** Copies plain values to the prefixed variables that are set, so that changes to a resolved environment survive when it is resolved again. */
-export const pinSettings = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv => ({
+export const pinSettings = (env: NodeJS.ProcessEnv, names = prefixedIn(env)): NodeJS.ProcessEnv => ({
   ...env,
-  ...Object.fromEntries(prefixedIn(env).map((name) => [SETTING_PREFIX + name, env[nameIn(env, name)]])),
+  ...Object.fromEntries(names.map((name) => [SETTING_PREFIX + name, env[nameIn(env, name)] ?? ''])),
 });
 
 /** Prepares a resolved environment for a child process, in which handlers must find the application's own values under the plain names. */
 export function forChildProcess(env: NodeJS.ProcessEnv, original = process.env): NodeJS.ProcessEnv {
-  const shadowed = prefixedIn(env).filter((name) => original[name] && env[name] === env[SETTING_PREFIX + name]);
+  const shadowed = prefixedIn(env).filter((name) => original[name] && (env[name] ?? '') === env[SETTING_PREFIX + name]);
   return { ...pinSettings(env), ...Object.fromEntries(shadowed.map((name) => [name, original[name]])) };
+}
+
+/**
+ * Adds the prefixed name to each line of an error that is about a plain variable, because the application may need that variable for
+ * itself. Such a line begins with the name of a setting. `variables` must not include the settings from the config or from options.
+ */
+export function withPrefixHints(message: string, variables: NodeJS.ProcessEnv): string {
+  const hidden = new Set(prefixedIn(variables).flatMap(namesOf));
+  const isPlain = (name: string) => findSetting(name) && variables[name] && !hidden.has(name);
+  const withHint = (line: string) => {
+    const name = findSetting(line.split(/[ :]/, 1).join()) && line.match(/\w+/g)?.find(isPlain);
+    if (!name || line.includes(SETTING_PREFIX + name)) return line;
+    return `${line.replace(/\.$/, '')}. If ${name} belongs to your application, override it with ${SETTING_PREFIX}${name}, which may be empty`;
+  };
+  return message.split('\n').map(withHint).join('\n');
 }
 
 export const unknownSetting = (name: string): string =>

@@ -1,12 +1,21 @@
+import { hasBroker } from '../messages/message-kind.ts';
 import type { Services } from '../messages/services.ts';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { suggest } from '../runtime/options.ts';
-import { overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
+import { namesOf, overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
 import { consumerSettings } from '../runtime/settings.ts';
 import { type Config, type ConfigDefinition, environmentOf, environmentOfSource, faultsIn } from './define.ts';
 import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
-import { findSetting, KNOWN_SETTINGS, pinSettings, prefixedIn, resolvePrefixed, unknownSetting } from './settings.ts';
+import {
+  findSetting,
+  KNOWN_SETTINGS,
+  pinSettings,
+  prefixedIn,
+  resolvePrefixed,
+  unknownSetting,
+  withPrefixHints,
+} from './settings.ts';
 import { bindPassword, type DatabaseOptions, faultsOfDatabaseUrl, settingOfDatabaseUrl } from './database.ts';
 
 /** The options of {@link startWeb} and {@link startSource}. */
@@ -61,11 +70,45 @@ export const forConsumer = ({ sources, warnings, services, around }: Config) => 
 });
 
 /** Builds the environment for a service embedded in an application. Throws a `ConfigurationError` on unknown settings. */
-export function environmentFor(config: Config, options: StartOptions): NodeJS.ProcessEnv {
+export function environmentFor(config: Config, options: StartOptions, { isConsumer = false } = {}): NodeJS.ProcessEnv {
   const { files, own, given } = layersOf(options);
-  const env = environmentOf(config, withGiven(overriding(files, own), given));
+  const variables = overriding(files, own);
+  const unused = unusedBy(config, withGiven(variables, given), isConsumer).map((name) => [name, undefined] as const);
+  const env = environmentOf(config, withGiven({ ...variables, ...Object.fromEntries(unused) }, given));
   bindPassword(options.databasePassword, env);
   return env;
+}
+
+/** Lists the settings whose plain variables cannot be meant for this service, so that the application's values do not stop it. */
+function unusedBy({ kinds, settings }: Config, env: NodeJS.ProcessEnv, isConsumer: boolean): string[] {
+  const hasPort = !isConsumer || Boolean(env.CONSUMER_HTTP_PORT) || Boolean(settings.CONSUMER_HTTP_PORT);
+  // Valid settings of the broker stay, because a project that has just left its broker checks that the queues are empty.
+  const ofBroker = hasBroker(kinds) ? [] : BROKER_NAMES.filter((name) => faultsOfSetting(name, env).length > 0);
+  // Only the Kafka relay connects to Kafka, and it is never embedded.
+  return ['KAFKA_URL', ...(hasPort ? [] : ['ALLOWED_ORIGINS', 'HTTP_HOST']), ...ofBroker];
+}
+
+const BROKER_NAMES = [
+  ...(['RABBITMQ_URL', 'RABBITMQ_MANAGEMENT_URL', 'RABBITMQ_PREFIX', 'RABBITMQ_HEARTBEAT'] as const),
+  ...(['QUEUE_MEMBERS', 'RETRY_TRANSPORT'] as const),
+];
+
+const faultsOfSetting = (name: keyof typeof KNOWN_SETTINGS, env: NodeJS.ProcessEnv): string[] =>
+  faultsIn(() => readConfiguration({ [name]: KNOWN_SETTINGS[name] }, env));
+
+/** Runs `start`. If that refuses a plain variable, the error also names the prefixed one. */
+export function hintingAtPrefix<T>(options: StartOptions, start: () => T): T {
+  try {
+    return start();
+  } catch (error) {
+    if (!(error instanceof ConfigurationError)) throw error;
+    const { files, own, given } = layersOf(options);
+    const variables = Object.entries(overriding(files, own)).filter(
+      ([name]) => !namesOf(name).some((one) => one in given),
+    );
+    const message = withPrefixHints(error.message, Object.fromEntries(variables));
+    throw message === error.message ? error : new ConfigurationError(message);
+  }
 }
 
 /** Like `environmentFor`, but for one of the sources in the config. */
@@ -96,7 +139,10 @@ export function configFor(config: Config, options: StartOptions, { isConsumer = 
     !(name in given) && (isConsumer || !(name in consumerSettings)) && !(options.logger && name.startsWith('LOG_'));
   const ignored = foreignIn(overriding(files, own))
     .filter(({ name }) => isRead(name))
-    .map(({ name, fault }) => `${fault}. The default applies instead. To choose a value, set ${SETTING_PREFIX}${name}`);
+    .map(
+      ({ name, fault }) =>
+        `${fault.replace(/\.$/, '')}. The default applies instead. To choose a value, set ${SETTING_PREFIX}${name}`,
+    );
   const warned = { ...config, warnings: [...ignored, ...config.warnings] };
   return options.env ? warned : withEnvWarnings(warned);
 }
@@ -105,12 +151,13 @@ export function configFor(config: Config, options: StartOptions, { isConsumer = 
 const COMMON_NAMES = [
   ...(['LOG_LEVEL', 'LOG_FORMAT', 'MIGRATE', 'BATCH_SIZE', 'BATCH_WAIT', 'MAX_ATTEMPTS', 'RETRY_DELAYS'] as const),
   ...(['HANDLER_TIMEOUT', 'STOP_TIMEOUT', 'BREAKPOINTS', 'OTEL_TRACES_SAMPLER', 'OTEL_TRACES_SAMPLER_ARG'] as const),
+  'OTEL_EXPORTER_OTLP_ENDPOINT' as const,
 ];
 
 /** Finds the common names whose values we don't accept, and which therefore belong to the application. */
 const foreignIn = (env: NodeJS.ProcessEnv) =>
   COMMON_NAMES.filter((name) => env[name] && !prefixedIn(env).includes(name)).flatMap((name) =>
-    faultsIn(() => readConfiguration({ [name]: KNOWN_SETTINGS[name] }, env)).map((fault) => ({ name, fault })),
+    faultsOfSetting(name, env).map((fault) => ({ name, fault })),
   );
 
 /** Leaves out the application's own variables, and applies the settings that were `given` in code, which take precedence over all others. */

@@ -2,11 +2,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { defineConfig, defineKind, startConsumer, startSource, Type } from '../index.ts';
+import { defineConfig, defineKind, startConsumer, startSource, startWeb, Type } from '../index.ts';
 import { checkSettings } from '../doctor/settings.ts';
 import { createReport, type Finding } from '../doctor/finding.ts';
+import { destinationIn } from './database.ts';
 import { environmentOf } from './define.ts';
-import { forChildProcess } from './settings.ts';
+import { forChildProcess, resolvePrefixed } from './settings.ts';
 import { configFor, environmentFor, type StartOptions } from './start-options.ts';
 
 const mail = defineKind({ name: 'mail', data: Type.Object({}), handle: () => undefined });
@@ -47,7 +48,8 @@ test('a prefixed variable takes precedence over the plain one under either name,
     ...{ INGESTION_PATH: '/not/a/setting', INGESTION_INTAKE_PORT: 'tcp://10.0.0.1:8010' },
   };
   const merged = environmentFor(config, { env, settings: { MAX_ATTEMPTS: 9 } });
-  expect(merged).toMatchObject({ BATCH_SIZE: '40', MAX_ATTEMPTS: '9', LANES: 'a' });
+  expect(merged).toMatchObject({ BATCH_SIZE: '40', MAX_ATTEMPTS: '9' });
+  expect(merged.LANES).toBeUndefined();
   expect(merged.DESTINATION_DATABASE_URL).toBe('postgres://two/db');
   expect([merged.ENDPUT_DATABASE_URL, merged.PATH, merged.INTAKE_PORT]).toEqual([undefined, undefined, undefined]);
 });
@@ -72,13 +74,66 @@ test("an application's own values under common names cause a warning where they 
   expect(warned({ env: { ...env, INGESTION_MIGRATE: 'off' }, settings: { BATCH_SIZE: 5 } })).toEqual(['LOG_LEVEL']);
 });
 
-test.each(['INGESTION_LOG_LEVEL', 'ATTEMPT_LOG_TTL', 'ALLOWED_ORIGINS', 'DESTINATION_DATABASE_URL'])(
-  'an invalid %s keeps an embedded consumer from starting, and the error names it',
-  async (name) => {
-    const starting = startConsumer(config, { env: { [name]: 'verbose' }, signal: AbortSignal.abort() });
-    await expect(starting).rejects.toThrow(new RegExp(`^${name} `));
-  },
-);
+test.each([
+  'INGESTION_LOG_LEVEL',
+  'ATTEMPT_LOG_TTL',
+  'INGESTION_ALLOWED_ORIGINS',
+  'RABBITMQ_URL',
+  'DESTINATION_DATABASE_URL',
+])('an invalid %s keeps an embedded consumer from starting, and the error names it', async (name) => {
+  const starting = startConsumer(config, { env: { [name]: 'verbose' }, signal: AbortSignal.abort() });
+  await expect(starting).rejects.toThrow(new RegExp(`^${name} `));
+});
+
+const brokerless = defineConfig({ kinds: [mail], broker: false });
+const DATABASE = { DESTINATION_DATABASE_URL: 'postgres://127.0.0.1:1/none' };
+
+test('an empty prefixed variable hides the plain one under either name, so that the config or the default applies', () => {
+  const original = {
+    ...{ BATCH_SIZE: '20', INGESTION_BATCH_SIZE: '', KAFKA_URL: 'own:9092', INGESTION_KAFKA_URL: '' },
+    ...{ ENDPUT_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: '' },
+  };
+  const env = environmentOf(config, original);
+  const child = forChildProcess(env, original);
+  expect(child).toMatchObject({ BATCH_SIZE: '20', KAFKA_URL: 'own:9092' });
+  for (const one of [
+    env,
+    resolvePrefixed(env),
+    environmentOf(config, child),
+    environmentFor(config, { env: original }),
+  ])
+    expect([one.BATCH_SIZE, one.KAFKA_URL, destinationIn(one)]).toEqual(['10', undefined, undefined]);
+  expect(environmentFor(config, { env: original, settings: { BATCH_SIZE: 30 } }).BATCH_SIZE).toBe('30');
+});
+
+test.each([
+  { ALLOWED_ORIGINS: '*' },
+  { KAFKA_URL: 'kafka://127.0.0.1:1' },
+  { RABBITMQ_URL: 'rabbit:5672', RABBITMQ_PREFIX: 'my app', RABBITMQ_HEARTBEAT: '0' },
+  { OTEL_EXPORTER_OTLP_ENDPOINT: 'collector:4317' },
+  { ALLOWED_ORIGINS: '*', INGESTION_ALLOWED_ORIGINS: '', CONSUMER_HTTP_PORT: '0' },
+])("an embedded consumer without a broker accepts the application's %o", async (own) => {
+  const starting = startConsumer(brokerless, {
+    env: { ...DATABASE, ...own, LOG_LEVEL: 'silent' },
+    signal: AbortSignal.abort(),
+  });
+  await expect(starting).rejects.toMatchObject({ code: 'START_ABORTED' });
+});
+
+test('an error about a plain variable names the prefixed one, and other errors do not', async () => {
+  const options = (env: object, settings = {}) => ({
+    env: { ...DATABASE, ...env },
+    settings,
+    signal: AbortSignal.abort(),
+  });
+  const start = (env: object, settings = {}) => startConsumer(brokerless, options(env, settings));
+  const hint = 'override it with INGESTION_ALLOWED_ORIGINS, which may be empty';
+  await expect(start({ ALLOWED_ORIGINS: '*', CONSUMER_HTTP_PORT: '0' })).rejects.toThrow(hint);
+  await expect(startWeb(brokerless, options({ ALLOWED_ORIGINS: '*' }))).rejects.toThrow(hint);
+  await expect(start({ LANES: 'left' })).rejects.toThrow('INGESTION_LANES');
+  await expect(start({ INGESTION_KAFKA_URL: 'own:9092' })).rejects.toThrow(/^KAFKA_URL is set(?!.*override)/);
+  await expect(start({ LANES: 'a' }, { LANES: 'b' })).rejects.toThrow(/^LANES(?!.*override)/);
+});
 
 test('commands stay strict, and doctor names the variable as it was written', () => {
   const findings: Finding[] = [];

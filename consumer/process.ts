@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { randomUUID } from 'node:crypto';
+import { withPrefixHints } from '../config/settings.ts';
 import { SERVER_WAKE_UP } from '../db/destination/check.ts';
 import { consumerShares } from '../db/destination/budgets.ts';
 import { budgetOf } from '../runtime/budgets.ts';
@@ -83,7 +84,7 @@ export async function runConsumer(
     else await runProcess(consumerService(env, kinds, listeners, options));
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
-    process.stderr.write(`The consumer's settings are invalid:\n${error.message}\n`);
+    process.stderr.write(`The consumer's settings are invalid:\n${withPrefixHints(error.message, process.env)}\n`);
     process.exitCode = 1;
   }
 }

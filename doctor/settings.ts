@@ -1,7 +1,7 @@
 import { readWebConfiguration } from '../apis/web/configuration.ts';
 import { checkBrokerSettings } from '../config/broker.ts';
 import { faultsIn } from '../config/define.ts';
-import { settingsFor } from '../config/settings.ts';
+import { settingsFor, withPrefixHints } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import { checkRetention } from '../messages/retention.ts';
@@ -12,7 +12,7 @@ import type { Report } from './finding.ts';
 /** Reports invalid settings and returns a copy of the environment without them, so that the remaining checks can run. */
 export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv {
   const faults = faultsOf(env, kinds);
-  for (const fault of faults) report.problem('settings', fault);
+  for (const fault of faults) report.problem('settings', withPrefixHints(fault, process.env));
   for (const warning of removedSettings(env)) report.warning('settings', warning);
   if (faults.length === 0) report.ok('settings', 'all settings are valid');
   return withoutInvalid(env, kinds);

@@ -141,7 +141,7 @@ export function createPublisher(
   {
     system = DEFAULT_SYSTEM,
     timeout = 30_000,
-    prefix = process.env.INGESTION_RABBITMQ_PREFIX || (process.env.RABBITMQ_PREFIX ?? ''),
+    prefix = process.env.INGESTION_RABBITMQ_PREFIX ?? process.env.RABBITMQ_PREFIX ?? '',
   }: PublisherOptions = {},
 ): Publisher {
   const fault = faultOfUrls(url, 'amqps?');

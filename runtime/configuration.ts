@@ -113,12 +113,12 @@ function describeFault(
 }
 
 /** If the settings are invalid, prints all errors to stderr and exits with code 1. */
-export function readOrExit<C>(read: () => C): C {
+export function readOrExit<C>(read: () => C, explain?: (message: string, env: NodeJS.ProcessEnv) => string): C {
   try {
     return read();
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
-    process.stderr.write(`${error.message}\n`);
+    process.stderr.write(`${explain?.(error.message, process.env) ?? error.message}\n`);
     process.exit(1);
   }
 }

@@ -1,3 +1,4 @@
+import { withPrefixHints } from '../../config/settings.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { createSourcePool, SOURCE_CONNECTIONS } from '../../tables/capture/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
@@ -39,7 +40,7 @@ export async function runSource(
   warnings: readonly string[],
 ): Promise<void> {
   optimizeRarely();
-  await runProcess(readOrExit(() => sourceService(env, kinds, origin, warnings)));
+  await runProcess(readOrExit(() => sourceService(env, kinds, origin, warnings), withPrefixHints));
 }
 
 /** Returns the `Service` definition for a source. Throws a `ConfigurationError` if the settings are invalid. */

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { webShares } from '../../db/destination/budgets.ts';
 import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
+import { withPrefixHints } from '../../config/settings.ts';
 import { budgetOf } from '../../runtime/budgets.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { chooseAttemptLog } from '../../db/attempt-log/choose.ts';
@@ -87,7 +88,9 @@ export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebCo
     await runProcess(webService(env, kinds, config));
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
-    process.stderr.write(`The settings of the web process are invalid:\n${error.message}\n`);
+    process.stderr.write(
+      `The settings of the web process are invalid:\n${withPrefixHints(error.message, process.env)}\n`,
+    );
     process.exitCode = 1;
   }
 }

@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import type pg from 'pg';
 import { findSourceConfig } from '../../config/toolchain.ts';
-import { resolvePrefixed } from '../../config/settings.ts';
+import { resolvePrefixed, withoutEmpty } from '../../config/settings.ts';
 import { SOURCE_NAME } from '../../config/define.ts';
 import { lacksAccess, planAttach, planHandover } from '../../tables/capture/attach.ts';
 import { type ListedTable, listTables } from '../../tables/capture/listing.ts';
@@ -64,7 +64,7 @@ export async function initFrom(folder: string, options: FromOptions): Promise<bo
       `${existing} exists, and init does not replace it. Use another folder, or add the database yourself: --dry-run shows the lines for ` +
         'the config, and the command attach prepares the database',
     );
-  const set = Object.fromEntries(Object.entries(process.env).filter(([, text]) => text));
+  const set = withoutEmpty(process.env);
   const to = options.to ?? resolvePrefixed({ ...savedSettings(folder), ...set }).DESTINATION_DATABASE_URL;
   if (to && options.docker)
     throw new ConfigurationError(

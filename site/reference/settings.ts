@@ -76,7 +76,7 @@ export function settingsPage(): string {
     block('sh', 'MAX_ATTEMPTS=8 RETRY_DELAYS=1s,10s,2m npx order-ingestion consumer'),
     list([
       'The commands also read [the file `.env`](#the-env-file), but the environment takes precedence.',
-      'Every setting can also be written with the prefix `INGESTION_`, as in `INGESTION_LOG_LEVEL`. That variable takes precedence over the plain one, even from `.env`.',
+      'Every setting can also be written with the prefix `INGESTION_`, as in `INGESTION_LOG_LEVEL`. That variable takes precedence over the plain one, even from `.env`. If it is empty, the plain one is ignored, and the config or the default applies.',
       'A [duration](#durations-and-rates) needs a unit, as in `250ms`, `10s` or `1h30m`.',
       'The config can change the default of any setting except a secret, as in `settings: { MAX_ATTEMPTS: 8 }`.',
       'Encode the user and the password in a URL with `encodeURIComponent`, so that `p@ss` becomes `p%40ss`.',
