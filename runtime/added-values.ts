@@ -11,6 +11,12 @@ type Rule = readonly [pattern: RegExp, replacement: string];
 const QUOTED = String.raw`\\?"(?!\[hidden\]")(?:.*"|.*)`;
 const quotedAfter = (...words: string[]): Rule => [new RegExp(`(${words.join('|')})${QUOTED}`, 's'), `$1"${HIDDEN}"`];
 
+/**
+ * The beginnings of what Node's `inspect` prints for a primary key: a string, a number, a date, a buffer, or an instance of a class. We
+ * cannot tell a number from an HTTP status, so 404 and 410 stay, as in "Page not found (404)".
+ */
+const INSPECTED = String.raw`['"\x60]|(?!404\)|410\))-?\d[\d.e+]*n?\)|\d{4}-\d\d-\d\dT|<Buffer |<ref |\[Object: |(?:new )?[A-Z]\w*(?:\(\d+\))?(?: [{[]\s|\(['"])`;
+
 const RULES: Rule[] = [
   // Prisma prints a source excerpt and the arguments of the call before the actual error.
   [/(?<=\(\)` invocation)(?::\n\n\{\n[^]*\n\}\n\n|(?::| in\n.*)\n(?:(?:[ →+?\d].*)?\n)*)/, ': '],
@@ -31,7 +37,10 @@ const RULES: Rule[] = [
   ),
   [/\\?"[^"]*"(?= is out of range for type )/, `"${HIDDEN}"`],
   // TypeORM and MikroORM print the conditions of a search, and MikroORM an invalid entity or value.
-  [/(entity of type "[^"]+" matching: |\w not found (?=\([{[] )|\nentity: (?=\w+ \{)).*/s, `$1${HIDDEN}`],
+  [/(entity of type "[^"]+" matching: |\nentity: (?=\w+ \{)).*/s, `$1${HIDDEN}`],
+  [new RegExp(String.raw`(\w not found )\((?:[{[]\s|${INSPECTED}).*`, 's'), `$1${HIDDEN}`],
+  [/(Wrong number of \S+ entities found for query )(?:.*(?=, expected exactly one)|.*)/s, `$1${HIDDEN}`],
+  [/(\b[A-Z]\w* \().*(?=\) failed to load property ')/s, `$1${HIDDEN}`],
   [/(Trying to set \S+ of type '\w+' to ).*(?= of type ')/s, `$1${HIDDEN}`],
 ];
 

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { cleanDescription, describeError, describeStack, reasonOf } from './errors.ts';
 import { createEmbeddedLogger, createLogger } from './logger.ts';
@@ -56,6 +57,31 @@ test.each<[string, Error, string]>([
     'PostgresError { message: "too long", severity: "ERROR"',
   ],
   ['a search of MikroORM', errorOf("Members not found ({ email: 'secret' })"), 'Members not found [hidden]'],
+  ...[
+    ...['secret', "it's a secret", `it's a "secret"`, 4711, -4711n, new Date(0), Buffer.from('secret'), ['secret', 1]],
+    ...[
+      { email: 'secret'.repeat(20) },
+      new URL('https://secret.example'),
+      Object.assign(Object.create(null), { a: 'secret' }) as object,
+    ],
+    'secret, expected exactly one (secret)',
+  ].flatMap((where): [string, Error, string][] => [
+    [
+      `MikroORM's search for ${inspect(where)}`,
+      errorOf(`User not found (${inspect(where)})`),
+      'User not found [hidden]',
+    ],
+    [
+      `MikroORM's strict search for ${inspect(where)}`,
+      errorOf(`Wrong number of User entities found for query ${inspect(where)}, expected exactly one`),
+      'Wrong number of User entities found for query [hidden], expected exactly one',
+    ],
+  ]),
+  [
+    'a lazy property of MikroORM',
+    errorOf("User (secret) failed to load property 'bio'"),
+    "User ([hidden]) failed to load property 'bio'",
+  ],
   [
     'an entity of MikroORM',
     errorOf("Value for Members.hash is required, 'undefined' found\nentity: Members { email: 'secret' }"),
@@ -91,6 +117,8 @@ test.each<[string, Error, string]>([
 });
 
 test.each([
+  errorOf('Page not found (404)'),
+  errorOf('Template not found (check the folder)'),
   errorOf('select 2 of the "plans" - you have 3'),
   errorOf("update of 'a' failed - delete from the cache first"),
   errorOf('"x1" is not a valid SKU: "x2" is'),
