@@ -7,32 +7,40 @@ import { isUnder, segmentsOf } from './base-path.ts';
 /** The WebSocket paths of each server. Several mounted desks may share one server. */
 const pathsOf = new WeakMap<Server, (readonly string[])[]>();
 
-/** Passes upgrade requests for `path` (an array of segments) through the app's router and hooks. */
+/** Passes upgrade requests for `path` (an array of segments) through the app's router and hooks, and hides them from its upgrade listeners. */
 export function routeUpgrades(server: Server, path: readonly string[]): void {
   const known = pathsOf.get(server);
   const paths = known ?? [];
   paths.push(path);
   if (known) return;
   pathsOf.set(server, paths);
+  const emit = server.emit.bind(server) as (event: string, ...rest: unknown[]) => boolean;
+  const isOurs = ({ url }: IncomingMessage) =>
+    paths.some((one) => one.length === segmentsOf(url).length && isUnder(one, url));
+  // A listener cannot keep an event from the others, and a `WebSocketServer` of the package ws accepts or refuses every upgrade that it sees.
+  server.emit = (event: string, ...rest: unknown[]) => {
+    const [request] = rest as [IncomingMessage];
+    if (event !== 'upgrade' || !isOurs(request)) return emit(event, ...rest);
+    route(server, request);
+    return true;
+  };
+  // Node only emits upgrades if they have a listener.
   server.on('upgrade', (request: IncomingMessage, _socket, head: Buffer) => {
-    const { length } = segmentsOf(request.url);
-    // Defer routing until the other listeners have run, because @fastify/websocket, if present, routes all upgrades itself.
-    if (paths.some((one) => one.length === length && isUnder(one, request.url)))
-      process.nextTick(route, server, request);
-    else if (server.listenerCount('upgrade') === 1) treatAsPlain(server, request, head);
+    if (server.listenerCount('upgrade') === 1) treatAsPlain(server, request, head);
   });
 }
 
 function route(server: Server, request: IncomingMessage): void {
   const { socket } = request;
   const response = new ServerResponse(request);
+  socket.on('error', () => socket.destroy());
   try {
     response.assignSocket(socket);
   } catch {
-    // Another listener has already routed the request.
+    // The client has pipelined this request behind one that is still being answered.
+    socket.destroy();
     return;
   }
-  socket.on('error', () => socket.destroy());
   // If the route sends a normal HTTP response, it has rejected the upgrade, so close the socket.
   response.once('finish', () => socket.destroySoon());
   server.emit('request', request, response);

@@ -89,6 +89,7 @@ test('no request makes the storefront fail, and no dead letter is lost', async (
     '/',
     '/desk',
     '/ws',
+    '/ws/frames',
     '/docs',
     '/v0/orders',
     '/v0/dead-letters',

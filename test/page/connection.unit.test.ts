@@ -54,6 +54,7 @@ beforeEach(() => {
   vi.useFakeTimers();
   vi.stubGlobal('location', { href: 'http://shop.test/' });
   vi.stubGlobal('WebSocket', Socket);
+  vi.stubGlobal('fetch', () => Promise.reject(new Error('unreachable')));
   vi.spyOn(Math, 'random').mockReturnValue(0);
   Socket.all = [];
 });
@@ -117,12 +118,13 @@ test('a connection counts as lost after 15 seconds of silence', () => {
   expect(states.at(-1)).toBe('waiting');
 });
 
-test('the backoff grows until the connection was stable for a while', () => {
+test('the backoff grows until the connection was stable for a while', async () => {
   const { connection } = connect();
   const waits: number[] = [];
   for (let failure = 0; failure < 8; failure += 1) {
     const before = Socket.all.length;
     latest().breaks();
+    await vi.advanceTimersByTimeAsync(0);
     const since = Date.now();
     while (Socket.all.length === before) vi.advanceTimersToNextTimer();
     waits.push(Date.now() - since);
@@ -135,6 +137,7 @@ test('the backoff grows until the connection was stable for a while', () => {
   vi.advanceTimersByTime(250);
   expect(Socket.all).toHaveLength(10);
   latest().breaks();
+  await vi.advanceTimersByTimeAsync(0);
   connection.connect();
   expect(Socket.all).toHaveLength(11);
   connection.connect();
@@ -158,6 +161,43 @@ test('repeated calls of connect open only one connection', () => {
   expect(Socket.all.filter(({ isClosed }) => !isClosed)).toHaveLength(1);
   latest().opens();
   expect(latest().sent).toEqual([{ type: 'hello', resume: { copy_id: 'a', seq: 7 } }]);
+});
+
+/** Answers the polls in this sequence, and then fails. Returns the requested URLs. */
+function answerPolls(...answers: object[][]) {
+  const urls: string[] = [];
+  vi.stubGlobal('fetch', (url: string) => {
+    urls.push(url);
+    const frames = answers.shift();
+    return Promise.resolve({ ok: frames !== undefined, json: () => Promise.resolve(frames) });
+  });
+  return urls;
+}
+
+test.each([
+  ['is refused', () => latest().breaks()],
+  ['stays silent', () => vi.advanceTimersByTime(15_000)],
+  ['reaches another server', () => latest().says({ type: 'welcome' })],
+])('polls if the WebSocket %s, and tries a new one after a poll has failed', async (_what, fail) => {
+  const urls = answerPolls([snapshot], [{ ...snapshot, type: 'resumed', missed: 1 }, delta(8)]);
+  const { states, frames } = connect();
+  fail();
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(urls).toEqual(['./ws/frames', './ws/frames?copy_id=a&seq=7']);
+  expect(frames).toEqual([7, 7, 8]);
+  expect(states).not.toContain('waiting');
+  expect(Socket.all.map(({ isClosed }) => isClosed)).toEqual([true]);
+  await vi.advanceTimersByTimeAsync(1_000 + reconnectDelay(0, 0));
+  expect(states.slice(-2)).toEqual(['waiting', 'connecting']);
+});
+
+test('does not poll after it was stopped', async () => {
+  const urls = answerPolls([snapshot], [snapshot]);
+  const { connection, frames } = connect();
+  latest().breaks();
+  connection.stop();
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect([urls.length, frames.length, Socket.all.length]).toEqual([1, 0, 1]);
 });
 
 test('half of the delay is random', () => {

@@ -32,7 +32,10 @@ const ROUTES = {
     ...['GET /', 'GET /desk', 'GET /kind', 'GET /shop', 'GET /*', 'GET /lit-html/*', 'GET /plugins/orders/*'],
     ...['POST /v0/login', 'POST /open', 'POST /hook', 'GET /hook', 'POST /pedido', 'POST /queue/neworder'],
   ],
-  private: ['GET /ws', 'GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /pedido', 'POST /v0/sign-up'],
+  private: [
+    ...['GET /ws', 'GET /ws/frames'],
+    ...['GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /pedido', 'POST /v0/sign-up'],
+  ],
   reading: [
     ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],

@@ -1,4 +1,5 @@
 import websocket, { type WebSocket } from '@fastify/websocket';
+import Type from 'typebox';
 import { Compile } from 'typebox/compile';
 import { fieldsOf } from '../../../messages/body.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -20,12 +21,13 @@ import {
 } from './messages.ts';
 
 const validator = Compile(Hello);
+const Place = Type.Partial(Hello.properties.resume);
 
 export type FeedServices = { feed: Feed; clients: FeedClients; metrics: WebMetrics; maxClients: number };
 
-/** Serves the feed at `GET /ws` (see `messages.ts` for the protocol). If `guard` is given, requires the viewer role. */
+/** Serves the feed at `GET /ws` (see `messages.ts` for the protocol), and at `GET /ws/frames` for polling. If `guard` is given, requires the viewer role. */
 export async function registerFeedSocket(app: HttpServer, services: FeedServices, guard?: Guard): Promise<void> {
-  const { clients, metrics, maxClients } = services;
+  const { feed, clients, metrics, maxClients } = services;
   await app.register(websocket, {
     // Compressing every frame for every client costs more than it saves.
     options: { maxPayload: LARGEST_CLIENT_FRAME, perMessageDeflate: false },
@@ -37,17 +39,30 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     if (!ws && fieldsOf(raw).upgrade === true) raw.socket.destroySoon();
     done();
   });
-  app.route({
-    method: 'GET',
-    url: '/ws',
-    schema: { hide: true },
+  const admission = {
     ...(guard && { onRequest: guard.requireRole('viewer') }),
-    preValidation: (_request, _reply, done) => {
+    preValidation: (_request: unknown, _reply: unknown, done: (error?: ApiError) => void) => {
       const isFull = clients.count() >= maxClients;
       if (isFull) metrics.refused.inc({ why: 'too_many' });
       const message = 'The feed has reached its limit of clients (WEB_MAX_CLIENTS). Try again later.';
       done(isFull ? new ApiError(503, 'TOO_MANY_CLIENTS', message) : undefined);
     },
+  };
+  // Our pages poll this if no WebSocket gets through. It answers like a hello, with the frames in an array.
+  app.get('/ws/frames', { ...admission, schema: { hide: true, querystring: Place } }, ({ query }, reply) => {
+    const { copy_id, seq } = query;
+    const resume = copy_id !== undefined && seq !== undefined && { resume: { copy_id, seq } };
+    const { frames } = feed.answer({ type: 'hello', ...resume });
+    void reply
+      .type('application/json')
+      .header('cache-control', 'no-store')
+      .send(`[${frames.join(',')}]`);
+  });
+  app.route({
+    method: 'GET',
+    url: '/ws',
+    schema: { hide: true },
+    ...admission,
     handler: (_request, reply) => {
       void reply.header('upgrade', 'websocket');
       throw new ApiError(

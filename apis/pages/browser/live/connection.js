@@ -1,7 +1,7 @@
 import { byId, draw } from '../view/html.js';
 import { reconnectDelay } from '../view/poll.js';
 import { recall } from '../view/remembered.js';
-import { DESK_TOKEN } from '../view/request.js';
+import { ask, DESK_TOKEN } from '../view/request.js';
 import { isPrivate } from '../view/session.js';
 import { sumOf } from './state.js';
 
@@ -11,17 +11,16 @@ import { sumOf } from './state.js';
 const SILENCE = 15_000;
 /** A connection is considered stable after this many milliseconds. */
 const STABLE_AFTER = 5_000;
-/** How long to show the reconnect notice, in milliseconds. */
-const NOTICE_DURATION = 15_000;
+const POLL_MILLISECONDS = 1_000;
+const NOTICE_MILLISECONDS = 15_000;
 
 /** The close code for a token that is no longer valid. */
 const LOGIN_ENDED = 4401;
 
-/** `connecting` also covers reconnecting. @typedef {'connecting' | 'waiting' | 'live'} ConnectionState */
+/** @typedef {'connecting' | 'waiting' | 'live'} ConnectionState */
 
 /**
- * Maintains a WebSocket connection to the feed. Reconnects with backoff if the connection drops, goes silent or skips a frame.
- * Where possible, it resumes after the last frame received.
+ * Connects to the feed, and reconnects with backoff to resume after the last frame. If a WebSocket delivers no frame, it polls instead.
  * @param {(frame: ServerFrame) => void} onFrame
  * @param {(state: ConnectionState, triedAt?: number) => void} onState `triedAt` is the time of the next try, in epoch milliseconds
  * @param {() => string} [tokenOf] the token for the next connection, or an empty string
@@ -31,28 +30,38 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
   let socket;
   /** @type {{ copy_id: string, seq: number } | undefined} */
   let place;
+  /** @type {AbortController | undefined} */
+  let polling;
   let failures = 0;
   /** When the connection went live, in epoch milliseconds. */
   let liveSince = 0;
-  /** While connected, the timeout for the next frame. Otherwise, the reconnect timer. @type {ReturnType<typeof setTimeout> | undefined} */
+  /** The timer for the next frame, poll or reconnect. @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
 
   function connect() {
-    if (socket) return;
+    if (socket || polling) return;
+    clearTimeout(timer);
     const token = tokenOf();
     // Browsers cannot set WebSocket headers, so pass the token as a subprotocol.
     const protocols = token ? ['feed', `bearer.${token}`] : [];
     const opened = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'), protocols);
     socket = opened;
     onState('connecting');
-    expectFrame();
+    let hasDelivered = false;
+    timer = setTimeout(poll, SILENCE);
     opened.addEventListener('open', () => opened.send(JSON.stringify({ type: 'hello', resume: place })));
     opened.addEventListener('message', (event) => {
-      if (socket === opened) receive(String(event.data));
+      if (socket !== opened) return;
+      const read = /** @type {unknown} */ (JSON.parse(String(event.data)));
+      const frame = /** @type {ServerFrame} */ (read);
+      hasDelivered = Boolean(frame.copy_id);
+      if (hasDelivered) receive(frame);
+      else poll();
     });
     opened.addEventListener('close', (event) => {
       if (socket !== opened) return;
-      if (tokenOf() === token || event.code !== LOGIN_ENDED) lose();
+      if (!hasDelivered) poll();
+      else if (tokenOf() === token || event.code !== LOGIN_ENDED) lose();
       else {
         // The server rejected the old token, but we already have a new one, so reconnect immediately.
         stop();
@@ -61,15 +70,24 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
     });
   }
 
-  function expectFrame() {
-    clearTimeout(timer);
-    timer = setTimeout(lose, SILENCE);
+  function poll() {
+    stop();
+    polling = new AbortController();
+    const { signal } = polling;
+    const query = { copy_id: place?.copy_id, seq: place?.seq.toString() };
+    ask('/ws/frames', query, AbortSignal.any([signal, AbortSignal.timeout(SILENCE)]))
+      .then((answer) => {
+        for (const frame of /** @type {ServerFrame[]} */ (answer)) if (!signal.aborted) receive(frame);
+        if (signal.aborted) return;
+        failures = 0;
+        clearTimeout(timer);
+        timer = setTimeout(poll, POLL_MILLISECONDS);
+      })
+      .catch(() => signal.aborted || lose());
   }
 
-  /** @param {string} text */
-  function receive(text) {
-    const read = /** @type {unknown} */ (JSON.parse(text));
-    const frame = /** @type {ServerFrame} */ (read);
+  /** @param {ServerFrame} frame */
+  function receive(frame) {
     const isNext = place?.copy_id === frame.copy_id && frame.seq === place.seq + 1;
     if (frame.type === 'delta' && !isNext) {
       // Frames are missing, so start over with a snapshot.
@@ -78,7 +96,8 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
       return;
     }
     place = { copy_id: frame.copy_id, seq: frame.seq };
-    expectFrame();
+    clearTimeout(timer);
+    timer = setTimeout(lose, SILENCE);
     if (frame.type !== 'delta') {
       liveSince = Date.now();
       onState('live');
@@ -87,7 +106,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
     onFrame(frame);
   }
 
-  /** Abandons the connection without waiting for the close handshake, and schedules the next attempt. */
+  /** Does not wait for the close handshake. */
   function lose() {
     stop();
     const delay = reconnectDelay(failures, Math.random());
@@ -102,6 +121,8 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
     const closed = socket;
     socket = undefined;
     closed?.close();
+    polling?.abort();
+    polling = undefined;
   }
 
   return { connect, stop };
@@ -178,7 +199,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
     const said = text(`connection.back.${how}`, { time: formats.duration(Date.now() - loss.at), what });
     notices.show('back', { tone: 'info', text: said, canDismiss: true });
     clearTimeout(hiding);
-    hiding = setTimeout(() => notices.hide('back'), NOTICE_DURATION);
+    hiding = setTimeout(() => notices.hide('back'), NOTICE_MILLISECONDS);
     loss = undefined;
   }
 
