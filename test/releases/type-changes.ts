@@ -1,6 +1,6 @@
 /**
  * How today's types differ from those of a release, each under the last release that it affects. Before you add a line, see the rule for
- * public types in CONTRIBUTING.md. docs/upgrading.md lists the uses that need a change.
+ * public types in CONTRIBUTING.md. The notes in upgrading/, which docs/upgrading.md links to, list the uses that need a change.
  */
 export const TYPE_CHANGES: Record<string, string[]> = {
   '1.6.0': [
