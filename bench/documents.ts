@@ -11,7 +11,8 @@ import {
   tableOf,
   tableOfResult,
 } from './figures.ts';
-import { CONTENDERS, type Contender, ROWS } from './peers/plan.ts';
+import { CONTENDERS, type Contender, DEAD_LETTERS, limitOf, ROWS } from './peers/plan.ts';
+import { SHARE_UNIT } from './peers/table.ts';
 import type { BenchResult } from './result.ts';
 
 type Results = readonly (BenchResult | TableResult)[];
@@ -38,11 +39,29 @@ const rateOf = (row: { title: string }) => `${row.title}, messages/s`;
 const LOW_LOAD = ROWS['send-in-latency'].title;
 const LATENCY = `${LOW_LOAD}, from transaction to handler`;
 const IN_POSTGRES = { 'pg-boss': 'pg-boss', 'Graphile Worker': 'graphile-worker' } as const;
+const JOB_QUEUES = {
+  'order-ingestion': 'no-broker',
+  'with RabbitMQ': 'ours',
+  ...IN_POSTGRES,
+  'BullMQ on PostgreSQL': 'bullmq-postgres',
+} as const;
+
+type TypicalRow = (typeof ROWS)['typical-10'];
+const slotsOf = (row: TypicalRow) => `${row.slots ?? NaN} slots`;
+const typicalRateOf = (row: TypicalRow) => `${slotsOf(row)}, jobs/s (at most ${inWords(limitOf(row))})`;
+const typicalRowsOf = (row: TypicalRow) => ({
+  [typicalRateOf(row)]: rateOf(row),
+  [`${slotsOf(row)}, % of that limit`]: `${row.title}, ${SHARE_UNIT}`,
+});
 
 /** docs/performance.md has a marker for each of these. */
 const EXCERPTS: Record<string, Excerpt> = {
+  typical: {
+    columns: JOB_QUEUES,
+    rows: { ...typicalRowsOf(ROWS['typical-10']), ...typicalRowsOf(ROWS['typical-100']) },
+  },
   jobs: {
-    columns: { 'order-ingestion': 'no-broker', 'with RabbitMQ': 'ours', ...IN_POSTGRES },
+    columns: JOB_QUEUES,
     rows: {
       'one job per transaction, 20 senders, jobs/s': rateOf(ROWS['send-in']),
       'arrays of 1,000, jobs/s': rateOf(ROWS['send-in-arrays']),
@@ -70,6 +89,13 @@ const EXCERPTS: Record<string, Excerpt> = {
       'signed webhooks, messages/s': rateOf(ROWS.webhooks),
     },
   },
+  'dead letters': {
+    columns: { 'order-ingestion': 'ours', 'an amqplib loop': 'amqplib', 'a shovel': 'shovel' },
+    rows: {
+      'reading them into PostgreSQL, letters/s': rateOf({ title: DEAD_LETTERS.reading }),
+      'sending them back, letters/s': rateOf({ title: DEAD_LETTERS.redrive }),
+    },
+  },
   copies: {
     columns: { 'order-ingestion': 'ours', Debezium: 'debezium', 'logical replication': 'native' },
     rows: {
@@ -82,19 +108,6 @@ const EXCERPTS: Record<string, Excerpt> = {
   },
 };
 
-const TYPICAL: Excerpt = {
-  columns: {
-    'order-ingestion': 'no-broker',
-    'with RabbitMQ': 'ours',
-    ...IN_POSTGRES,
-    'BullMQ on PostgreSQL': 'bullmq-postgres',
-  },
-  rows: {
-    '10 slots, jobs/s (at most 500)': rateOf(ROWS['typical-10']),
-    '100 slots, jobs/s (at most 5,000)': rateOf(ROWS['typical-100']),
-  },
-};
-
 const excerptOf = (peers: TableResult, { columns, rows }: Excerpt): string =>
   tableOfResult({
     head: ['', ...Object.keys(columns)],
@@ -104,8 +117,8 @@ const excerptOf = (peers: TableResult, { columns, rows }: Excerpt): string =>
     ]),
   });
 
-const IN_README: [label: string, row: string, result?: 'typical'][] = [
-  ['jobs that wait 20 ms, 100 slots, jobs/s', rateOf(ROWS['typical-100']), 'typical'],
+const IN_README: [label: string, row: string][] = [
+  [`jobs that wait 20 ms, ${typicalRateOf(ROWS['typical-100'])}`, rateOf(ROWS['typical-100'])],
   ['one job per transaction, jobs/s', rateOf(ROWS['send-in'])],
   ['latency p50, ms', `${LATENCY}, p50, ms`],
   ['arrays of 1,000, jobs/s', rateOf(ROWS['send-in-arrays'])],
@@ -114,12 +127,11 @@ const IN_README: [label: string, row: string, result?: 'typical'][] = [
 
 export function withSummary(readme: string, results: Results = readLatest()): string {
   const peers = resultOf(results, 'peers');
-  const rows = IN_README.map(([label, row, name]) => [
+  const rows = IN_README.map(([label, row]) => [
     label,
     // The README has no room to explain the bold figures.
     ...(['no-broker', ...Object.values(IN_POSTGRES)] as const).map(
-      (contender) =>
-        String(cellOf(name ? resultOf(results, name) : peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
+      (contender) => String(cellOf(peers, row, CONTENDERS[contender])).replaceAll('*', '') || 'n/a',
     ),
   ]);
   return between('figures', readme, [
@@ -167,12 +179,7 @@ const factorsOf = (triggers: TableResult): string =>
 
 export function withPerformance(document: string, results: Results = readLatest()): string {
   const peers = resultOf(results, 'peers');
-  const typical = resultOf(results, 'typical');
   const blocks = {
-    typical: paragraphs(
-      excerptOf(typical, TYPICAL),
-      `Measured on ${typical.surroundings.cores} cores (${typical.surroundings.cpu}), in a separate run.`,
-    ),
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),
     sizes: sizesOf(results),
@@ -189,7 +196,6 @@ function restOf(result: TableResult): Pick<TableResult, 'head' | 'rows'> | undef
     const shown = Object.values(EXCERPTS).flatMap((excerpt) => Object.values(excerpt.rows));
     return { head, rows: rows.filter(([label]) => !shown.includes(String(label))) };
   }
-  if (name === 'typical') return { head, rows: [] };
   const without = (...columns: string[]) => ({
     head,
     rows: rows

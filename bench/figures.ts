@@ -49,7 +49,6 @@ export interface TableResult {
 /** The titles of these results, in document order. */
 const TABLES = {
   peers: 'Compared with other tools',
-  typical: 'A typical job, compared with other tools',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',

@@ -72,7 +72,7 @@ describe('the documents', () => {
   it('cannot be updated without a marker for the figures, without a comparison, or if that lacks a row', () => {
     expect(() => withResults('# nothing')).toThrow(RangeError);
     expect(() => withSummary(EMPTY, [run('4.3.6')])).toThrow('no latest-peers.json');
-    expect(() => withSummary(EMPTY, [peers, { ...peers, name: 'typical' }])).toThrow('has no row');
+    expect(() => withSummary(EMPTY, [peers])).toThrow('has no row');
   });
 
   it('size a database for the times that init writes', () => {

@@ -4,11 +4,12 @@ import { findOnPath } from '../../local/services/process.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { aligned, keepResult, RESULTS, say, type TableResult, tableOf, writeResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
-import { withFolder } from '../system.ts';
+import { withFolder, withServices } from '../system.ts';
 import { measureBacklog } from './backlog.ts';
 import { DEBEZIUM, downloadJars } from './copy/debezium.ts';
 import { measureCopy, measureWriters } from './copy/jobs.ts';
 import { measureCounts } from './counts.ts';
+import { measureDeadLetters } from './dead-letters.ts';
 import { measureMessages } from './messages.ts';
 import { measureOldSnapshot } from './old-snapshot.ts';
 import manifest from './package.json' with { type: 'json' };
@@ -23,8 +24,7 @@ const plan = await prepare().catch((error: unknown) => {
   process.stderr.write(`${reasonOf(error)}\n`);
   process.exit(2);
 });
-const NAME = plan.isTypical ? 'typical' : 'peers';
-const FILE = `latest-${NAME}`;
+const FILE = 'latest-peers';
 const measured = new Set<string>(plan.rows.flatMap(({ contenders }) => contenders));
 const versions: Record<string, string> = {
   ...manifest.dependencies,
@@ -76,10 +76,19 @@ await withFolder(async (folder) => {
     } else if (name === 'writers') {
       const writing = withStage(folder, (stage) => measureWriters(stage, contenders, plan));
       await report(name, await writing.catch(failed(contenders)));
+    } else if (name === 'dead-letters') {
+      const moving = withServices(
+        (services) => {
+          Object.assign(progress.surroundings, services.versions);
+          return measureDeadLetters(services, contenders, plan);
+        },
+        ['rabbitmq_shovel'],
+      );
+      await report(name, await moving.catch(failed(contenders)));
     }
   }
 });
-await keepResult(resultSoFar(), { name: FILE, isLatest: plan.isFull || plan.isTypical });
+await keepResult(resultSoFar(), { name: FILE, isLatest: plan.isFull });
 if (!plan.rows.every(({ name }) => progress.hasSucceeded(name))) process.exit(1);
 await progress.remove();
 process.exit(0);
@@ -121,7 +130,7 @@ function resultSoFar(): TableResult & { details: Record<string, string | undefin
     rows.push(...linesOf(name, outcomes));
     for (const outcome of outcomes) details[`${name}, ${outcome.contender}`] = outcome.error ?? outcome.details;
   }
-  return { name: NAME, of, surroundings: progress.surroundings, head: HEAD, rows, details };
+  return { name: 'peers', of, surroundings: progress.surroundings, head: HEAD, rows, details };
 }
 
 /** Prints a finished row, and saves the rows so far in case the run is interrupted. */

@@ -10,6 +10,7 @@ export const CONTENDERS = {
   'graphile-worker': 'Graphile Worker',
   'pg-boss': 'pg-boss',
   amqplib: 'amqplib',
+  shovel: 'a shovel',
   debezium: 'Debezium',
   native: 'logical replication',
 };
@@ -59,12 +60,23 @@ const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'am
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
 const JOBS: Contender[] = [...IN_POSTGRES, 'no-broker', 'bullmq-postgres'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
+const MOVERS: Contender[] = ['ours', 'amqplib', 'shovel'];
 const ARRAYS = { via: 'transaction', perTransaction: 1_000 } as const;
 const FLOWS = { via: 'bulk', messages: 10_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
 
 const typical = (slots: number) =>
   row(`a backlog of jobs that wait 20 ms, ${slots} slots`, JOBS, { ...ARRAYS, slots, messages: 200 * slots });
+
+/** The most jobs per second that these slots can run, because each job waits 20 ms. */
+export const limitOf = ({ slots = NaN }: Workload): number => (slots * 1_000) / 20;
+
+/** The titles of the two measurements in the row `dead-letters`, and the letters in a round. */
+export const DEAD_LETTERS = {
+  reading: "reading another program's dead letters",
+  redrive: 'sending dead letters back',
+  messages: 50_000,
+};
 
 /** In the order of the published tables. */
 export const ROWS = {
@@ -119,18 +131,17 @@ export const ROWS = {
   }),
   copy: { contenders: COPIERS },
   writers: { contenders: COPIERS },
+  'dead-letters': { contenders: MOVERS },
 };
 
 /** The headings of the published tables, by their first row. */
 export const HEADINGS: Record<string, string> = {
-  'send-in': 'jobs in PostgreSQL',
+  'typical-10': 'jobs in PostgreSQL',
   backlog: 'a backlog and an old snapshot',
   send: 'messages through RabbitMQ',
   copy: 'copying a table',
+  'dead-letters': 'dead letters',
 };
-
-/** These rows have a separate result, and are not part of a run without options. */
-const TYPICAL = ['typical-10', 'typical-100'];
 
 /** The rows that the column without a broker has replaced since release 1.5.0. */
 const FORMER_ROWS = ['send-in-no-broker', 'send-in-latency-no-broker'];
@@ -167,8 +178,7 @@ export function planOf(args: string[]) {
     if (unknown !== undefined) throw new RangeError(`--${option}: "${unknown}" is not one of ${all.join(', ')}`);
     return names;
   };
-  const asked = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
-  const names = values.rows === undefined ? asked.filter((name) => !TYPICAL.includes(name)) : asked;
+  const names = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
   const only = namesOf('only', Object.keys(CONTENDERS));
   const isSelected = (name: string, contender: Contender) =>
     (names.includes(name) || names.includes(`${name}-${contender}`)) &&
@@ -188,13 +198,12 @@ export function planOf(args: string[]) {
     messages: values.size === undefined ? undefined : size,
     scale,
     tableRows: size,
-    /** Only a run without options replaces the table in the manual. */
+    /** Only a run without options replaces the tables in the manual. */
     isFull: args.length === 0,
-    isTypical: args.join() === `--rows=${TYPICAL.join()}`,
   };
 }
 export type Plan = ReturnType<typeof planOf>;
 
 /** Returns the number of messages in a round. Unless the row or an option fixes it, it follows from the contender's `rate`. */
-export const sizeOf = ({ messages }: Workload, plan: Plan, rate = 0): number =>
+export const sizeOf = ({ messages }: Pick<Workload, 'messages'>, plan: Plan, rate = 0): number =>
   plan.messages ?? Math.ceil(messages ? messages * plan.scale : rate * plan.seconds);

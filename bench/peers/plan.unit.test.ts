@@ -3,8 +3,12 @@ import { planOf, ROWS, sizeOf } from './plan.ts';
 
 it('only a run without options replaces the published result', () => {
   expect(planOf([]).isFull).toBe(true);
-  for (const option of ['--rows=send', '--only=ours', '--rounds=1', '--scale=10'])
+  for (const option of ['--rows=typical-10,typical-100', '--only=ours', '--rounds=1', '--scale=10'])
     expect(planOf([option]).isFull).toBe(false);
+});
+
+it('a run without options measures every row', () => {
+  expect(planOf([]).rows.map(({ name }) => name)).toEqual(Object.keys(ROWS));
 });
 
 it('--size and --scale apply to the backlog', () => {

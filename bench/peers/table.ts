@@ -13,6 +13,7 @@ export interface Outcome {
 }
 
 export const RATE_UNIT = 'messages/s';
+export const SHARE_UNIT = '% of the limit';
 export const HEAD = ['', ...Object.values(CONTENDERS)];
 
 /** Whether the worst round of `one` beats the best round of every other tool. Lower is better, except for rates. */

@@ -2,9 +2,9 @@
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { inWords, say } from '../figures.ts';
 import { medianBy, perSecond } from '../result.ts';
-import { type MessageRow, type Plan, sizeOf } from './plan.ts';
+import { limitOf, type MessageRow, type Plan, sizeOf } from './plan.ts';
 import { createSession, type Servers, type Session, withSessions } from './session.ts';
-import { type Outcome, RATE_UNIT } from './table.ts';
+import { type Outcome, RATE_UNIT, SHARE_UNIT } from './table.ts';
 
 export function measureTypical(servers: Servers, row: MessageRow, plan: Plan): Promise<Outcome[]> {
   const count = sizeOf(row, plan);
@@ -21,7 +21,8 @@ export function measureTypical(servers: Servers, row: MessageRow, plan: Plan): P
     if (isWarmUp) return;
     const rates = [...(outcome.rounds?.[label] ?? []), perSecond(count, endedAt - firstAt)];
     outcome.rounds = { [label]: rates };
-    outcome.figures = { [label]: medianBy(rates, Number) ?? NaN };
+    const median = medianBy(rates, Number) ?? NaN;
+    outcome.figures = { [label]: median, [`${row.title}, ${SHARE_UNIT}`]: (100 * median) / limitOf(row) };
     outcome.details = `${inWords(count)} jobs at ${rates.map((rate) => inWords(rate)).join(', ')} per second`;
     say(`${row.name}, ${outcome.contender}: ${outcome.details}`);
   }

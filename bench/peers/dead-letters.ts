@@ -1,0 +1,177 @@
+/** Reads another program's dead letters and sends them back, beside a shovel and an amqplib loop. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ConfirmChannel, connect } from 'amqplib';
+import pg from 'pg';
+import { reasonOf } from '../../runtime/errors.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
+import { inWords, listOf, say } from '../figures.ts';
+import { cpuBetween, cpuOf, readPeakMegabytes, sum } from '../machine.ts';
+import { medianBy, perSecond } from '../result.ts';
+import { call, openSystem, type Services, type System } from '../system.ts';
+import { type Contender, DEAD_LETTERS, type Plan, sizeOf } from './plan.ts';
+import { type Outcome, RATE_UNIT } from './table.ts';
+
+/** The programs import this package by its name, which does not work below the `package.json` of the peers. */
+const PROGRAMS = 'bench/dead-letters/programs.ts';
+const PREFETCH = 1_000;
+const SETTINGS = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
+const IN_STATE = `select sum(messages)::int as n from (table ingestion.totals union all table ingestion.totals_changes) t where state = $1`;
+
+/** One round of one contender, in an empty system. */
+interface Turn {
+  services: Services;
+  system: System;
+  channel: ConfirmChannel;
+  count: number;
+  outcome: Outcome;
+}
+
+async function until({ system, count }: Turn, what: string, isDone: () => Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + 120_000 + count * 5;
+  while (!(await isDone())) {
+    await system.checkAlive();
+    if (performance.now() > deadline) throw new Error(`timed out while waiting for ${what}`);
+    await sleep(50);
+  }
+}
+
+const isFull = async ({ channel, count }: Turn, queue: string) =>
+  (await channel.checkQueue(queue)).messageCount === count;
+const untilFull = (turn: Turn, queue: string) => until(turn, `all letters in ${queue}`, () => isFull(turn, queue));
+
+/** Lets the broker dead-letter persistent messages of 500 bytes. */
+async function fill(turn: Turn): Promise<void> {
+  const { channel, count } = turn;
+  const { consumerTag } = await channel.consume('billing', (one) => one && channel.reject(one, false));
+  for (let n = 1; n <= count; n += 1) {
+    const body = Buffer.from(JSON.stringify({ n, text: '' }).replace('""', `"${'x'.repeat(484 - String(n).length)}"`));
+    channel.sendToQueue('billing', body, { messageId: String(n), persistent: true });
+    if (n % PREFETCH === 0) await channel.waitForConfirms();
+  }
+  await untilFull(turn, 'billing.dlq');
+  await channel.cancel(consumerTag);
+}
+
+function note(outcome: Outcome, line: string): void {
+  outcome.details = outcome.details === undefined ? line : `${outcome.details}\n${line}`;
+  say(`dead-letters, ${outcome.contender}: ${line}`);
+}
+
+/** Adds the rate and the CPU time of `work` to the rounds of the contender. */
+async function measure({ system, count, outcome }: Turn, title: string, work: () => Promise<unknown>): Promise<void> {
+  await system.settleDown();
+  const [before, began] = [await system.readCpu(), performance.now()];
+  await work();
+  const rate = perSecond(count, performance.now() - began);
+  const { cpu = {} } = cpuBetween(before, await system.readCpu(), count);
+  const add = (label: string, value: number) => {
+    const values = [...(outcome.rounds?.[label] ?? []), value];
+    outcome.rounds = { ...outcome.rounds, [label]: values };
+    outcome.figures[label] = medianBy(values, Number) ?? NaN;
+  };
+  add(`${title}, ${RATE_UNIT}`, rate);
+  // The amqplib loop runs in this process.
+  add(`${title}, CPU µs per message`, outcome.contender === 'amqplib' ? sum(Object.values(cpu)) : cpuOf(cpu));
+  note(outcome, `${title}: ${inWords(count)} at ${inWords(rate)}/s; CPU µs per message: ${listOf(cpu)}`);
+}
+
+async function moveWithShovel(turn: Turn): Promise<void> {
+  const shovel = (method: string, body?: object) =>
+    callManagement(turn.services.rabbitmq.managementUrl, '/parameters/shovel/bench/back', method, body);
+  const value = {
+    'src-uri': 'amqp:///bench',
+    'src-queue': 'billing.dlq',
+    'dest-uri': 'amqp:///bench',
+    'dest-queue': 'billing',
+  };
+  await fill(turn);
+  await measure(turn, DEAD_LETTERS.redrive, () => shovel('PUT', { value }).then(() => untilFull(turn, 'billing')));
+  await shovel('DELETE');
+}
+
+async function moveWithLoop(turn: Turn): Promise<void> {
+  const { channel } = turn;
+  await fill(turn);
+  await measure(turn, DEAD_LETTERS.redrive, async () => {
+    await channel.consume('billing.dlq', (one) => {
+      if (!one) return;
+      channel.sendToQueue('billing', one.content, one.properties, (error) => {
+        if (!error) channel.ack(one);
+      });
+    });
+    await untilFull(turn, 'billing');
+  });
+  await channel.waitForConfirms();
+}
+
+async function readAndRedrive(turn: Turn): Promise<void> {
+  const { system, channel, count } = turn;
+  const start = (role: string, portName: string) =>
+    system.start({ name: role, main: PROGRAMS, args: [role], portName });
+  const web = await start('web', 'WEB_HTTP_PORT');
+  const consumer = await start('consumer', 'CONSUMER_HTTP_PORT');
+  const { token } = await call<{ token: string }>(web, 'POST', '/login', OPERATOR);
+  const post = (path: string, body: object) => call(web, 'POST', `/${path}`, body, token);
+  const untilReaders = (readers: number) =>
+    until(turn, `${readers} readers`, async () => (await channel.checkQueue('billing.dlq')).consumerCount === readers);
+  // A new connection for each poll would add to the CPU time of PostgreSQL.
+  const client = new pg.Client(system.urls.endput).on('error', () => undefined);
+  const untilAll = (state: string) =>
+    until(turn, `all letters to be ${state}`, async () => {
+      const { rows } = await client.query<{ n: number }>(IN_STATE, [state]);
+      return rows[0]?.n === count;
+    });
+  await client.connect();
+  try {
+    await untilReaders(1);
+    await post('lanes/billing.dlq/pause', {});
+    await untilReaders(0);
+    await fill(turn);
+    await measure(turn, DEAD_LETTERS.reading, () => post('lanes/billing.dlq/resume', {}).then(() => untilAll('dead')));
+    await measure(turn, DEAD_LETTERS.redrive, () =>
+      post('dead-letters/redrive', { selection: { filter: {} } }).then(() => untilFull(turn, 'billing')),
+    );
+    await untilAll('stored');
+  } finally {
+    await client.end();
+  }
+  if (!(await isFull(turn, 'billing'))) throw new Error('letters were sent twice');
+  const watched = Object.entries({ consumer, web }).map(([name, { pid }]) => ({ name, pid }));
+  note(turn.outcome, `peak MB: ${listOf(await readPeakMegabytes(watched))}`);
+}
+
+const MOVERS: Partial<Record<Contender, (turn: Turn) => Promise<void>>> = {
+  ours: readAndRedrive,
+  amqplib: moveWithLoop,
+  shovel: moveWithShovel,
+};
+
+async function takeTurn(services: Services, outcome: Outcome, count: number): Promise<void> {
+  const system = await openSystem(services, SETTINGS);
+  try {
+    // An error also rejects the next call. Without a listener, it would end the whole run.
+    const connection = (await connect(system.urls.rabbitmq, { noDelay: true })).on('error', () => undefined);
+    const channel = (await connection.createConfirmChannel()).on('error', () => undefined);
+    await channel.prefetch(PREFETCH);
+    await channel.assertQueue('billing.dlq');
+    await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
+    await MOVERS[outcome.contender]?.({ services, system, channel, count, outcome });
+    await connection.close();
+  } finally {
+    await system.close();
+  }
+}
+
+/** The broker of `services` needs the shovel plugin. A contender that fails drops out, and the others continue. */
+export async function measureDeadLetters(services: Services, contenders: Contender[], plan: Plan): Promise<Outcome[]> {
+  const outcomes = contenders.map((contender): Outcome => ({ contender, figures: {} }));
+  for (let round = 0; round < plan.rounds; round += 1)
+    for (const outcome of round % 2 === 0 ? outcomes : outcomes.toReversed()) {
+      if (outcome.error !== undefined) continue;
+      await takeTurn(services, outcome, sizeOf(DEAD_LETTERS, plan)).catch((error: unknown) => {
+        Object.assign(outcome, { figures: {}, rounds: {}, error: reasonOf(error) });
+      });
+    }
+  return outcomes;
+}
