@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { inColumns } from '../runtime/logger.ts';
+import { checksumOf, verifyChecksum } from './checksum.ts';
 import { type Surroundings, sum } from './machine.ts';
 import { type BenchResult, type ScenarioResult, whyNotSteady } from './result.ts';
 
@@ -195,16 +196,18 @@ export function sectionOf(result: BenchResult | TableResult): string {
 
 export const RESULTS = join(import.meta.dirname, 'results');
 
-/** Writes a result as JSON, and resolves with its path. If `isLatest`, it replaces the latest result with the same name. */
+/** Writes a result as JSON with a checksum, and resolves with its path. If `isLatest`, it replaces the latest result with the same name. */
 export async function writeResult(
   result: BenchResult | TableResult,
   { name, isLatest, folder = RESULTS }: { name: string; isLatest: boolean; folder?: string },
 ): Promise<string> {
   await mkdir(folder, { recursive: true });
-  const path = join(folder, `${name}${isLatest ? '' : '-custom'}.json`);
+  const file = `${name}${isLatest ? '' : '-custom'}.json`;
+  const path = join(folder, file);
   // The measurements are not more precise than this.
   const rounded = (_: string, value: unknown) => (typeof value === 'number' ? Math.round(value * 1e3) / 1e3 : value);
-  await writeFile(path, `${JSON.stringify(result, rounded, 2)}\n`);
+  const content = JSON.parse(JSON.stringify(result, rounded)) as object;
+  await writeFile(path, `${JSON.stringify({ checksum: checksumOf(file, content), ...content }, null, 2)}\n`);
   return path;
 }
 
@@ -214,13 +217,20 @@ export async function keepResult(...[result, options]: Parameters<typeof writeRe
   say(`\n${aligned(sectionOf(result))}\nwritten: ${relative(process.cwd(), path)}`);
 }
 
-/** The latest results: full runs, starting with this machine's broker, then tables. */
-export function readLatest(folder = RESULTS): (BenchResult | TableResult)[] {
-  const read = (name: string) => JSON.parse(readFileSync(join(folder, name), 'utf8')) as BenchResult | TableResult;
+/** The files of the latest results: full runs, starting with this machine's broker, then tables. */
+function latestFiles(folder: string): string[] {
   const tables = Object.keys(TABLES).map((name) => `latest-${name}.json`);
   const runs = readdirSync(folder).flatMap((name) => /^(latest(-[\d.]+)?(-scale|-soak)?)\.json$/.exec(name)?.[1] ?? []);
   const inOrder = runs.sort((a, b) => a.localeCompare(b, 'en', { numeric: true })).map((name) => `${name}.json`);
-  return [...inOrder, ...tables.filter((name) => existsSync(join(folder, name)))].map(read);
+  return [...inOrder, ...tables.filter((name) => existsSync(join(folder, name)))];
+}
+
+export const readLatest = (folder = RESULTS): (BenchResult | TableResult)[] =>
+  latestFiles(folder).map((file) => JSON.parse(readFileSync(join(folder, file), 'utf8')) as BenchResult | TableResult);
+
+/** Throws if one of the latest results was changed after its benchmark wrote it. */
+export function verifyLatest(folder = RESULTS): void {
+  for (const file of latestFiles(folder)) verifyChecksum(file, readFileSync(join(folder, file), 'utf8'));
 }
 
 /** The latest full run, preferably with this machine's broker. Throws a `RangeError` if there is none. */

@@ -12,6 +12,7 @@ import {
   sectionOf,
   shortfallsOf,
   type TableResult,
+  verifyLatest,
 } from './figures.ts';
 import { cpuBetween, metricValue } from './machine.ts';
 import type { BenchResult, ScenarioResult } from './result.ts';
@@ -46,6 +47,7 @@ const peers: TableResult = {
 
 describe('the documents', () => {
   it('contain the latest figures from bench/results; update them with npm run bench-figures', () => {
+    verifyLatest();
     const read = (file: string) => readFileSync(file, 'utf8');
     expect(read('README.md')).toBe(withSummary(read('README.md')));
     expect(read('docs/performance.md')).toBe(withPerformance(read('docs/performance.md')));
