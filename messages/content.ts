@@ -17,7 +17,7 @@ import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './
 import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
-import { groupOf, groupOfRuns, hasTiming, textOfKey, timingOf } from './placement.ts';
+import { groupOf, hasTiming, placementOfRun, textOfKey, timingOf } from './placement.ts';
 import type { Content, Dead, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { attemptsOf } from './retries.ts';
@@ -89,7 +89,9 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     if (kind.attemptsOf) content.maxAttempts = attemptsOf(kind, message);
     if (typeof fields.scheduled_at === 'string' && fieldsOf(origin).system === SCHEDULE_SOURCE) {
       content.metadata = { scheduledAt: timeIn('scheduled_at', fields.scheduled_at, Infinity) };
-      content.group = groupOfRuns(kind, fieldsOf(origin).schedule);
+      const { group, ...timing } = placementOfRun(kind, fieldsOf(origin).schedule, content.group);
+      content.group = group;
+      content.timing = timing;
     }
     if (sendAt !== undefined && sendAt !== null && !isVersion) content.sendAt = timeIn('send_at', sendAt);
     return content;

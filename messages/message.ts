@@ -84,7 +84,8 @@ export interface Chunk {
 export interface Timing {
   priority?: number | undefined;
   /** `key` is a UUID, and the times are in milliseconds. */
-  debounce?: { key: string; wait: number; maxWait: number | undefined; unique?: true } | undefined;
+  /** A run in its kind's group has the ID of its schedule as `key`, and the schedule's own group as `ownGroup`. */
+  debounce?: { key: string; wait: number; maxWait: number | undefined; unique?: true; ownGroup?: string } | undefined;
 }
 
 /** A message's lane and group in the scheduler. The timing is only written, and is not read back with the row. */

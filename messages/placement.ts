@@ -106,9 +106,33 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
-/** The group for the runs of a schedule. The SQL function `is_schedule` recognizes its prefix. A keyed schedule passes its ID. */
+const RUNS_PREFIX = '(schedule) ';
+
+/** Matches the SQL function `is_schedule`. */
+export const isGroupOfRuns = (group: string): boolean => group.startsWith(RUNS_PREFIX);
+
+/** Returns a schedule's own group, which runs one message at a time. A keyed schedule passes its ID. */
 export const groupOfRuns = (kind: AnyKind, id?: unknown): string =>
-  `(schedule) ${firstNameOf(kind)}${isUuid(id) ? ` ${String(id)}` : ''}`;
+  `${RUNS_PREFIX}${firstNameOf(kind)}${isUuid(id) ? ` ${String(id)}` : ''}`;
+
+/**
+ * Places a run whose data belongs to `group`. The run of a keyed schedule joins that group, where a debounce key keeps it from overlapping
+ * with the schedule's other runs. Any other run gets its schedule's own group.
+ */
+export function placementOfRun(kind: AnyKind, id: unknown, group = NO_GROUP): Omit<Placement, 'lane'> {
+  const ownGroup = groupOfRuns(kind, id);
+  if (!isUuid(id) || group === NO_GROUP) return { group: ownGroup };
+  return { group, debounce: { key: String(id), wait: 0, maxWait: undefined, ownGroup } };
+}
+
+/** Like `placementOfRun`, for a body that may be invalid. Such a run becomes a dead letter when a consumer reads it. */
+export function placementOfRunBody(kind: AnyKind, id: unknown, parsed: unknown): Omit<Placement, 'lane'> {
+  try {
+    return placementOfRun(kind, id, kind.group && groupOf(kind, kind.read(parsed)));
+  } catch {
+    return placementOfRun(kind, id);
+  }
+}
 
 /** The group of the retries for another program's queue has this prefix, so that their waits never hold up an operator's redrive. */
 export const RETRY_GROUP = '(retries) ';

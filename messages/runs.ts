@@ -7,7 +7,7 @@ import { textOf } from './failure.ts';
 import { type AnyKind, firstNameOf, type Kinds, type Schedule } from './message-kind.ts';
 import type { Arrived } from './message.ts';
 import { envelopeOf, SCHEDULE_SOURCE } from './outgoing.ts';
-import { groupOfRuns } from './placement.ts';
+import { placementOfRunBody } from './placement.ts';
 import { keptTitleOfBody } from './title.ts';
 
 export type RecurringKind = AnyKind & { schedule: Schedule };
@@ -34,14 +34,15 @@ export function runOf(kind: AnyKind, lane: string, scheduledAt: Date, keyed?: { 
   const middle = (keyed?.body ?? templateOf(kind, data)).toString().replace(/^[^,]*/, '');
   const start = `{"message_id":"${id}"${middle.slice(0, middle.lastIndexOf('"scheduled_at"'))}`;
   const body = Buffer.from(`${start}"scheduled_at":"${scheduledAt.toISOString()}"}`);
+  const parsed = parsedOf(body);
   return {
     messageId: id,
     kind: kind.name,
     source: SCHEDULE_SOURCE,
     traceparent: undefined,
     body: () => body,
-    keptTitle: keptTitleOfBody(kind, parsedOf(body)),
-    placement: { lane, group: groupOfRuns(kind, keyed?.id) },
+    keptTitle: keptTitleOfBody(kind, parsed),
+    placement: { lane, ...placementOfRunBody(kind, keyed?.id, parsed) },
   };
 }
 

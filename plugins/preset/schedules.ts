@@ -27,7 +27,7 @@ const FIND_OPTIONS = objectWith<FindSchedulesOptions>({
 /**
  * Creates a schedule, or replaces the one with this kind and key, if and only if the transaction of `client` commits. Each of its times
  * creates a job with this data, under the rules of a kind's `schedule`. The runs of one key never overlap, and those of different keys
- * are independent. The kind's `group`, `priority`, `debounce` and `unique` do not apply to runs.
+ * are independent, unless they share a `group`. Its limits and its order apply to runs, but `priority`, `debounce` and `unique` do not.
  *
  * A new expression applies from the call on, but a time that the previous one has missed still runs. Repeating a call changes nothing. An
  * invalid expression rejects with a `TypeError`, and invalid data with an `InvalidMessageError`. Neither aborts the transaction. If a later

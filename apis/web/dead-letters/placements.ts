@@ -6,10 +6,10 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import {
   groupOfContent,
-  groupOfRuns,
   hasTiming,
   isPlacedByData,
   NO_GROUP,
+  placementOfRunBody,
   placeUnreadable,
   usesScheduler,
 } from '../../../messages/placement.ts';
@@ -25,7 +25,8 @@ export function placementOfLetter(
   const kind = kinds.get(letter.kind);
   if (kind && letter.source === SCHEDULE_SOURCE) {
     const kept = body ?? letter.body();
-    return { group: groupOfRuns(kind, fieldsOf(fieldsOf(kept && parsedOf(kept)).origin).schedule) };
+    const parsed = kept && parsedOf(kept);
+    return placementOfRunBody(kind, fieldsOf(fieldsOf(parsed).origin).schedule, parsed);
   }
   if (!isPlacedByData(kind)) return { group: NO_GROUP };
   const content = contentOf(newMessage({ ...letter, body: () => body }), kinds);

@@ -109,7 +109,7 @@ function selectGroup({ kind, group: given }: OfGroup, { deskPool: pool, kinds }:
       for (const row of (await readMessages(pool, page)).values()) {
         const message = await withLargeBody(pool, row);
         const content = contentOf(message, kinds);
-        // A run is stored under the group of its schedule.
+        // A run may be stored under its schedule's own group.
         const own = 'message' in content && content.kind.group ? groupOf(content.kind, content.message) : undefined;
         if (own === group) messageIds.push(row.messageId);
         else if (own === undefined && mayName(message.body(), given)) doubtful.push(row.messageId);

@@ -17,11 +17,11 @@ const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
 export const findInGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, 'select message_id from ingestion.messages where group_key = $2 and kind = any ($1)', [kinds, group]);
 
-/** Finds the runs of these keyed schedules. Their group ends with the schedule's ID. */
+/** Finds the runs of these keyed schedules. */
 export const findRuns = (pool: Pool, kinds: readonly string[], schedules: readonly string[]): Promise<string[]> =>
   scan(
     pool,
-    'select message_id from ingestion.messages where kind = any ($1) and ingestion.is_schedule(group_key) and right(group_key, 36) = any ($2)',
+    'select message_id from ingestion.messages where kind = any ($1) and ingestion.schedule_of(group_key, debounce) = any ($2::uuid[])',
     [kinds, schedules],
   );
 

@@ -42,6 +42,7 @@ begin
      cross join lateral (
        select from ingestion.messages
         where message_id = d.message_id and e.lease is null and e.redelivered is not true and not ingestion.is_unique(debounce)
+          and ingestion.schedule_of(group_key, debounce) is null
           -- A redriven dead letter has old data, and an operator wants it to run. So it neither replaces nor is replaced.
           and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
     window of_key as (partition by d.key)
@@ -77,7 +78,8 @@ begin
     -- A message takes the place of the one that it has replaced. Otherwise, a key that keeps changing would never get through a backlog.
     insert into ingestion.line (message_id, lane, group_key, place)
     select message_id, of_lane, group_key, ingestion.place_of(l, group_key, priority, coalesce(
-             case when not (l.ordered and group_key <> '') then place end, places[row_number() over (order by n)]))
+             case when not (l.ordered and group_key <> '') or ingestion.schedule_of(group_key, debounce) is not null then place end,
+             places[row_number() over (order by n)]))
       from firsts where is_ready order by n returning group_key, place
   )
   select array_agg(group_key), array_agg(place) into group_keys, places from added;

@@ -31,6 +31,8 @@ declare
   prioritized uuid[];
   debounced uuid[];
   ignored uuid[];
+  runs uuid[];
+  run_places bigint[];
   new_lease bigint;
 begin
   c := chosen.c;
@@ -53,13 +55,15 @@ begin
   end if;
   places := ingestion.new_places(cardinality(ids));
   with seen as materialized (
-    select a.id, a.nth, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
+    select a.id, a.nth, places[a.nth] as new_place, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
            case when coalesce(e.lane, m.lane) <> of_lane then 'elsewhere'
                 when e.lease is null and not e.redelivered then 'changed'
                 -- If the message is leased or awaits a redelivery, its release will check it.
                 when e.place is not null or m.lane is null or m.state <> 'waiting' then 'ignored'
                 -- The message was postponed or replaced after this entry was added.
                 when a.at > '-infinity' and (m.due_at > moment or m.revision > 0 and m.due_at > a.at) then 'early'
+                when m.debounce -> 'ownGroup' is not null
+                  or ingestion.is_schedule(m.group_key) and ingestion.has_run_elsewhere(c, m.group_key) then 'run'
                 when m.debounce is not null then 'debounced'
                 else 'new' end as verdict
       from unnest(ids, times) with ordinality as a (id, at, nth)
@@ -68,7 +72,7 @@ begin
         select lane, state, group_key, due_at, priority, revision, debounce from ingestion.messages where message_id = a.id limit 1) m on true
   ), added as (
     insert into ingestion.line (message_id, lane, group_key, place, lease, until)
-    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, places[nth]),
+    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, new_place),
            case when group_key = '' then new_lease end, case when group_key = '' and new_lease is not null then lease_end end
       from seen where verdict = 'new' order by nth
     on conflict do nothing returning message_id, group_key, place, lease
@@ -81,17 +85,20 @@ begin
   if others is null then return; end if;
 
   with seen as (
-    select * from json_to_recordset(others) as s (id uuid, nth bigint, due_at timestamptz, priority integer, lane text, verdict text)
+    select * from json_to_recordset(others) as s (id uuid, nth bigint, new_place bigint, due_at timestamptz, priority integer, lane text, verdict text)
   ), passed_on as (
     insert into ingestion.arrivals (lane, at, message_id)
     select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
      where verdict in ('elsewhere', 'early') order by nth
   )
   select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
-         array_agg(id) filter (where verdict = 'changed' and priority is not null), array_agg(id order by nth) filter (where verdict = 'debounced')
-    into changed, ignored, prioritized, debounced from seen;
+         array_agg(id) filter (where verdict = 'changed' and priority is not null),
+         array_agg(id order by nth) filter (where verdict in ('debounced', 'run')),
+         array_agg(id order by nth) filter (where verdict = 'run'), array_agg(new_place order by nth) filter (where verdict = 'run')
+    into changed, ignored, prioritized, debounced, runs, run_places from seen;
   if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
   if ignored is not null then perform ingestion.free_debounce_keys(l.name, ignored); end if;
+  if runs is not null then perform ingestion.line_up_runs(c, moment, runs, run_places); end if;
   if debounced is not null then perform ingestion.debounce(l, c, moment, debounced, chosen.cut_hash); end if;
   debounces := cardinality(debounced);
 end

@@ -56,3 +56,35 @@ begin
    where served_at > now() - interval '1 min';
 end
 $$;
+
+-- Returns the ID of the keyed schedule that has created a message, or null. A run has it in its schedule's own group, or as its debounce key.
+create or replace function ingestion.schedule_of(group_key text, debounce json) returns uuid language sql immutable as $$
+  select case when debounce -> 'ownGroup' is not null then debounce ->> 'key'
+              when ingestion.is_schedule(group_key) then substring(group_key from ' ([0-9a-f]{8}(?:-[0-9a-f]{4}){4}[0-9a-f]{8})$') end::uuid
+$$;
+
+-- Whether a run in its schedule's own group has to wait for a run of that schedule in another group.
+create or replace function ingestion.has_run_elsewhere(c ingestion.cursors, own_group text) returns boolean language plpgsql stable as $$
+begin
+  return exists (select from ingestion.debounced_of(c, ingestion.schedule_of(own_group, null)));
+end
+$$;
+
+-- Adds the runs among these messages to `debounced`, which lets one run of a schedule into the queue at a time. Runs that are already
+-- queued in the schedule's own group come first. A run keeps the place of its admission, so that it stays in order with the other messages.
+create or replace function ingestion.line_up_runs(c ingestion.cursors, moment timestamptz, ids uuid[], places bigint[])
+returns void language plpgsql as $$
+begin
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.debounced', 0));
+  insert into ingestion.debounced (message_id, key, since, place)
+  select r.message_id, m.key, moment, r.place from unnest(ids, places) with ordinality as i (id, place, nth)
+   cross join lateral (select ingestion.schedule_of(group_key, debounce) as key, (debounce ->> 'ownGroup') collate "C" as own_group
+                         from ingestion.messages where message_id = i.id limit 1) m
+   cross join lateral (
+     (select message_id, place from ingestion.line where lane = c.lane and group_key = m.own_group and lease is not null offset 0)
+     union all (select message_id, place from ingestion.line where lane = c.lane and group_key = m.own_group and lease is null offset 0)
+     union all select i.id, i.place) r
+   where m.key is not null order by i.nth, r.message_id = i.id
+      on conflict do nothing;
+end
+$$;

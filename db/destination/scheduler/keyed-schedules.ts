@@ -27,7 +27,11 @@ export interface Runner {
   lane: string;
 }
 
-const IS_FREE = hasNoRun('$2', `$3 || ' ' || s.id`);
+/** An SQL condition that all runs of the schedule `s` have ended, and that the last one does not block its group as a dead letter. Trick: fence. */
+const isFreeIn = (lane: string, groupOfKind: string): string => `${hasNoRun(lane, `${groupOfKind} || ' ' || s.id`)}
+     and not exists (select from ingestion.line where message_id = last_id offset 0)
+     and not exists (select from ingestion.debounced where key = s.id offset 0)`;
+const IS_FREE = isFreeIn('$2', '$3');
 const valuesOf = ({ kind, lane }: Runner) => [lane, groupOfRuns(kind)];
 
 /** The second statement has a later snapshot than the locks, so it sees the runs of the transaction that held them before. */
@@ -143,8 +147,8 @@ export async function findRunsOfKeyed(
   ignored: readonly string[],
 ): Promise<string[]> {
   const text = `
-    select message_id as id from ingestion.messages m where message_id = any ($1::uuid[]) and ingestion.is_schedule(group_key)
-       and exists (select from ingestion.keyed_schedules where id <> all ($2) and id = substring(m.group_key from ' ([0-9a-f]{8}(?:-[0-9a-f]{4}){4}[0-9a-f]{8})$')::uuid)`;
+    select message_id as id from ingestion.messages m where message_id = any ($1::uuid[])
+       and exists (select from ingestion.keyed_schedules where id <> all ($2) and id = ingestion.schedule_of(m.group_key, m.debounce))`;
   return (await rowsOf<{ id: string }>(pool, text, [messageIds, ignored])).map(({ id }) => id);
 }
 

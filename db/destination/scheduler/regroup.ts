@@ -7,7 +7,7 @@ import { contentOf } from '../../../messages/content.ts';
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
-import { NO_GROUP, placeInScheduler } from '../../../messages/placement.ts';
+import { isGroupOfRuns, NO_GROUP, placeInScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Message, Placement } from '../../../messages/message.ts';
 import { lacksCharacter } from '../../errors.ts';
 import { inTransaction, isolateRefused, type Pool, rowsOf } from '../../pool.ts';
@@ -42,7 +42,10 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
   if (!('message' in content)) return undefined;
   // A message accepted as ordered stays ordered, even if its kind no longer is.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
-  const placement = placeInScheduler(content.kind.name, content, lanes);
+  const placed = placeInScheduler(content.kind.name, content, lanes);
+  // A run stays in its schedule's own group, because two of them may be queued there, and would overlap in another group.
+  const ownGroup = isGroupOfRuns(current.group) ? placed.debounce?.ownGroup : undefined;
+  const placement = ownGroup === undefined ? placed : { lane: placed.lane, group: ownGroup };
   const { lane, group } = placement;
   // Messages for source rows are never ordered, so they can keep their group. For other messages, also compare the escaped group key,
   // because that is what we store if the database cannot encode the key.
