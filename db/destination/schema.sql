@@ -187,6 +187,7 @@ CREATE TABLE ingestion.keyed_schedules (
   CONSTRAINT keyed_schedules_pkey PRIMARY KEY (id)
 );
 CREATE INDEX keyed_schedules_by_key ON ingestion.keyed_schedules USING btree (kind, key);
+CREATE INDEX keyed_schedules_by_time ON ingestion.keyed_schedules USING btree (kind, next_at);
 CREATE INDEX keyed_schedules_due ON ingestion.keyed_schedules USING btree (kind, check_at);
 
 CREATE TABLE ingestion.kinds (

@@ -65,6 +65,7 @@ export function factsWith(changes: Changes = {}): Facts {
     drift: [],
     blockedWaits: [],
     declined: [],
+    overdue: new Map(),
     balance: balanceWith(),
     reports: [],
     policyLosses: [],

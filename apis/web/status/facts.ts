@@ -2,10 +2,12 @@
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
+import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';
 import { type BlockedWaits, countBlockedWaits } from '../../../db/destination/waits/links.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
+import { namesOf } from '../../../messages/message-kind.ts';
 import { filledIn } from '../../../messages/table-names.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import { logFailure } from '../../../runtime/programming-errors.ts';
@@ -23,6 +25,7 @@ import { showSchedules } from '../scheduler/schedules.ts';
 import type { Monitored, Services } from '../services.ts';
 import { type Failures, readRetryFacts, readStreaks, type RetryFacts, withErrors } from './failures.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
+import { LATE } from './rule.ts';
 import type { KindOverview } from './schema.ts';
 import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
 
@@ -49,6 +52,8 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   scheduler: ReadonlyMap<string, Pick<SchedulerCount, 'blocked' | 'blockedGroups' | 'heldGroups'>> | undefined;
   blockedWaits: readonly BlockedWaits[] | undefined;
   declined: readonly DeclinedCount[] | undefined;
+  /** The earliest overdue time among the keyed schedules of each kind. Undefined if the read failed. */
+  overdue: ReadonlyMap<string, Date> | undefined;
   drift: readonly Drift[] | undefined;
   balance: Pick<Balance, 'sources'> | undefined;
 }
@@ -85,6 +90,15 @@ export async function createHealth(
       const steps = [...new Set(own.flatMap((one) => one.steps))];
       return own[0] ? { ...own[0], kind, steps, messages: sumOf(own, 'messages') } : [];
     });
+  async function readOverdue(): Promise<Map<string, Date>> {
+    const lanes = [...kinds.values()].flatMap((kind) =>
+      namesOf(kind).map((name) => [name, services.lanes.of(kind.name)] as const),
+    );
+    const found = await findOverdue(services.deskPool, LATE, Object.fromEntries(lanes));
+    return new Map(
+      byKind(found, kinds).map(([kind, own]) => [kind, new Date(Math.min(...own.map(({ since }) => since.getTime())))]),
+    );
+  }
   async function readQueueNotices(): Promise<QueueNotice[]> {
     const { env } = services;
     const reading = (await webPartsOf(kinds)).flatMap(
@@ -105,6 +119,7 @@ export async function createHealth(
     scheduler: optional('scheduler', async () => countsByLane(await services.readSchedulerCounts(), services)),
     waits: optional('waits', shareReading(readBlockedWaits, sharedFor(20, 0, 30_000))),
     declined: optional('declined messages', shareReading(readDeclined, sharedFor(20, 0, 30_000))),
+    overdue: optional('schedules', shareReading(readOverdue, sharedFor(20, 0, 30_000))),
     retries: optional(
       'retries',
       shareReading(() => readRetryFacts(services.deskPool), sharedFor(20, 0, 30_000)),
@@ -131,7 +146,8 @@ export async function createHealth(
       services.monitor.read(),
     ]);
 
-    const { kinds: all, lanes } = factsOfKinds(reads, services);
+    const overdue = await parts.overdue();
+    const { kinds: all, lanes } = factsOfKinds(reads, services, overdue?.keys());
     const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
     const omitted = new Set(unknown.slice(MAX_UNKNOWN).map(({ kind }) => kind));
     const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
@@ -154,7 +170,7 @@ export async function createHealth(
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
     const ofLetters = { sendingBack, retrying, waitingRedrives, retries, queueNotices };
-    const ofParts = { scheduler, blockedWaits, declined, drift, balance, ...ofLetters };
+    const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };

@@ -90,8 +90,12 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
 const sorted = (times: readonly (Date | string | null)[]): string[] =>
   times.flatMap((time) => (time === null ? [] : new Date(time).toISOString())).sort();
 
-/** Returns facts for the configured lanes and kinds, plus any other kinds that have dead or waiting messages. Kinds are sorted by name. */
-export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>) {
+/** Returns facts for the configured lanes and kinds, plus the `others` and any kinds that have dead or waiting messages. Kinds are sorted by name. */
+export function factsOfKinds(
+  reads: KindReads,
+  { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>,
+  others: Iterable<string> = [],
+) {
   const states = new Map(byKind(reads.states, kinds));
   const waiting = new Map(byKind(reads.waiting, kinds));
   const running = new Map(byKind(reads.running, kinds));
@@ -119,7 +123,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
     };
   }
 
-  const numbers = [...new Set([...configured, ...open.map(([kind]) => kind)])].sort().map((kind) => {
+  const numbers = [...new Set([...configured, ...others, ...open.map(([kind]) => kind)])].sort().map((kind) => {
     const inState = (wanted: StateCount['state']) =>
       sumOf(states.get(kind)?.filter(({ state }) => state === wanted) ?? [], 'messages');
     // The waiting counts may be stale, so ignore them if the totals show that nothing is waiting.

@@ -94,8 +94,10 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   schedule_overdue: {
     topic: JOBS,
     meaning:
-      'The next run of a [cron job](../jobs/schedules.md) is more than 5 minutes overdue. It does not count if a step of the previous run waits or sleeps.',
-    action: 'Check whether the previous run has ended, and that a running consumer has this schedule.',
+      'The next run of a [cron job](../jobs/schedules.md) is more than 5 minutes overdue. It does not count if a step of the previous run waits or sleeps. ' +
+      'A schedule from `scheduleIn` counts if its other runs have ended and its kind is not paused.',
+    action:
+      'Check whether the previous run has ended, and that a running consumer has this schedule or its kind. If you have renamed the kind, add its old name to `aliases`.',
     fields: ['`kind`', '`since`'],
   },
   waits_blocked: {

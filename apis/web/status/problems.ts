@@ -17,7 +17,9 @@ import {
   eachLane,
   eachSource,
   ifAny,
+  isLate,
   kindsOf,
+  LATE,
   overIf,
   overInLane,
   overInSource,
@@ -25,19 +27,15 @@ import {
   STANDSTILL,
 } from './rule.ts';
 import { retriesEndless, retriesWaiting, serviceFailing } from './retries.ts';
+import { scheduleOverdue } from './schedules.ts';
 import { stalled } from './stalled.ts';
 import { unknownSteps } from './unknown-steps.ts';
 import { waitsBlocked } from './waits-blocked.ts';
-
-/** A message or change counts as late after this many seconds. The alerts use the same threshold. */
-const LATE = 300;
 
 export const findProblems = (facts: Facts): Finding[] =>
   Object.entries(RULES).flatMap(([type, one]) => one.find(facts).map((found) => ({ type, ...found }) as Finding));
 
 const number = (count: number) => count.toLocaleString('en-US');
-const isLate = (since: string | null, { now }: Facts): since is string =>
-  since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
 const isBrokerDown = ({ lanes }: Facts) => lanes.some(({ consumers }) => consumers === null);
 const sentence = (reason: string) => reason.replace(/\.?$/, '.');
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
@@ -74,6 +72,7 @@ export const RULES: Record<ProblemType, Rule> = {
       [facts.scheduler, facts.drift, facts.balance, facts.failures, facts.blockedWaits, facts.declined].every(
         Boolean,
       ) &&
+      facts.overdue &&
       (facts.standstills || facts.unwritable || isBrokerDown(facts))
         ? []
         : [{ kinds: [] }],
@@ -375,18 +374,6 @@ export const RULES: Record<ProblemType, Rule> = {
     over: () => 'no message is late',
     causes: [...STANDSTILL, 'not_configured'],
   }),
-  schedule_overdue: rule({
-    severity: 'warning',
-    find: (facts) =>
-      eachKind(facts, ({ schedule }) => {
-        const since = schedule?.next_at ?? null;
-        return !schedule?.waits_until && isLate(since, facts) && { since };
-      }),
-    summary: () =>
-      `The next run is more than ${LATE / 60} minutes overdue. Another run has not ended, or no consumer has this schedule`,
-    absence: () => 'over',
-    over: () => 'the schedule is no longer overdue',
-    causes: STANDSTILL,
-  }),
+  schedule_overdue: scheduleOverdue,
   not_configured: notConfigured,
 };

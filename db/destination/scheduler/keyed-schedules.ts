@@ -96,6 +96,45 @@ export async function recheckKeyed(pool: Pool, runner: Runner): Promise<void> {
   );
 }
 
+export interface OverdueKind {
+  kind: string;
+  /** The earliest time that is overdue. */
+  since: Date;
+}
+
+/**
+ * Consumers advance `check_at` while a time waits for the previous run, and when they cannot compute the times. So if it is recent, a run that
+ * has just ended explains the delay. Trick: lateral lookup.
+ */
+const OVERDUE = `
+  with recursive stored (name) as (
+    (select kind from ingestion.keyed_schedules order by kind limit 1)
+    union all
+    select kind from stored, lateral (select kind from ingestion.keyed_schedules where kind > name order by kind limit 1) s)
+  select name as kind, since from (
+    select name, lane, '(schedule) ' || coalesce(first_name, name) as own_group from stored left join ingestion.kinds k using (name)
+     where not exists (
+       select from ingestion.lanes l where paused_at is not null
+          and l.name = coalesce($2::jsonb ->> stored.name, case when k.served_at > now() - interval '1 min' then k.lane end)) offset 0) k
+   cross join lateral (
+     select next_at as since from ingestion.keyed_schedules s
+      where kind = k.name and next_at < now() - $1::interval and ${isFreeIn('k.lane collate "C"', 'k.own_group')}
+        and (check_at < now() - $1::interval
+             or not exists (select from ingestion.messages where message_id = last_id and changed_at > now() - $1::interval offset 0))
+      order by next_at limit 1) s`;
+
+/**
+ * Finds the kinds with a schedule whose run is `seconds` overdue, although its other runs have ended and its lane is not paused. `lanes` maps
+ * the configured names to their lanes. It reads only the schedules that are so late.
+ */
+export const findOverdue = (pool: Pool, seconds: number, lanes: Record<string, string>): Promise<OverdueKind[]> =>
+  inTransaction(pool, async (client) => {
+    await client.query(
+      'set local enable_seqscan = off; set local enable_bitmapscan = off; set local enable_sort = off; set local jit = off',
+    );
+    return rowsOf(client, OVERDUE, [`${seconds} s`, JSON.stringify(lanes)]);
+  });
+
 export const hasKeyedSchedules = (pool: Pool): Promise<boolean> =>
   hasRow(pool, 'select from ingestion.keyed_schedules order by id limit 1', []);
 
