@@ -93,9 +93,9 @@ test('the search reads only a few of many schedules, whether they are on time or
               counts.push(Number((await query(text)).rows[0]?.n));
               return query(...given);
             }
-          : Reflect.get(target, name),
+          : (Reflect.get(target, name) as unknown),
     });
-    await findOverdue({ connect: async () => counting } as never, 300, {});
+    await findOverdue({ connect: () => Promise.resolve(counting) } as never, 300, {});
     return Number(counts.at(-1)) - Number(counts.at(-2));
   }
   expect(await rowsRead()).toBeLessThan(10);
