@@ -103,7 +103,8 @@ export async function consumeMatches(
     if (obstacle || hasConsumer || outlook.counts?.ready === 0) return false;
     // Polling leaves no message in transit at the end of a visit, but quorum queues with a single active consumer refuse it.
     const polls = outlook.polls || !planned?.queues.get(name)?.hasSingleActiveConsumer;
-    if (!polls) await custody.announce(name);
+    // A quorum queue counts each polled message as a consumer, until it has processed the acknowledgment.
+    if (!polls || outlook.type === 'quorum') await custody.announce(name);
     const enough = new AbortController();
     const timer = setTimeout(() => enough.abort(), LONGEST_VISIT);
     const { signal, release } = follow(stop, enough.signal);
