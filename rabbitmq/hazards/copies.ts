@@ -20,14 +20,22 @@ function copiesOf(survey: Survey, name: string): Copy[] {
 }
 
 function findCopies(survey: Survey, name: string): Copy[] {
-  return feedersOf(survey, name).flatMap(([queue, { keys = [queue.name] }]) => {
-    const headers = { 'x-first-death-queue': queue.name, 'x-first-death-reason': 'rejected' };
-    const route = deadLetterRouteOf(survey, queue, { keys, headers });
-    if (route === 'unknown' || !route.includes(name)) return [];
-    // A policy for all queues makes dead-letter queues feed each other, but nothing dies in them.
-    if (route.includes(queue.name)) return [];
-    return route.flatMap((other) => (other === name ? [] : { feeder: queue.name, other }));
-  });
+  const { bindings = [] } = survey.queues.get(name) ?? {};
+  /** If no binding shows the keys of a feeder's messages, those that arrive here have a key with which this queue is bound. */
+  function likelyKeysOf({ name: feeder, deadLettering }: SurveyedQueue): string[] {
+    if (deadLettering?.routingKey !== undefined) return [feeder];
+    return [feeder, ...bindings.flatMap(({ source, key }) => (source === deadLettering?.exchange ? key : []))];
+  }
+  return feedersOf(survey, name).flatMap(([queue, { keys }]) =>
+    (keys ?? likelyKeysOf(queue)).flatMap((key) => {
+      const headers = { 'x-first-death-queue': queue.name, 'x-first-death-reason': 'rejected' };
+      const route = deadLetterRouteOf(survey, queue, { keys: [key], headers });
+      if (route === 'unknown' || !route.includes(name)) return [];
+      // A policy for all queues makes dead-letter queues feed each other, but nothing dies in them.
+      if (route.includes(queue.name)) return [];
+      return route.flatMap((other) => (other === name ? [] : { feeder: queue.name, other }));
+    }),
+  );
 }
 
 /** Sorts the queue that gets the deaths of more queues first, because reading it leaves fewer letters behind. */
