@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** The files that take longest, as the end of `.ci/run` lists them. */
 export const LONGEST = [
   'test/package/projects.',
+  'plugins/queues/dead-letters/take-all.',
   'test/e2e/verify.',
   'test/differential/',
   'local/launcher.',

@@ -6,8 +6,8 @@ import type { Letter } from './topology-desk.fixture.ts';
 import { attemptsAt, staysDead, type TeamPlan } from './topology-plan.fixture.ts';
 import type { Service } from './topology-service.fixture.ts';
 
-const without = (ids: readonly string[], others: readonly string[]) => ids.filter((id) => !others.includes(id));
-const report = (what: string, ids: readonly string[]) => (ids.length > 0 ? [`${what}: ${listOf(ids)}`] : []);
+export const without = (ids: readonly string[], others: readonly string[]) => ids.filter((id) => !others.includes(id));
+export const report = (what: string, ids: readonly string[]) => (ids.length > 0 ? [`${what}: ${listOf(ids)}`] : []);
 const storedAmong = (letters: readonly Letter[]) =>
   letters.filter(({ state }) => state === 'stored').map(({ id }) => id);
 

@@ -22,6 +22,7 @@ const DELAY = 20;
 const exchangeOf = ({ name, exchange }: ServicePlan): string => (exchange === 'default' ? '' : `${name}.events`);
 export const derivedFrom = (exchange: string): string => `${exchange}.failed`;
 export const bystanderOf = ({ name }: ServicePlan): string => `${name}.bystander`;
+const timerQueueOf = ({ name }: ServicePlan): string => `${name}.timer`;
 
 export const queuesOf = ({ deadLetterQueue, services }: TeamPlan): string[] => [
   deadLetterQueue.name,
@@ -31,6 +32,7 @@ export const queuesOf = ({ deadLetterQueue, services }: TeamPlan): string[] => [
 /** How the producers of a service publish their `n`th message. */
 export function addressOf(service: ServicePlan, n: number) {
   const { name, exchange, bystander } = service;
+  if (service.hasTimerQueue) return { exchange: '', routingKey: timerQueueOf(service), options: { expiration: DELAY } };
   return {
     exchange: exchangeOf(service),
     routingKey: exchange === 'default' ? name : exchange === 'topic' ? `order.${n}.placed` : 'placed',
@@ -43,7 +45,13 @@ const bindingOf = ({ exchange }: ServicePlan): [key: string, wanted: object] => 
   exchange === 'headers' ? { 'x-match': 'all', event: 'placed' } : {},
 ];
 
-async function declareQueue(
+/** The binding key of a dead-letter queue. A letter that has lost its routing key is dropped when it fails again. */
+export function deathKeyOf(service: ServicePlan): string {
+  if ('dead-letter-routing-key' in service.queue.settings) return 'dead';
+  return service.exchange === 'default' ? service.name : bindingOf(service)[0];
+}
+
+export async function declareQueue(
   { channel, put }: Declaring,
   { name, type, isAutoDelete, flags, settings, setBy }: QueuePlan,
 ) {
@@ -94,20 +102,15 @@ export async function declareTeam(declaring: Declaring, { deadLetterQueue, servi
     await declareQueue(declaring, queue);
     await declareRoutes(channel, service);
     if (usesBrokerToFail(service)) {
-      // A letter that has lost its routing key is dropped when it fails again.
-      const key =
-        'dead-letter-routing-key' in queue.settings
-          ? 'dead'
-          : service.exchange === 'default'
-            ? name
-            : bindingOf(service)[0];
       await channel.assertExchange(deadLetterExchangeOf(service), 'topic');
-      await channel.bindQueue(deadLetterQueue.name, deadLetterExchangeOf(service), key);
+      await channel.bindQueue(deadLetterQueue.name, deadLetterExchangeOf(service), deathKeyOf(service));
     }
     if (service.derivesExchange) {
       await channel.assertExchange(derivedFrom(exchangeOf(service)), 'fanout');
       await channel.bindQueue(deadLetterQueue.name, derivedFrom(exchangeOf(service)), '');
     }
+    if (service.hasTimerQueue)
+      await channel.assertQueue(timerQueueOf(service), { deadLetterExchange: '', deadLetterRoutingKey: name });
     if (hasDelayQueue(service)) {
       await channel.assertExchange('delays', 'direct');
       await channel.assertQueue(delayQueueOf(service), {

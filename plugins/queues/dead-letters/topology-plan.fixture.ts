@@ -33,6 +33,8 @@ export interface ServicePlan {
   derivesExchange: boolean;
   /** Whether the config mistakes its delay queue for a dead-letter queue. */
   isDelayQueueRead: boolean;
+  /** Whether its producer sends everything through a delay queue without a TTL, in which each message has its own expiration. */
+  hasTimerQueue?: boolean;
   /** Its state during the redrive, and during some of its retries. */
   health: 'healthy' | 'slow' | 'down';
   /** Whether new messages already wait in its queue when the redrive begins. */
@@ -74,7 +76,7 @@ export const isRetried = (team: TeamPlan, service: ServicePlan): boolean => atte
 export const staysDead = ({ returnTo, services }: TeamPlan, service: ServicePlan): boolean =>
   returnTo === 'fixed' && service !== services[0] && service.failure === 'parks' && service.exchange !== 'default';
 
-function drawQueue(random: Random, name: string, type: QueuePlan['type'], mayAutoDelete: boolean): QueuePlan {
+export function drawQueue(random: Random, name: string, type: QueuePlan['type'], mayAutoDelete: boolean): QueuePlan {
   return {
     name,
     type,
@@ -88,7 +90,7 @@ function drawQueue(random: Random, name: string, type: QueuePlan['type'], mayAut
   };
 }
 
-function drawService(random: Random, name: string, hasManagement: boolean): ServicePlan {
+export function drawService(random: Random, name: string, hasManagement: boolean): ServicePlan {
   const failure = random.oneOf<ServicePlan['failure']>([
     'rejects',
     'rejects',
