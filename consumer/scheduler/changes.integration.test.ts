@@ -35,7 +35,7 @@ async function startLane(settings: object, { debounces = false } = {}) {
   const config = defineConfig({ kinds: [kind], broker: false, databaseUrl: url });
   const consumer = await startConsumer(config, { env: {}, logger, settings });
   const desk = Fastify();
-  await desk.register(deskPlugin, { config, env: {}, logger, authorize: () => ({ name: 'ada', role: 'operator' }) });
+  await desk.register(deskPlugin, { config, env: {}, authorize: () => ({ name: 'ada', role: 'operator' }) });
   onTestFinished(async () => {
     release();
     await Promise.all([consumer.stop(), desk.close()]);

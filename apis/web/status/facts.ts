@@ -25,7 +25,7 @@ import { showSchedules } from '../scheduler/schedules.ts';
 import type { Monitored, Services } from '../services.ts';
 import { type Failures, readRetryFacts, readStreaks, type RetryFacts, withErrors } from './failures.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
-import { LATE } from './rule.ts';
+import { LATE } from './late.ts';
 import type { KindOverview } from './schema.ts';
 import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
 

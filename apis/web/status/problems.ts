@@ -12,14 +12,13 @@ import type { Facts } from './facts.ts';
 import { failing } from './failing.ts';
 import { harmfulPolicy, neverDied, queueLeftAlone, queueUnavailable, redriveWaiting } from './hazards.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
+import { isLate, LATE } from './late.ts';
 import {
   eachKind,
   eachLane,
   eachSource,
   ifAny,
-  isLate,
   kindsOf,
-  LATE,
   overIf,
   overInLane,
   overInSource,

@@ -9,9 +9,6 @@ import type { Problem } from './schema.ts';
 export type ProblemType =
   Exclude<Problem['code'], 'not_watched'> | 'destination_unavailable' | 'groups_blocked' | 'schema_added';
 
-/** A message, change or run counts as late after this many seconds. The alerts use the same threshold. */
-export const LATE = 300;
-
 /** These problems stall an entire lane. */
 export const STANDSTILL: ProblemType[] = [
   'broker_unavailable',
@@ -95,6 +92,3 @@ export function overInSource({ source = '', table }: Fields, { answers }: Facts)
 }
 
 export const ifAny = (count = 0, minimum = 1) => count >= minimum && { count };
-
-export const isLate = (since: string | null, { now }: Facts): since is string =>
-  since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;

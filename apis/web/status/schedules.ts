@@ -1,5 +1,6 @@
 // The rule for schedules that create no runs: those of the config, and those from `scheduleIn`.
-import { eachKind, isLate, LATE, overIf, rule, STANDSTILL } from './rule.ts';
+import { isLate, LATE } from './late.ts';
+import { eachKind, overIf, rule, STANDSTILL } from './rule.ts';
 
 const OVERDUE = `more than ${LATE / 60} minutes overdue`;
 const SUMMARY = `The next run is ${OVERDUE}. Another run has not ended, or no consumer has this schedule`;
