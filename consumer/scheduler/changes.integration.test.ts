@@ -108,6 +108,19 @@ describe.each([
     expect(lane.started).not.toContain(name);
   });
 
+  test('can be canceled although its slot becomes free while the cancel waits', async () => {
+    const lane = await startLane(settings);
+    const { id, name, last } = await sendUntilAhead(lane);
+    const canceling = lane.post(`/v0/messages/${id}/cancel`);
+    const isAwaited = 'select from ingestion.line where message_id = $1 and recalled_lease is null';
+    await eventually(async () => expect(await rowsOf(pool, isAwaited, [id])).toEqual([]));
+    lane.release();
+    await canceling;
+    await lane.untilIdle();
+    expect(lane.started).toContain(last);
+    expect(lane.started).not.toContain(name);
+  });
+
   test('does not start after a pause, and starts after the resume', async () => {
     const lane = await startLane(settings);
     const { id, name } = await sendUntilAhead(lane);

@@ -10,5 +10,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '36e7ca7ab8a16131',
   'a20268c0ace21527',
   '5f415fc87e3df0c1',
-  '2cf28919965a314e',
+  'bea7acd59f8dea6b',
 ];

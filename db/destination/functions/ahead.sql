@@ -47,18 +47,43 @@ begin
 end
 $$;
 
--- Ends leases as if they had never been granted, and wakes the other consumers. Call it outside a transaction.
+-- If a job is leased ahead, only its consumer knows whether it has started. This asks that consumer not to start it, and returns true until
+-- the answer has come. It keeps the locks, so that a cancel in the same statement finds the job as it was.
+create or replace function ingestion.recall_job(id uuid) returns boolean language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  lane_name text;
+begin
+  select lane into lane_name from ingestion.messages where message_id = id and state = 'waiting' for update;
+  if lane_name is null then return false; end if;
+  perform ingestion.lock_any_lane(lane_name);
+  update ingestion.line e set recalled_lease = lease
+   where message_id = id and lane = lane_name and ingestion.is_ahead(e) and unused_lease is distinct from lease;
+  if not found then return false; end if;
+  -- This gives the row a new `xmin`, so the consumer's check fails.
+  update ingestion.messages set revision = revision where message_id = id;
+  return true;
+end
+$$;
+
+-- Ends leases as if they had never been granted, and wakes the other consumers. Call it outside a transaction. A recalled job keeps its
+-- lease for another second, so that no poll gets it before the cancel does.
 create or replace function ingestion.return_unused(lane_name text, ids uuid[], leases bigint[]) returns void language plpgsql
   set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
 as $$
 declare
   l constant ingestion.lanes := ingestion.lock_lane(lane_name);
+  spots constant tid[] := array(select spot from ingestion.find_leases(l.name, ids, leases));
+  kept_until constant timestamptz := clock_timestamp() + interval '1 s';
   keys text[];
   places bigint[];
 begin
+  update ingestion.line set unused_lease = lease, until = kept_until where ctid = any (spots) and recalled_lease = lease;
+  if found then perform ingestion.expect_lease_end(l.name, kept_until); end if;
   with ended as (
     update ingestion.line set lease = null, until = null
-     where ctid = any (array(select spot from ingestion.find_leases(l.name, ids, leases))) returning group_key, place
+     where ctid = any (spots) and recalled_lease is distinct from lease returning group_key, place
   )
   select array_agg(group_key), array_agg(place) into keys, places from ended;
   perform ingestion.refresh_groups(l, clock_timestamp(), keys, places, null);

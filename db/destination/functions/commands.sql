@@ -21,6 +21,7 @@ begin
     l := ingestion.lock_any_lane(m.lane);
     may_run := exists (
       select from ingestion.line e where e.message_id = id and (e.lease is not null or e.redelivered or e.lane <> l.name)
+         and (e.unused_lease = e.lease) is not true
          -- A job that has timed out still has its lease, but cannot start again under it.
          and (e.job_lease = e.lease and (e.job_cycle, e.job_attempt) < (m.cycle, m.attempt)
               and (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) is not true);
@@ -32,6 +33,7 @@ begin
   if not may_run then
     perform ingestion.mark_canceled(m, actor, 'canceled by ' || actor, cause, coalesce(new_title, m.title), false);
     if m.lane is not null then
+      update ingestion.line set lease = null, until = null where message_id = id and unused_lease = lease;
       perform ingestion.release_leases(l, clock_timestamp(), null, null, array[id]);
     end if;
   end if;

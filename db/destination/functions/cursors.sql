@@ -27,6 +27,16 @@ begin
 end
 $$;
 
+-- Lowers the cursor for a lease that was shortened outside a poll. The caller has locked the lane.
+create or replace function ingestion.expect_lease_end(of_lane text, lease_end timestamptz) returns void language plpgsql as $$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(of_lane);
+begin
+  if c.leases_from <= lease_end then return; end if;
+  update ingestion.cursors set leases_from = lease_end, written_by = pg_current_xact_id() where lane = of_lane collate "C" and n = c.n;
+end
+$$;
+
 -- The last step of a poll. Moves the cursor up to the first live rows, and saves it. No later lease may end before `lease_end`.
 create or replace function ingestion.advance_cursor(c ingestion.cursors, moment timestamptz, lease_end timestamptz)
 returns ingestion.cursors language plpgsql as $$

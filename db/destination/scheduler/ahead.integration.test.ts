@@ -34,6 +34,27 @@ test('a job that is leased ahead is not shown as running, and returns to its pla
   expect(leaseOf('_2')).toMatchObject({ redelivered: false, expiries: 0 });
 });
 
+test('a recalled job is kept for the cancel, and is leased again without a crash if that never comes', async () => {
+  const scheduler = await openLane();
+  const { lane, accept, poll, leaseOf, idOf } = scheduler;
+  await accept(NAMES);
+  await poll({ room: 1, ahead: 2 });
+  const recalled = [leaseOf('_2'), leaseOf('_3')];
+  const cancel = (name: string) =>
+    rowsOf(pool, `select ingestion.cancel_message($1, 0, 0, 'test', null, 'title', $1) as outcome`, [idOf(name)]);
+  for (const { messageId } of recalled) await pool.query('select ingestion.recall_job($1)', [messageId]);
+  expect(await cancel('_2')).toEqual([{ outcome: 'too_late' }]);
+
+  await returnUnused(pool, lane, recalled);
+  expect(await cancel('_2')).toEqual([{ outcome: 'canceled' }]);
+  expect(
+    await rowsOf(pool, 'select from ingestion.line where message_id = $1 and lease is not null', [idOf('_3')]),
+  ).toHaveLength(1);
+  await scheduler.pass(2 * HOUR);
+  expect(await poll({ room: 9, countsExpiriesUntil: new Date(Date.now() + HOUR) })).toEqual(['_1', '_3', '_4']);
+  expect(leaseOf('_3').expiries).toBe(0);
+});
+
 test('a crash does not count against it, and it is not leased ahead again, so a real culprit is still found', async () => {
   const scheduler = await openLane();
   const { accept, poll, leaseOf } = scheduler;

@@ -1,6 +1,5 @@
 // The statements for jobs that are leased before a slot is free. See "Leasing ahead" in contributing/scheduler.md.
-import { setTimeout as sleep } from 'node:timers/promises';
-import { hasRow, type Pool, rowsOf } from '../../pool.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
 
 /** A job that has not started this many milliseconds after it was leased ahead goes back to the queue. */
 export const LONGEST_AHEAD = 200;
@@ -24,12 +23,4 @@ const UNCHANGED = {
 export async function findUnchanged(pool: Pool, lane: string, jobs: readonly LeasedAhead[]): Promise<Set<string>> {
   const values = [lane, jobs.map(({ messageId }) => messageId), jobs.map(({ writer }) => writer)];
   return new Set((await rowsOf<[string]>(pool, { ...UNCHANGED, values })).flat());
-}
-
-const IS_AHEAD = 'select from ingestion.line e where message_id = $1 and ingestion.is_ahead(e)';
-
-/** A job that is leased ahead soon starts or returns to the queue. This waits until the database shows which. */
-export async function untilNotAhead(pool: Pool, messageId: string): Promise<void> {
-  const deadline = performance.now() + 2 * LONGEST_AHEAD;
-  while (performance.now() < deadline && (await hasRow(pool, IS_AHEAD, [messageId]))) await sleep(LONGEST_AHEAD / 4);
 }

@@ -15,7 +15,7 @@ import { inTime } from '../../../runtime/abort.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { readMessages } from '../messages/messages.ts';
-import { untilNotAhead } from './ahead.ts';
+import { LONGEST_AHEAD } from './ahead.ts';
 import { REPORT_INTERVAL } from './jobs.ts';
 
 export interface LaterContext extends RecordContext {
@@ -25,6 +25,12 @@ export interface LaterContext extends RecordContext {
 
 /** All canceled messages share one cause, regardless of who canceled them. */
 const CAUSE = causeKey('canceled', 'canceled', 'canceled');
+
+type CancelOutcome = 'canceled' | 'too_late' | 'unknown' | 'table_row';
+const CANCEL = 'ingestion.cancel_message($1, $2, $3, $4, $5, $6, $7)';
+const RECALL_OR_CANCEL = `case when ingestion.recall_job($1) then 'recalled' else ${CANCEL} end`;
+/** How often a cancel looks for the answer of a consumer that has leased its job ahead, in milliseconds. */
+const RECALL_INTERVAL = 20;
 
 /**
  * Permanently discards a waiting message and writes an audit entry. On success, no further attempt starts. It is too late if an attempt may
@@ -36,14 +42,19 @@ export async function cancelMessage(
   actor: string,
   context: LaterContext,
   issued?: number,
-): Promise<'canceled' | 'too_late' | 'unknown' | 'table_row'> {
-  await untilNotAhead(context.pool, messageId);
-  const message = await readAndRecord(messageId, context);
-  if (message?.version) return 'table_row';
-  const body = message?.body();
-  const title = message && body && titleOf(message.kind, parsedOfKept(messageId, body), context.kinds);
-  const values = [messageId, message?.cycle, message?.attempt, actor, issued, title, CAUSE];
-  return outcomeOf(context.pool, 'ingestion.cancel_message($1, $2, $3, $4, $5, $6, $7)', values);
+): Promise<CancelOutcome> {
+  const deadline = performance.now() + 2 * LONGEST_AHEAD;
+  for (;;) {
+    const message = await readAndRecord(messageId, context);
+    if (message?.version) return 'table_row';
+    const body = message?.body();
+    const title = message && body && titleOf(message.kind, parsedOfKept(messageId, body), context.kinds);
+    const values = [messageId, message?.cycle, message?.attempt, actor, issued, title, CAUSE];
+    const call = performance.now() < deadline ? RECALL_OR_CANCEL : CANCEL;
+    const outcome = await outcomeOf<CancelOutcome | 'recalled'>(context.pool, call, values);
+    if (outcome !== 'recalled') return outcome;
+    await sleep(RECALL_INTERVAL);
+  }
 }
 
 /** Like `cancelMessage`, but also cancels a job that runs under a lease. Only operators may do that. */
