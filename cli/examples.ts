@@ -66,6 +66,7 @@ export const EXAMPLES: Record<string, readonly string[]> = {
   'token revoke': ['deploy'],
   'recovery take-over': [''],
   'recovery forget-broker': [''],
+  'recovery replace-broker': ['dead-letters'],
   'recovery done': [''],
   'recovery pause-copy': [''],
   'recovery write-off': ['webhook:payment 3'],

@@ -28,7 +28,7 @@ test.each([
 ])('without a broker, %s=%s is refused', async (name, url) => {
   const [given, error] = [{ ...env, [name]: url }, new RegExp(`^${name} .* needs RabbitMQ`)];
   for (const start of [api.startConsumer, api.startWeb])
-    await expect(start(config, { env: given })).rejects.toThrow(error);
+    await expect(start(config, { env: { ...env, [`INGESTION_${name}`]: url } })).rejects.toThrow(error);
   for (const run of [api.migrate, api.start]) await expect(run(given, config)).rejects.toThrow(error);
 });
 

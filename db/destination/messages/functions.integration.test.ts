@@ -82,6 +82,11 @@ const CASES: Record<string, Case> = {
     changes: { waiting: { ...CANCELED, attempt: 4, was_aborted: true } },
     unless: [...MOVED, 'version = 1'],
   },
+  'recall_job 1, which only gives the row a new xmin': {
+    run: sql('select recall_job($1)'),
+    setUp: `insert into line (message_id, lane, group_key, lease, until, ahead_lease) values ($1, 'old', 'old', 1, 'infinity', 1)`,
+    changes: {},
+  },
   'run_message_now 1': {
     run: RUN_NOW,
     given: JOB,
