@@ -1,5 +1,5 @@
 // A job that was leased ahead only starts if it is unchanged once a slot is free. So every change that commits while it waits has the same
-// effect as on a job without a lease, whoever makes the change, and whether or not notifications reach us.
+// effect as on a job without a lease, even if no notification reaches us.
 import { setImmediate } from 'node:timers/promises';
 import { findUnchanged, LONGEST_AHEAD } from '../../db/destination/scheduler/ahead.ts';
 import type { Pool } from '../../db/pool.ts';

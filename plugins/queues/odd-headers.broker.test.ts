@@ -69,7 +69,7 @@ for (const { title, broker } of eachBroker()) {
       const death: Entry = ['x-death', sized('A', table(['queue', text('billing')], ['reason', text('rejected')]))];
       const headersIn = async (queue: string) =>
         new Map(splitProperties(rawPropertiesOf(await system.take(queue))).headers);
-      // RabbitMQ 4 may write the headers anew, so we compare with what it delivers.
+      // RabbitMQ 4 may rewrite the headers, so we compare with what it delivers.
       await send(channel, 'billing', [large, ['retries', long('L', 0n)]]);
       const expected = await headersIn('billing');
 

@@ -1,4 +1,4 @@
-// Notices a reader that makes no progress while its queue has messages, whatever the cause. It only watches a reader that wants messages,
+// Notices a reader that makes no progress while its queue has messages, for any reason. It only watches a reader that wants messages,
 // so a paused or full lane, a hazard, and another instance's turn at an ordered queue never count.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { type BrokerConnection, BrokerUnavailableError, replyCodeOf } from '../../rabbitmq/connection.ts';
