@@ -33,8 +33,10 @@ describeInChromium('the pages of a desk for 200 queues', (chromium) => {
 
   beforeAll(async () => {
     const retries = { attempts: 3, delays: ['50ms', '1h'] };
+    // The hostile queue has never had a reader, so its dead-letter queue needs its exact name.
+    const patterns = ['*.failed', `${HOSTILE}.failed`];
     system = await startSystem(installedBroker(), {
-      kinds: [deadLettersOf('dead-letters', { patterns: ['*.failed'], watch: '1s', retries })],
+      kinds: [deadLettersOf('dead-letters', { patterns, watch: '1s', retries })],
       async prepare(channel) {
         const idle = Array.from({ length: 196 }, (_, n) => `service-${n}`);
         for (const queue of ['billing', 'billing archive', 'mail', HOSTILE, ...idle]) {
@@ -65,7 +67,7 @@ describeInChromium('the pages of a desk for 200 queues', (chromium) => {
     for (const n of [1, 2])
       channel.sendToQueue('billing.failed', Buffer.from(`{"name":"tax-${n}"}`), { messageId: `tax-${n}`, headers });
     await settled('billing', { dead: 5, retrying: 3, retries: { succeeded: 6, failed: 0 }, consumers: 1 });
-    await settled('service-99', { consumers: 1 });
+    for (const queue of ['mail', 'service-99']) await settled(queue, { consumers: 1 });
   });
   afterEach(() => chromium.closePages());
   afterAll(() => system.stop());
