@@ -47,8 +47,6 @@ const peers: TableResult = {
 
 describe('the documents', () => {
   it('contain the latest figures from bench/results; update them with npm run bench-figures', () => {
-    // The comparison has not run since it gained a checksum, typical jobs and dead letters.
-    if (!readFileSync('bench/results/latest-peers.json', 'utf8').includes('"checksum"')) return;
     verifyLatest();
     const read = (file: string) => readFileSync(file, 'utf8');
     expect(read('README.md')).toBe(withSummary(read('README.md')));
