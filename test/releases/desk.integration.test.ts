@@ -55,7 +55,7 @@ describe.each(releasesWith('desk.sql'))('in a restored desk of release %s', (rel
       billing = await desk.serve('billing', () => 'ack');
     });
     const untilDelivered = (name: string) => eventually(() => expect(billing.counts()).toHaveProperty(name));
-    /** Saves the ten seconds for which the desk watches a letter that it has sent. */
+    /** The desk watches a sent letter for ten seconds. This saves that time. */
     async function endWatch(name: string) {
       const id = (await desk.lettersOf(name))[0]?.id;
       const isBeingSent = `select from ingestion.messages join ingestion.message_bodies using (message_id)

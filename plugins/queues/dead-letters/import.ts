@@ -11,7 +11,7 @@ import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../db/destination/access/users.ts';
 import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../messages/incoming.ts';
 import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
-import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import type { Arrived } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
@@ -33,7 +33,7 @@ import { deathOf } from './death.ts';
 import { deadOf } from './letter.ts';
 import { withQueue } from './open.ts';
 import type { ImportOptions, ImportReport } from './options.ts';
-import { settleOrigin } from './origin.ts';
+import { holderOf, settleOrigin } from './origin.ts';
 import { storeLetters } from './store.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
 
@@ -74,10 +74,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
       if (found === 0) return report;
       await noteOwnReading(pool, [hashOfQueue(opened.foreign, queue)], OWN_READING_LASTS);
-      if (kind.sendsBack) {
-        const holder = { names: namesOf(kind), isAtHome: kind.reads?.queue.url === undefined };
-        storing.virtualHost = (await settleOrigin(pool, connection, holder)).id;
-      }
+      if (kind.sendsBack) storing.virtualHost = (await settleOrigin(pool, connection, holderOf(kind))).id;
       // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
       await readUntil(connection, { ...inspection, queue }, found, signal, async (deliveries, confirm) => {

@@ -7,7 +7,7 @@ import { markersOf } from '../../../rabbitmq/markers.ts';
 import { ConfigurationError, splitUrls } from '../../../runtime/configuration.ts';
 import { withDatabase } from '../plan/read.ts';
 import { brokerUrlOf } from '../queue.ts';
-import { addressIn, describePlace, examineOrigin, findOrigin, placeOf, replaceOrigin } from './origin.ts';
+import { addressIn, describePlace, examineOrigin, findOrigin, holderOf, placeOf, replaceOrigin } from './origin.ts';
 
 const connectFor = ({ reads }: AnyKind, rabbitmq: BrokerAccess) =>
   openConnection(reads ? brokerUrlOf(reads.queue, rabbitmq) : rabbitmq.url, {
@@ -21,7 +21,7 @@ export const requireOwnOrigin = (url: string, kind: AnyKind, rabbitmq: BrokerAcc
   withDatabase(url, 'desk: checking', async (pool) => {
     if (!(await relationExists(pool, 'ingestion.pairing'))) return;
     const connection = await connectFor(kind, rabbitmq);
-    const holder = { names: namesOf(kind), isAtHome: kind.reads?.queue.url === undefined };
+    const holder = holderOf(kind);
     try {
       await examineOrigin(pool, connection, holder);
       if (holder.isAtHome) await refuseCopy(await findOrigin(pool, holder.names), connection, rabbitmq);

@@ -16,6 +16,7 @@ import {
 } from '../../../db/destination/dead-letters/origins.ts';
 import { readMarker } from '../../../db/destination/recovery/pairing.ts';
 import { type Database, inTransaction, type Pool, relationExists } from '../../../db/pool.ts';
+import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
 import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
 import { virtualHostIn } from '../../../rabbitmq/management.ts';
 import { deskMarkerOf, markersOf } from '../../../rabbitmq/markers.ts';
@@ -29,6 +30,11 @@ export interface Holder {
   /** Whether the kind reads the virtual host of `RABBITMQ_URL`. */
   isAtHome: boolean;
 }
+
+export const holderOf = (kind: AnyKind): Holder => ({
+  names: namesOf(kind),
+  isAtHome: kind.reads?.queue.url === undefined,
+});
 
 type Place = Pick<VirtualHost, 'name' | 'address' | 'cluster'>;
 
