@@ -29,7 +29,7 @@ const TOOLING = [
 const THIRD_PARTY = [
   'test/package/frameworks.e2e.test.ts',
   'test/package/light-sources.e2e.test.ts',
-  'plugins/queues/dead-letters/{celery,services}.e2e.test.ts',
+  'plugins/queues/dead-letters/frameworks/{celery,services}.e2e.test.ts',
   'test/e2e/bun.e2e.test.ts',
 ];
 

@@ -136,7 +136,7 @@ export async function importQueue(
   options: ImportOptions,
 ): Promise<ImportReport> {
   checkArguments('importQueue', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { importQueue: run } = await import('../queues/dead-letters/import.ts');
+  const { importQueue: run } = await import('../queues/dead-letters/importing/import.ts');
   return run(environmentOf(config, env), config.kinds, options);
 }
 
@@ -158,7 +158,7 @@ export async function previewImport(
   options: ImportOptions,
 ): Promise<ImportPreview> {
   checkArguments('previewImport', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { previewImport: run } = await import('../queues/dead-letters/preview.ts');
+  const { previewImport: run } = await import('../queues/dead-letters/importing/preview.ts');
   return run(environmentOf(config, env), config.kinds, options);
 }
 

@@ -1,5 +1,5 @@
 // Exposes the plugin for queues to the commands `desk` and `recovery`.
-export { giveLettersBack, type Return } from '../queues/dead-letters/give-back.ts';
+export { giveLettersBack, type Return } from '../queues/dead-letters/sending/give-back.ts';
 export { replaceBroker, requireOwnOrigin } from '../queues/dead-letters/move.ts';
 export { matchesNothing } from '../queues/plan/matches.ts';
 export type { Plan } from '../queues/plan/plan.ts';

@@ -27,7 +27,7 @@ import { LONGEST as LONGEST_KEEP } from '../../messages/retention.ts';
 import { MOST_ATTEMPTS } from '../../messages/retries.ts';
 import { MAX_AWAITED } from '../../messages/wait.ts';
 import { MAX_PAGE } from '../../plugins/preset/outcomes.ts';
-import { MAX_READ } from '../../plugins/queues/dead-letters/preview.ts';
+import { MAX_READ } from '../../plugins/queues/dead-letters/importing/preview.ts';
 import { LONGEST_NAME } from '../../plugins/queues/queue.ts';
 import { DEFAULT_LIMIT } from '../../plugins/webhooks/routes.ts';
 import { LONGEST_HEADER_TEXT } from '../../rabbitmq/publications.ts';

@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** The files that take longest, as the end of `.ci/run` lists them. */
 export const LONGEST = [
   'test/package/projects.',
-  'plugins/queues/dead-letters/take-all.',
+  'plugins/queues/dead-letters/random/take-all.',
   'test/e2e/verify.',
   'test/differential/',
   'local/launcher.',
@@ -14,7 +14,7 @@ export const LONGEST = [
   'test/package/init.',
   'consumer/scheduler/jobs.e2e.',
   'test/privacy/erasure.',
-  'plugins/queues/dead-letters/hazards.',
+  'plugins/queues/dead-letters/sending/hazards.',
   'test/releases/upgrade.',
   'tables/schema/keys.',
   'consumer/quarantine/leases.',

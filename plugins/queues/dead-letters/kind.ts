@@ -72,7 +72,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
       queue: patterns
         ? { ...foreignQueueOf({ ...options, queue: `(${name})` }, name), patterns: [...patterns] }
         : foreignQueueOf({ ...options, queue }, name),
-      store: async () => (await import('./store.ts')).storeLetters,
+      store: async () => (await import('./reading/store.ts')).storeLetters,
     },
     sendsBack: { ...withoutUndefined({ errorHeader, returnTo, retries }), watch: parseDuration(watch) },
     read(body) {
@@ -147,10 +147,10 @@ const deadLettersPlugin: Plugin = {
   name: 'dead letters of other programs',
   forConsumer(kind, configuration, kinds) {
     let loading: Promise<AnyKind['handle']> | undefined;
-    const load = async () => (await import('./send-back.ts')).createSendBack(kind, configuration, kinds);
+    const load = async () => (await import('./sending/send-back.ts')).createSendBack(kind, configuration, kinds);
     const handle: AnyKind['handle'] = async (message, context) => (await (loading ??= load()))(message, context);
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
-  consumer: async () => (await import('./locate.ts')).locateLetters,
+  consumer: async () => (await import('./reading/locate.ts')).locateLetters,
   web: async () => (await import('./web.ts')).deadLettersPart,
 };

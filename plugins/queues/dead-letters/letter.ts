@@ -5,9 +5,9 @@ import type { LetterHashes } from '../../../db/destination/dead-letters/sent-bac
 import type { Incoming } from '../../../messages/incoming.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../../messages/body.ts';
 import { joinProperties, rawPropertiesOf, splitProperties } from '../../../rabbitmq/raw-properties.ts';
-import type { Death } from './death.ts';
-import { taskOf } from './dramatiq.ts';
-import { withoutStamps } from './symfony.ts';
+import type { Death } from './reading/death.ts';
+import { taskOf } from './frameworks/dramatiq.ts';
+import { withoutStamps } from './frameworks/symfony.ts';
 
 /** The header we add to a redriven dead letter. It contains our message ID and the redrive's cycle. */
 export const LETTER_HEADER = 'x-ingestion-letter';

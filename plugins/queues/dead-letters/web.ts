@@ -10,10 +10,10 @@ import { surveyorOf } from '../inspect.ts';
 import { targetsIn } from '../plan/candidates.ts';
 import { deadLetterQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
-import { applyChanges, draftOf, letterIn } from './edit.ts';
+import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
-import { type Lookups, planReturn } from './route.ts';
-import { createSender } from './sender.ts';
+import { type Lookups, planReturn } from './sending/route.ts';
+import { createSender } from './sending/broker.ts';
 
 /** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
 const TIMEOUT = 10_000;

@@ -1,0 +1,161 @@
+// Applies an operator's correction to another program's dead letter.
+import { isUtf8 } from 'node:buffer';
+import { isDeepStrictEqual } from 'node:util';
+import type { LetterChanges, LetterDraft } from '../../../../apis/web/dead-letters/editor.ts';
+import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../../../messages/body.ts';
+import type { QueueDelivery } from '../../../../messages/from.ts';
+import { HIDDEN, hideInBody, restoreHidden } from '../../../../messages/hide.ts';
+import { decodeJson, envelopeOf } from '../../../../messages/incoming.ts';
+import { writeJson } from '../../../../messages/json.ts';
+import type { AnyKind } from '../../../../messages/message-kind.ts';
+import { metadataOf, receivedOf } from '../../../../messages/received.ts';
+import { headerValueOf, joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { decodeDelivery } from '../../decode.ts';
+import { type KeptLetter, keptLetterOf } from '../kept.ts';
+import { contentHashesOf, LETTER_HEADER } from '../letter.ts';
+import { headersAfterRedrive } from '../sending/properties.ts';
+import { isShortText } from '../sending/target.ts';
+
+const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
+const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
+
+/** Maps the wire types of numeric headers to their sizes and writers. */
+const NUMBERS: Partial<Record<string, [size: number, write: (bytes: Buffer, text: string) => unknown]>> = {
+  b: [1, (bytes, text) => bytes.writeInt8(Number(text))],
+  B: [1, (bytes, text) => bytes.writeUInt8(Number(text))],
+  s: [2, (bytes, text) => bytes.writeInt16BE(Number(text))],
+  u: [2, (bytes, text) => bytes.writeUInt16BE(Number(text))],
+  I: [4, (bytes, text) => bytes.writeInt32BE(Number(text))],
+  i: [4, (bytes, text) => bytes.writeUInt32BE(Number(text))],
+  l: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
+  L: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
+  f: [4, (bytes, text) => bytes.writeFloatBE(Number(text))],
+  d: [8, (bytes, text) => bytes.writeDoubleBE(Number(text))],
+};
+
+const wireName = (name: string): string => Buffer.from(name).toString('latin1');
+const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
+
+export function letterIn(envelope: unknown): KeptLetter {
+  const letter = keptLetterOf(envelope);
+  if (!letter) throw new BodyError('it was not read from a queue');
+  return letter;
+}
+
+function whyBodyStays({ hide }: AnyKind, envelope: unknown): string | undefined {
+  const { bytes: base64, headers = {}, properties = {} } = letterIn(envelope);
+  const bytes = Buffer.from(base64, 'base64');
+  const { contentEncoding = '', contentType = '' } = properties as QueueDelivery['properties'];
+  if (headers.compression !== undefined) return 'it is compressed';
+  if (!/^(utf-?8|(us-)?ascii|identity|)$/i.test(contentEncoding)) return `it is encoded as ${contentEncoding}`;
+  if (/charset=(?!"?utf-?8)/i.test(contentType)) return 'its character set is not UTF-8';
+  if (bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
+  if (!isUtf8(bytes) || bytes.some((byte) => byte < 0x20 && ![0x09, 0x0a, 0x0d].includes(byte))) return 'it is binary';
+  const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
+  if (signature !== undefined) return `its header ${signature} would no longer match`;
+  if (SIGNED_TOKEN.test(bytes.toString())) return 'it is signed';
+  const { data } = fieldsOf(envelope);
+  if (hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(bytes)).data, data)))
+    return 'its kind hides fields, so only plain JSON can be edited';
+  return undefined;
+}
+
+/** A redrive sets, resets or removes the other headers. */
+const isFree = ({ sendsBack }: AnyKind, name: string): boolean =>
+  name !== LETTER_HEADER && headersAfterRedrive({ [name]: '' }, sendsBack?.errorHeader)[name] === '';
+
+/** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
+export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
+  const { bytes, rawProperties } = letterIn(envelope);
+  const wires = new Map(splitProperties(Buffer.from(rawProperties, 'base64')).headers);
+  const isEditable = (name: string, type = typeOf(wires.get(wireName(name)))) => 'St'.includes(type) || type in NUMBERS;
+  const shown = kind.hide ? hideInBody(kind.hide, envelope) : envelope;
+  const refusal = whyBodyStays(kind, envelope) ?? null;
+  const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : Buffer.from(bytes, 'base64').toString());
+  const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>
+    isFree(kind, name) && isEditable(name) && typeof value !== 'object'
+      ? [[name, String(value as string | number | boolean)]]
+      : [],
+  );
+  return { text: refusal === null ? textOf() : null, refusal, headers: Object.fromEntries(headers) };
+}
+
+function bytesOf(kind: AnyKind, envelope: unknown, text: string): Buffer {
+  const why = whyBodyStays(kind, envelope);
+  if (why !== undefined) throw new BodyError(`the body cannot be edited, because ${why}. Have it published again`);
+  const bytes = Buffer.from(text);
+  if (bytes.toString() !== text || bytes.length > MAX_BODY_BYTES)
+    throw new BodyError(`the text must be valid Unicode of at most ${MAX_BODY_BYTES} bytes`);
+  const decoded = decodeJson(bytes);
+  const { message_id: id, data } = fieldsOf(envelope);
+  if ('error' in decoded) {
+    if (data !== undefined) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
+    return bytes;
+  }
+  if (fieldsOf(decoded.data).message_id === id)
+    throw new BodyError('the text is our envelope. Give only the body that the service should receive');
+  if (!kind.hide) return bytes;
+  return Buffer.from(writeJson(fieldsOf(restoreHidden(kind.hide, { data: decoded.data }, envelope)).data));
+}
+
+/** A header keeps its wire type, because services in typed languages depend on it. */
+function valueOf(name: string, text: string, before: Buffer | undefined): { wire: Buffer; shown: unknown } {
+  const type = typeOf(before);
+  if (type === 'S' || type === 'V') return { wire: headerValueOf(text), shown: text };
+  if (type === 't' && /^(true|false)$/.test(text))
+    return { wire: Buffer.from([0x74, Number(text === 'true')]), shown: text === 'true' };
+  const [size, write] = NUMBERS[type] ?? [0];
+  const value = Number(text);
+  const isFraction = 'fd'.includes(type);
+  const isValid = isFraction ? Number.isFinite(value) && text.trim() !== '' : /^-?\d+$/.test(text);
+  const bytes = Buffer.alloc(size);
+  try {
+    if (write && isValid) {
+      write(bytes, text);
+      const shown = isFraction || Number.isSafeInteger(value) ? value : text;
+      return { wire: Buffer.concat([Buffer.from(type), bytes]), shown };
+    }
+  } catch {
+    // The number is out of its type's range.
+  }
+  const wanted = type === 't' ? 'must be true or false' : write ? 'must be a number that fits its type' : undefined;
+  throw new BodyError(`the header ${name} ${wanted ?? 'has a type that cannot be edited, so it can only be removed'}`);
+}
+
+/** Returns the new envelope. Throws a `BodyError` if a change is not allowed. */
+export function applyChanges(
+  kind: AnyKind,
+  { messageId, source }: { messageId: string; source: string },
+  envelope: unknown,
+  changes: LetterChanges,
+): Buffer {
+  const letter = letterIn(envelope);
+  const { text, queue = letter.sendTo } = changes;
+  const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : bytesOf(kind, envelope, text);
+  const properties = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
+  const [wires, shown] = [new Map(properties.headers), new Map(Object.entries(letter.headers ?? {}))];
+  for (const [name, value] of Object.entries(changes.headers ?? {})) {
+    if (!isShortText(name) || name === '') throw new BodyError('the name of a header must have 1 to 255 bytes');
+    if (!isFree(kind, name)) throw new BodyError(`the header ${name} cannot be edited, because a redrive changes it`);
+    if (kind.hide && value?.includes(HIDDEN)) throw new BodyError(`replace ${HIDDEN} in the header ${name}`);
+    if (value === null) {
+      if (!wires.delete(wireName(name))) throw new BodyError(`there is no header ${name} to remove`);
+      shown.delete(name);
+    } else {
+      const changed = valueOf(name, value, wires.get(wireName(name)));
+      wires.set(wireName(name), changed.wire);
+      shown.set(name, changed.shown);
+    }
+  }
+  const metadata: Omit<KeptLetter, 'bytes'> = {
+    ...metadataOf(letter),
+    headers: Object.fromEntries(shown),
+    rawProperties: joinProperties({ ...properties, headers: [...wires] }).toString('base64'),
+    // We recognize the next death by these hashes.
+    death: { ...letter.death, hashes: { ...letter.death.hashes, ...contentHashesOf(bytes, properties.messageId) } },
+    sendTo: queue,
+  };
+  const decoded = decodeDelivery(bytes, metadata as QueueDelivery, kind).payload;
+  const payload = 'error' in decoded ? { data: undefined } : decoded;
+  return envelopeOf(messageId, { kind, source, payload, bytes, keepsBytes: true, metadata });
+}

@@ -1,0 +1,120 @@
+// Our side of `topologies.broker.test.ts`: a config for a plan, its consumer and web process, and what an operator does with them.
+import { randomUUID } from 'node:crypto';
+import { silent } from '../../../../apis/web/dead-letters/letters.fixture.ts';
+import { readOperation } from '../../../../db/destination/dead-letters/operations.ts';
+import { createWebPool } from '../../../../db/destination/pool.ts';
+import { readHeldGroups } from '../../../../db/destination/scheduler/held.ts';
+import { deadLettersOf, defineConfig, previewImport, startConsumer, startWeb } from '../../../../index.ts';
+import { RETRY_GROUP } from '../../../../messages/placement.ts';
+import type { createClosers } from '../../../../runtime/lifecycle.ts';
+import { createEndput } from '../../../../test/harness/databases.ts';
+import { callManagement } from '../../../../test/harness/management.ts';
+import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../../../test/harness/secret.ts';
+import type { RunningBroker } from '../../../../test/harness/vhosts.ts';
+import { delayQueueOf, type TeamPlan } from './topology-plan.fixture.ts';
+import { ERROR_HEADER, PARKED_BY } from './topology-service.fixture.ts';
+
+export interface Letter {
+  /** The AMQP message ID, which begins with the name of its service. */
+  id: string;
+  messageId: string;
+  kind: string;
+  state: string;
+  cycle: number;
+  error: string | null;
+}
+
+interface DryRun {
+  targets: { queue: string; count: number }[];
+  refusals: { reason: string; count: number }[];
+}
+
+export type Desk = Awaited<ReturnType<typeof openDesk>>;
+
+export async function openDesk(
+  broker: RunningBroker,
+  url: string,
+  teams: readonly TeamPlan[],
+  closers: ReturnType<typeof createClosers>,
+) {
+  const database = await createEndput();
+  closers.push('database', () => database.drop());
+  const pool = createWebPool(database.url, { name: 'test', logger: silent });
+  closers.push('pool', () => pool.end());
+
+  // The management API refuses a user without tags.
+  const untagged = new URL(url);
+  untagged.username = `desk-${randomUUID()}`;
+  const manage = callManagement.bind(undefined, broker.managementUrl);
+  await manage(`/users/${untagged.username}`, 'PUT', { password: PASSWORD, tags: '' });
+  closers.push('user', () => manage(`/users/${untagged.username}`, 'DELETE'));
+  await manage(`/permissions${untagged.pathname}/${untagged.username}`, 'PUT', {
+    configure: '.*',
+    write: '.*',
+    read: '.*',
+  });
+
+  const kinds = teams.flatMap(({ deadLetterQueue, hasManagement, returnTo, attempts, services }) => [
+    deadLettersOf(deadLetterQueue.name, {
+      watch: '0s',
+      errorHeader: ERROR_HEADER,
+      returnTo:
+        returnTo === 'fixed' ? (services[0]?.name ?? '') : ({ headers }) => headers?.[PARKED_BY] as string | undefined,
+      ...(attempts && { retries: { attempts, delays: ['20ms'] } }),
+      ...(!hasManagement && { url: untagged.href }),
+    }),
+    ...services.filter((one) => one.isDelayQueueRead).map((one) => deadLettersOf(delayQueueOf(one))),
+  ]);
+  const config = defineConfig({ kinds });
+  const env = {
+    RABBITMQ_URL: url,
+    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
+    DESTINATION_DATABASE_URL: database.url,
+    ATTEMPT_LOG_URL: database.url,
+    DESK_SIGNING_SECRET: SIGNING_SECRET,
+    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    WEB_HTTP_PORT: '0',
+  };
+  let consumer: Awaited<ReturnType<typeof startConsumer>> | undefined;
+  const stopConsumer = async () => {
+    await consumer?.stop();
+    consumer = undefined;
+  };
+  closers.push('consumer', stopConsumer);
+  const web = await startWeb(config, { env, logger: silent });
+  closers.push('web', () => web.stop());
+
+  async function post<T>(path: string, body: object, token = ''): Promise<T> {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
+    const response = await fetch(web.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+    if (!response.ok) throw new Error(`POST ${path}: ${response.status} ${await response.text()}`);
+    return (await response.json()) as T;
+  }
+  const { token } = await post<{ token: string }>('/v0/login', OPERATOR);
+  const requestRedrive = <T>(letters: readonly Letter[], more: object) =>
+    post<T>(
+      '/v0/dead-letters/redrive',
+      { selection: { message_ids: letters.map((one) => one.messageId) }, ...more },
+      token,
+    );
+
+  return {
+    stopConsumer,
+    async startConsumer(): Promise<void> {
+      consumer = await startConsumer(config, { env, logger: silent });
+    },
+    previewImport: (queue: string) => previewImport(env, config, { queue, kind: queue, as: 'dead' }),
+    /** Lists the letters of one service, or of all. */
+    async letters(service = ''): Promise<Letter[]> {
+      const text = `select substring(title from '\\S+$') as id, message_id as "messageId", kind, state, cycle, error_message as error
+                      from ingestion.messages order by 1`;
+      return (await pool.query<Letter>(text)).rows.filter(({ id }) => id.startsWith(service));
+    },
+    holdsRetriesFor: async (queue: string) =>
+      (await readHeldGroups(pool, 100, undefined)).some(({ group }) => group === RETRY_GROUP + queue),
+    previewRedrive: (letters: readonly Letter[]) => requestRedrive<DryRun>(letters, { dry_run: true }),
+    /** Resolves with the ID of the operation. */
+    redrive: async (letters: readonly Letter[]) => (await requestRedrive<{ id: string }>(letters, {})).id,
+    operation: (id: string) => readOperation(pool, id),
+  };
+}

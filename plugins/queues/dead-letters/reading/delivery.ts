@@ -1,0 +1,83 @@
+// Turns a delivery from a dead-letter queue into the message that we store.
+import type { Message } from 'amqplib';
+import { foreignDeathOf } from '../../../../messages/foreign-death.ts';
+import { type Incoming, type ReceivedMessage, receivedMessageOf } from '../../../../messages/incoming.ts';
+import type { AnyKind } from '../../../../messages/message-kind.ts';
+import { groupOf } from '../../../../messages/placement.ts';
+import { policyOf, type RetryPolicy } from '../../../../messages/retries.ts';
+import { rawPropertiesOf } from '../../../../rabbitmq/raw-properties.ts';
+import { hashOfQueue } from '../../queue.ts';
+import { incomingOf, type StoreOptions } from '../../store.ts';
+import { type Death, deathOf } from './death.ts';
+import type { KeptLetter } from '../kept.ts';
+import { deadOf, hashesOf, readMark } from '../letter.ts';
+import type { Seen } from './recognize.ts';
+import { decideRetry, type Past } from './retry.ts';
+
+export interface Letter extends Pick<Seen, 'hashes' | 'mark'> {
+  delivery: Message;
+  incoming: Incoming;
+  death: Death;
+}
+
+export function letterOf(delivery: Message, options: StoreOptions): Letter {
+  const { kind, queueName } = options;
+  const incoming = incomingOf(delivery, kind, options);
+  const headers = incoming.metadata.headers ?? {};
+  const errorHeader = kind.sendsBack?.errorHeader;
+  const death = deathOf(headers, { deadLetterQueue: queueName, body: delivery.content, errorHeader });
+  const hashes = hashesOf(delivery);
+  // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
+  // because two identical deliveries may be separate messages.
+  const key = hashes.id === undefined ? undefined : hashes.death;
+  incoming.key = key;
+  return { delivery, incoming, hashes, death, mark: readMark(headers) };
+}
+
+export const policyIn = ({ kind, policy }: StoreOptions): RetryPolicy | undefined =>
+  policy && kind.sendsBack?.retries && policyOf(kind.sendsBack.retries, policy);
+
+export const queueHashOf = ({ reads, sendsBack }: AnyKind, queue = ''): string | undefined =>
+  reads && sendsBack?.retries && hashOfQueue(reads.queue, queue);
+
+/** Builds a dead letter, or one that waits for its retry. `known` is the message whose next death this is. */
+export function rowOf(
+  { delivery, incoming, death, hashes }: Letter,
+  past: Past,
+  options: StoreOptions,
+  known?: { messageId: string; source: string },
+): ReceivedMessage {
+  const { kind, lanes } = options;
+  const { retry, why } = kind.sendsBack?.retries ? decideRetry(death, past, policyIn(options)) : {};
+  const at = new Date(Date.now() + (retry?.delay ?? 0));
+  const { queue, basis, exchange, routingKey, cc, expiration } = death;
+  const metadata: Omit<KeptLetter, 'bytes'> = {
+    ...incoming.metadata,
+    death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
+    virtualHost: options.virtualHost,
+    rawProperties: rawPropertiesOf(delivery).toString('base64'),
+    retry: retry && { cycle: retry.cycle, dueAt: at.getTime() },
+  };
+  const row = receivedMessageOf({
+    ...incoming,
+    ...(known && { id: known.messageId, source: known.source }),
+    metadata,
+    // The data is only used for display at the desk, so a non-JSON body is not an error.
+    payload: 'error' in incoming.payload ? { data: undefined } : incoming.payload,
+    keepsBytes: true,
+    redelivered: false,
+    dead: {
+      ...deadOf(why === undefined ? death : { ...death, message: `${death.message} (not retried: ${why})` }),
+      foreign: foreignDeathOf(queue ?? options.queueName, death.how),
+    },
+  });
+  // A letter that dies for good leaves the group of the retries.
+  if (!retry && !known) return row;
+  const group = groupOf(kind, { received: { ...metadata, bytes: '' } });
+  // While the breaker holds retries back, no letter spends another attempt before the others have had theirs.
+  return {
+    ...row,
+    retry,
+    placement: { lane: lanes.of(kind.name), group, at, ...(retry && { priority: -retry.cycle }) },
+  };
+}

@@ -1,0 +1,50 @@
+// Decides whether a delivery from a dead-letter queue is new or matches a known dead letter.
+import type { LetterHashes, SentLetter } from '../../../../db/destination/dead-letters/sent-back.ts';
+import type { KeptMessage } from '../../../../messages/message.ts';
+import type { Death } from './death.ts';
+
+export interface Seen {
+  hashes: LetterHashes;
+  /** The parsed `LETTER_HEADER`, if present. */
+  mark: { messageId: string; cycle: number } | undefined;
+  death: Pick<Death, 'queue' | 'hasTime'>;
+  /** A dead letter has already been stored from an identical delivery. */
+  isStored: boolean;
+  isFirstDelivery?: boolean;
+}
+
+export type Candidate = SentLetter & { row: Pick<KeptMessage, 'state' | 'cycle' | 'progress' | 'isErased'> };
+
+/** Undefined means the delivery should be stored under its own ID. An ID conflict then catches any duplicate. */
+export type Verdict<Letter> = { is: 'dead again' | 'duplicate'; letter: Letter } | undefined;
+
+/** Whether a dead letter was sent back and has not failed since. `progress` is set after the send step and cleared on the next failure. */
+const isSentBack = ({ cycle, row }: Candidate): boolean =>
+  row.state === 'stored' ||
+  row.isErased === true ||
+  row.progress !== undefined ||
+  (row.state === 'waiting' && cycle === row.cycle);
+
+/** Matches a delivery to a dead letter that we sent back. If unsure, treats it as new: a wrong match would hide it from operators. */
+export function recognize<Letter extends Candidate>(seen: Seen, letters: readonly Letter[]): Verdict<Letter> {
+  const { hashes, mark, death, isStored } = seen;
+  const hasSameId = (letter: Letter) => hashes.id !== undefined && letter.hashes.id === hashes.id;
+  const hasSameBody = (letter: Letter) => letter.hashes.body === hashes.body;
+  const isInSameQueue = ({ route }: Letter) => death.queue === undefined || death.queue === route.queue;
+
+  if (mark) {
+    const letter = letters.find(({ messageId }) => messageId === mark.messageId);
+    // Many consumers copy incoming headers to the messages they publish, so our header alone proves nothing.
+    if (!letter || isStored || !(hasSameBody(letter) || hasSameId(letter))) return undefined;
+    if (isSentBack(letter) && letter.cycle === mark.cycle) return { is: 'dead again', letter };
+    return hasSameBody(letter) && isInSameQueue(letter) ? { is: 'duplicate', letter } : undefined;
+  }
+
+  const alike = letters.filter((letter) => hasSameId(letter) && hasSameBody(letter) && isInSameQueue(letter));
+  const repeated = alike.find((letter) => letter.hashes.death === hashes.death);
+  // A new failure can look identical to the previous one if the headers have no time, or if a retry dies within the same second.
+  const mayBeNew = !death.hasTime || (seen.isFirstDelivery === true && repeated?.isOfOperator === false);
+  if (repeated) return { is: isSentBack(repeated) && mayBeNew ? 'dead again' : 'duplicate', letter: repeated };
+  const [letter, other] = alike.filter(isSentBack);
+  return letter && !other && !isStored ? { is: 'dead again', letter } : undefined;
+}

@@ -1,0 +1,188 @@
+// Stores each delivery from a dead-letter queue, either as a new dead letter or as another failure of a redriven message.
+import type { Message } from 'amqplib';
+import { type Lookalike, readLookalikes } from '../../../../db/destination/dead-letters/retried.ts';
+import {
+  type NextDeath,
+  noteFirstDeaths,
+  readKnownLetters,
+  settleDeaths,
+} from '../../../../db/destination/dead-letters/sent-back.ts';
+import { readMessages } from '../../../../db/destination/messages/messages.ts';
+import type { BeforeCommit } from '../../../../db/destination/messages/receive.ts';
+import { rowsOf } from '../../../../db/pool.ts';
+import type { ReceivedMessage } from '../../../../messages/incoming.ts';
+import { namesOf } from '../../../../messages/message-kind.ts';
+import { type KeptMessage, messageAfter } from '../../../../messages/message.ts';
+import { idOfReceived } from '../../../../messages/outgoing.ts';
+import { recordLastAttempts } from '../../../../messages/record.ts';
+import { recordInQueue } from '../../../../rabbitmq/attempt-records.ts';
+import { receiveAll, type Stored, type StoreOptions } from '../../store.ts';
+import { routeAfter } from './death.ts';
+import { type Letter, letterOf, policyIn, queueHashOf, rowOf } from './delivery.ts';
+import { deadOf } from '../letter.ts';
+import { type Candidate, recognize } from './recognize.ts';
+import { type Past, whyNoRetry } from './retry.ts';
+
+type Sent = Candidate & { row: KeptMessage };
+
+/** A letter that we have not recognized. `marked` is the letter that its header names, if that went to the same queue. */
+type Unknown = Letter & { marked?: Sent | undefined };
+
+export async function storeLetters(
+  deliveries: readonly Message[],
+  options: StoreOptions,
+): Promise<Stored & { received: number; deadAgain: number }> {
+  const letters = deliveries.map((delivery) => letterOf(delivery, options));
+  const unknown: Unknown[] = [];
+  const duplicates: ReceivedMessage[] = [];
+  const retried: string[] = [];
+  // Loop until every dead letter is classified. One needs another pass if another process or another delivery in this batch changed its message row.
+  for (let open = letters; open.length > 0;) {
+    const round = await options.retry(() => classify(open, options));
+    unknown.push(...round.unknown);
+    duplicates.push(...round.duplicates);
+    retried.push(...round.retried);
+    open = round.open;
+  }
+  const { rows, beforeCommit } = await newRowsOf(unknown, options);
+  const receipts = await receiveAll([...rows, ...duplicates], { ...options, beforeCommit });
+  retried.push(...rows.flatMap(({ retry, messageId }) => (retry ? messageId : [])));
+  return {
+    // One wake-up makes the lane set its timer for all of them.
+    due: retried.slice(-1),
+    isRepeatable: letters.every(({ hashes }) => hashes.id !== undefined),
+    received: receipts.filter(({ status }) => status === 'new').length,
+    deadAgain: letters.length - receipts.length,
+  };
+}
+
+/**
+ * A letter that we do not recognize may still be a retry that its service has published again. So it inherits the deaths of the letter in
+ * its header, or else of a recent send with its body or its ID. A wrong guess costs retries, but hides no letter.
+ */
+async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
+  const { kind, pool } = options;
+  const policy = policyIn(options);
+  const candidates = letters.filter(({ death }) => whyNoRetry(death, policy) === undefined);
+  if (candidates.length === 0)
+    return { rows: letters.map((letter) => rowOf(letter, { deaths: 0 }, options)), beforeCommit: options.beforeCommit };
+
+  const sought = candidates.map(({ hashes, death }) => ({ ...hashes, queueHash: queueHashOf(kind, death.queue) }));
+  const found = await options.retry(() => readLookalikes((text, values) => rowsOf(pool, text, [...values]), sought));
+  const lookalikes = new Map(candidates.map((letter): [Unknown | undefined, Lookalike[]] => [letter, []]));
+  for (const one of found) if (namesOf(kind).includes(one.kind)) lookalikes.get(candidates[one.nth])?.push(one);
+  const ancestors: string[] = [];
+  const identities = new Set<string>();
+  function pastOf(letter: Unknown): Past {
+    const { marked, mark, hashes, delivery } = letter;
+    const alike = lookalikes.get(letter) ?? [];
+    const identity = JSON.stringify([hashes.id, hashes.body, letter.death.queue]);
+    const isTwin = identities.has(identity) || alike.some(({ hasTwin }) => hasTwin);
+    identities.add(identity);
+    const mayBeCopy = hashes.id === undefined ? delivery.fields.redelivered && alike.length > 0 : isTwin;
+    const ancestor = marked && mark ? { ...marked, cycle: mark.cycle } : alike.find(({ isOut }) => isOut);
+    if (ancestor) ancestors.push(ancestor.messageId);
+    return { deaths: ancestor?.cycle ?? 0, isOfOperator: ancestor?.isOfOperator, isInherited: !!ancestor, mayBeCopy };
+  }
+  const built = letters.map((letter) => ({ ...letter, row: rowOf(letter, pastOf(letter), options) }));
+  const beforeCommit: BeforeCommit = async (client, inserted) => {
+    const ids = new Set(inserted);
+    const waiting = built.flatMap(({ row: { messageId, retry }, hashes, death: { queue = '' } }) =>
+      retry && ids.has(messageId) ? { messageId, hashes, route: { queue }, queueHash: queueHashOf(kind, queue) } : [],
+    );
+    await noteFirstDeaths(client, waiting, ancestors);
+    options.beforeCommit?.();
+  };
+  return { rows: built.map(({ row }) => row), beforeCommit };
+}
+
+interface Round {
+  unknown: Unknown[];
+  duplicates: ReceivedMessage[];
+  /** The deliveries that must be classified again. */
+  open: Letter[];
+  /** The IDs of the letters that wait for another retry. */
+  retried: string[];
+}
+
+/** Settles the deaths of letters that we have sent back, and sorts out the other deliveries. */
+async function classify(letters: readonly Letter[], options: StoreOptions): Promise<Round> {
+  const { kind, kinds, pool, publish, attemptLogTtl } = options;
+  const round: Round = { unknown: [], duplicates: [], open: [], retried: [] };
+  const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
+  const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
+  if (marked.length + alike.length === 0) return { ...round, unknown: [...letters] };
+  const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
+  const ownIds = letters.flatMap(idsOf);
+  const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, ownIds });
+  if (givenBack.size > 0) {
+    // Such a letter would count as a duplicate of its old row, so it gets another key.
+    for (const one of letters)
+      if (idsOf(one).some((id) => givenBack.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
+    return { ...round, open: [...letters] };
+  }
+  if (sent.length === 0) return { ...round, unknown: [...letters] };
+
+  const ownIdOf = ({ incoming: { key } }: Letter) => key && idOfReceived(kind.name, key);
+  const rows = await readMessages(pool, [
+    ...sent.map(({ messageId }) => messageId),
+    ...letters.flatMap((letter) => ownIdOf(letter) ?? []),
+  ]);
+  const candidates = sent.flatMap((one): Sent | [] => {
+    const row = rows.get(one.messageId);
+    return row ? { ...one, row } : [];
+  });
+  const deaths = new Map<string, NextDeath & { letter: Letter }>();
+  const unrecorded: KeptMessage[] = [];
+  for (const letter of letters) {
+    const { mark, death, delivery } = letter;
+    const isFirstDelivery = !delivery.fields.redelivered;
+    const verdict = recognize({ ...letter, isStored: rows.has(ownIdOf(letter) ?? ''), isFirstDelivery }, candidates);
+    if (!verdict) {
+      const isNamed = ({ messageId, route }: Sent) => messageId === mark?.messageId && route.queue === death.queue;
+      round.unknown.push({ ...letter, marked: candidates.find(isNamed) });
+      continue;
+    }
+    const { messageId, row } = verdict.letter;
+    // Record the last attempt before the new failure overwrites it. Do this for duplicates too, since the previous process may have crashed
+    // before recording the failure.
+    if (!row.isErased) unrecorded.push(row);
+    if (verdict.is === 'duplicate' || row.isErased)
+      round.duplicates.push(rowOf(letter, { deaths: Infinity }, options, row));
+    else if (deaths.has(messageId)) round.open.push(letter);
+    else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter, options), letter });
+  }
+
+  const recording = { kinds, maxAttemptsOf: () => 1, record: recordInQueue(publish, attemptLogTtl) };
+  await recordLastAttempts(unrecorded, recording);
+  const settled = new Set(deaths.size > 0 ? await settleDeaths(pool, [...deaths.values()]) : []);
+  const dead: KeptMessage[] = [];
+  for (const [messageId, { letter, before, arrived, dead: outcome, retry }] of deaths) {
+    const message = { ...before, body: arrived.body, asciiBody: undefined, content: undefined };
+    const attempt = { message, endedAt: new Date(), durationMs: undefined };
+    if (!settled.has(messageId)) round.open.push(letter);
+    else if (retry) round.retried.push(messageId);
+    else dead.push(messageAfter({ ...attempt, outcome: { state: 'dead', ...outcome } }));
+  }
+  await recordLastAttempts(dead, recording);
+  return round;
+}
+
+function nextDeathOf(
+  letter: Letter,
+  { messageId, row, route: sent, isOfOperator }: Sent,
+  options: StoreOptions,
+): NextDeath {
+  const route = routeAfter(sent, letter.death);
+  const { message, stack, expiration, hasTime, diedAt, last, how } = letter.death;
+  const death = { message, stack, expiration, hasTime, diedAt, last, how, ...route };
+  // A retry that was canceled too late has no operation.
+  const past = {
+    deaths: row.cycle,
+    isOfOperator: isOfOperator === true || row.state === 'dead' || row.state === 'discarded',
+  };
+  const arrived = rowOf({ ...letter, death }, past, options, row);
+  const dead = arrived.dead ?? { ...deadOf(death), title: undefined };
+  const queueHash = queueHashOf(options.kind, route.queue);
+  return { messageId, before: row, arrived, dead, hashes: letter.hashes, route, queueHash, retry: arrived.retry };
+}

@@ -1,0 +1,225 @@
+import type { ConfirmChannel } from 'amqplib';
+import { describe, expect, test } from 'vitest';
+import { readOperation } from '../../../../db/destination/dead-letters/operations.ts';
+import { deadLettersOf } from '../../../../index.ts';
+import { eventually } from '../../../../test/harness/eventually.ts';
+import { eachBroker } from '../../../../test/harness/vhosts.ts';
+import { fill, idsOf, readyIn, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
+import type { DeadLettersOptions } from '../options.ts';
+
+const PARKING = { errorHeader: 'error', returnTo: 'billing' };
+const DEAD_LETTERING = { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' };
+const times = <T>(count: number, value: T): T[] => Array.from({ length: count }, () => value);
+const containing = (text: string) => expect.stringContaining(text) as string;
+const diedIn = (queue: string, reason = 'rejected', daysAgo = 0) => {
+  const time = { '!': 'timestamp', value: Math.floor(Date.now() / 1_000) - daysAgo * 86_400 };
+  return { headers: { 'x-death': [{ count: 1, reason, queue, exchange: '', 'routing-keys': [queue], time }] } };
+};
+
+for (const { title, broker } of eachBroker()) {
+  describe.skipIf(broker === undefined)(`${title}, a redrive`, () => {
+    async function start(options: DeadLettersOptions, env: object = {}) {
+      const kinds = [deadLettersOf('billing.dlq', { watch: '0s', ...options })];
+      const system = await systemFor(broker, { kinds, prepare: () => Promise.resolve(env) });
+      const waitsFor = async (id: string) => (await readOperation(system.pool, id))?.waitsFor;
+      return {
+        ...system,
+        until: (count: number, state: string) => system.untilLetters('', times(count, { state })),
+        untilWaiting: (id: string, why: string) => eventually(async () => expect(await waitsFor(id)).toContain(why)),
+        dryRun: () => system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, dry_run: true }),
+      };
+    }
+
+    test.each([
+      ['a length limit', { 'max-length': 20 }, {}],
+      ['a limit on bytes', { 'max-length-bytes': 400 }, {}],
+      ['a limit that rejects publishers', { 'max-length': 20, overflow: 'reject-publish' }, {}],
+      ['a limit that we cannot see', { 'max-length': 20 }, withoutManagement(broker)],
+    ])('into a queue with %s waits for its service, which loses nothing', async (_, policy, env) => {
+      const system = await start(PARKING, env);
+      const { channel } = system;
+      await channel.assertQueue('billing');
+      await system.setPolicy('^billing$', policy);
+      await fill(channel, 'billing.dlq', idsOf('old', 60), { headers: { error: 'the bank is down' } });
+      await system.until(60, 'dead');
+      const service = await startSlowService(channel, 'billing');
+      const id = await system.redrive('');
+      await system.untilWaiting(id, 'letters are only sent while');
+      await fill(channel, 'billing', idsOf('new', 15));
+      service.hurry();
+      await system.until(60, 'stored');
+      await eventually(() => expect(service.ids()).toEqual([...idsOf('new', 15), ...idsOf('old', 60)].sort()));
+    });
+
+    test('that waits for one queue serves the others, is a problem, and can be canceled', async () => {
+      const system = await start({});
+      const { channel } = system;
+      await channel.assertQueue('full', { maxLength: 5, ...DEAD_LETTERING });
+      await channel.assertQueue('roomy', DEAD_LETTERING);
+      await fill(channel, 'full', idsOf('new', 5));
+      for (const queue of ['full', 'roomy']) await fill(channel, 'billing.dlq', idsOf(queue, 80), diedIn(queue));
+      await system.until(160, 'dead');
+      expect(await system.dryRun()).toMatchObject({
+        targets: expect.arrayContaining(
+          ['full', 'roomy'].map((queue) => ({ queue, count: 80, consumers: 0 })),
+        ) as unknown,
+        hazards: expect.arrayContaining([
+          { verdict: 'wait', count: 80, text: containing('full holds at most 5') },
+        ]) as unknown,
+      });
+      const id = await system.redrive('');
+      await system.untilLetters('roomy', times(80, { state: 'stored' }));
+      await eventually(async () =>
+        expect(JSON.stringify(await system.get('/v0/overview'))).toContain('redrive_waiting'),
+      );
+      expect(await system.post(`/v0/operations/${id}/cancel`, {})).toMatchObject({ state: 'cancelled' });
+      await system.untilLetters('full', times(80, { state: 'dead', error_message: containing('was canceled') }));
+      expect((await system.take('full')).properties.messageId).toBe('new0');
+    });
+
+    test('into a queue whose TTL drops messages waits for a consumer, and counts only what that has taken', async () => {
+      const system = await start(PARKING);
+      const { channel } = system;
+      await channel.assertQueue('billing', { messageTtl: 3_000 });
+      await fill(channel, 'billing.dlq', ['a', 'b']);
+      await system.until(2, 'dead');
+      await system.untilWaiting(await system.redrive(''), 'has no consumer');
+      const service = await startSlowService(channel, 'billing');
+      const ended = `select state, error_message from ingestion.messages where state <> 'waiting' order by 1`;
+      await eventually(async () =>
+        expect((await system.pool.query(ended)).rows).toMatchObject([
+          { state: 'dead', error_message: containing('did not deliver it in time') },
+          { state: 'stored' },
+        ]),
+      );
+      expect(service.received).toHaveLength(1);
+    });
+
+    test('sends a letter that has waited in a delay queue to the service, and not into that queue', async () => {
+      const system = await start({});
+      const { channel } = system;
+      await channel.assertQueue('billing');
+      await channel.assertQueue('billing.retry', { deadLetterExchange: '', deadLetterRoutingKey: 'billing' });
+      const service = await startSlowService(channel, 'billing');
+      await fill(channel, 'billing.dlq', ['p1'], diedIn('billing.retry', 'expired'));
+      await system.until(1, 'dead');
+      await system.redrive('');
+      await eventually(() => expect(service.ids()).toEqual(['p1']));
+      expect(await readyIn(channel, 'billing.retry')).toBe(0);
+    });
+
+    /** Parks every message in the exchange `<exchange of the delivery>.dlx`. The test's channel closes if that is missing. */
+    async function startDerivingService(channel: ConfirmChannel, records: boolean) {
+      await channel.assertExchange('shop', 'topic');
+      await channel.assertExchange('shop.dlx', 'fanout');
+      await channel.bindQueue('billing.dlq', 'shop.dlx', '');
+      await channel.assertQueue('billing');
+      await channel.bindQueue('billing', 'shop', 'invoice.*');
+      const exchanges: string[] = [];
+      await channel.consume('billing', (message) => {
+        if (!message) return;
+        const { exchange, routingKey } = message.fields;
+        const route = records && { 'x-original-exchange': exchange, 'x-original-routing-key': routingKey };
+        const headers = { ...message.properties.headers, error: 'no such customer', ...route };
+        channel.publish(`${exchange}.dlx`, 'failed', message.content, { headers });
+        channel.ack(message);
+        exchanges.push(exchange);
+      });
+      return exchanges;
+    }
+
+    test.each([
+      ['its original exchange', 'shop', { records: true, isShared: false }],
+      [
+        'ours, if the original leads to another queue',
+        'billing.ingestion-redrive.shop',
+        { records: true, isShared: true },
+      ],
+      ['ours, if the route is not recorded', 'billing.ingestion-redrive.shop', { records: false, isShared: false }],
+    ])('reaches a service that derives its error exchange through %s, and the canary fails', async (_, used, how) => {
+      const system = await start({ ...PARKING, watch: '1h' });
+      const { channel } = system;
+      const exchanges = await startDerivingService(channel, how.records);
+      await channel.assertQueue('audit');
+      if (how.isShared) await channel.bindQueue('audit', 'shop', '#');
+      for (const id of ['a', 'b', 'c']) channel.publish('shop', 'invoice.due', Buffer.from(id));
+      await system.until(3, 'dead');
+      const id = await system.redrive('', 0);
+      await eventually(async () => expect(await readOperation(system.pool, id)).toMatchObject({ state: 'stopped' }));
+      expect(exchanges).toEqual(['shop', 'shop', 'shop', used]);
+      expect(await readyIn(channel, 'audit')).toBe(how.isShared ? 3 : 0);
+    });
+
+    test('with a canary goes on only after the service has taken it, and not at all if a failure would be dropped', async () => {
+      const system = await start({});
+      const { channel } = system;
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      await channel.assertQueue('deaf');
+      for (const queue of ['billing', 'deaf']) await fill(channel, 'billing.dlq', idsOf(queue, 3), diedIn(queue));
+      await system.until(6, 'dead');
+      const [id, blind] = [await system.redrive('billing', 0), await system.redrive('deaf', 0)];
+      await system.untilWaiting(id, 'still holds a letter');
+      expect(await readOperation(system.pool, blind)).toMatchObject({ state: 'stopped' });
+      expect([await readyIn(channel, 'billing'), await readyIn(channel, 'deaf')]).toEqual([1, 0]);
+      const service = await startSlowService(channel, 'billing');
+      service.hurry();
+      await eventually(() => expect(service.received).toHaveLength(3));
+    });
+
+    test("leaves another worker's letters dead in spite of returnTo, and the dry run and the desk name the queue", async () => {
+      const system = await start(PARKING);
+      const { channel } = system;
+      for (const queue of ['billing', 'refunds']) {
+        await channel.assertQueue(queue);
+        await channel.bindQueue(queue, 'events', `to.${queue}`);
+        const headers = { error: 'down', 'x-original-exchange': 'events', 'x-original-routing-key': `to.${queue}` };
+        await fill(channel, 'billing.dlq', idsOf(queue, 3), { headers });
+      }
+      await system.until(6, 'dead');
+      const refusal = containing('its route leads to refunds');
+      expect(await system.dryRun()).toMatchObject({
+        targets: [{ queue: 'billing', count: 3 }],
+        refusals: [{ reason: refusal, count: 3 }],
+      });
+      const [first] = await system.letters('billing.dlq billing');
+      expect(await system.get(`/v0/dead-letters/${first?.message_id}`)).toMatchObject({
+        redrive: { queue: 'billing', consumers: 0 },
+      });
+      await system.redrive('');
+      await system.untilLetters('', [...times(3, { state: 'stored' }), ...times(3, { error_message: refusal })]);
+      expect([await readyIn(channel, 'billing'), await readyIn(channel, 'refunds')]).toEqual([3, 0]);
+    });
+
+    test('that needs our checks waits while a consumer of release 1.6.0 is running', async () => {
+      const system = await start(PARKING);
+      const { channel, pool } = system;
+      await channel.assertQueue('billing');
+      await fill(channel, 'billing.dlq', ['a']);
+      await system.until(1, 'dead');
+      const rename = (from: string, to: string) =>
+        pool.query('update ingestion.configs set summary = replace(summary, $1, $2)', [from, to]);
+      await rename('checksHazards', 'unknownField');
+      await system.untilWaiting(await system.redrive(''), 'a running consumer of release 1.6.0');
+      expect(await readyIn(channel, 'billing')).toBe(0);
+      await rename('unknownField', 'checksHazards');
+      await system.take('billing');
+    });
+
+    test('selects letters by the time that the broker has recorded, and takes none that arrive after its start', async () => {
+      const system = await start({});
+      const { channel } = system;
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      await fill(channel, 'billing.dlq', idsOf('old', 5), diedIn('billing', 'rejected', 30));
+      await fill(channel, 'billing.dlq', idsOf('new', 2), diedIn('billing'));
+      await system.until(7, 'dead');
+      const since = new Date(Date.now() - 2 * 3_600_000).toISOString();
+      expect(await system.get(`/v0/dead-letters?died_from=${since}`)).toMatchObject({ dead_letters: [{}, {}] });
+
+      const { id } = await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, rate: 2 });
+      await fill(channel, 'billing.dlq', ['late'], diedIn('billing', 'rejected', 10));
+      await eventually(async () =>
+        expect(await readOperation(system.pool, String(id))).toMatchObject({ state: 'done', taken: 7 }),
+      );
+    });
+  });
+}

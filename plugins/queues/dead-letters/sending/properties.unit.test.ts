@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { headerValueOf, joinProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { LETTER_HEADER } from '../letter.ts';
+import { propertiesFor } from './properties.ts';
+
+const text = headerValueOf;
+const int = (value: number) => Buffer.of('I'.charCodeAt(0), 0, 0, 0, value);
+const table = (fields: Record<string, Buffer>) =>
+  Buffer.concat([Buffer.from('F'), joinProperties({ headers: Object.entries(fields) }).subarray(2)]);
+
+test('a letter loses its errors and its used retries, and keeps all other headers', () => {
+  const kept = { attempt: int(2), 'max-retries': int(5), 'NServiceBus.MessageId': text('m'), 'x-retries': text('all') };
+  const failures = [
+    'x-death',
+    'x-last-death-queue',
+    'x-exception-message',
+    'MT-Redelivery-Count',
+    'NServiceBus.Retries',
+    'why',
+  ];
+  const headers = Object.entries({
+    ...kept,
+    ...Object.fromEntries(failures.map((name) => [name, text('old')])),
+    retries: int(3),
+    'X-Retry-Count': text('12'),
+    rascal: table({ error: text('old'), encryption: text('aes'), recovery: text('old') }),
+  });
+  const changes = { mark: 'id:1', cc: [], expiration: undefined, errorHeader: 'why', keepsUser: true };
+  expect(Object.fromEntries(propertiesFor({ headers }, changes).headers ?? [])).toEqual({
+    ...kept,
+    retries: int(0),
+    'X-Retry-Count': text('0'),
+    rascal: table({ encryption: text('aes') }),
+    [LETTER_HEADER]: text('id:1'),
+  });
+});

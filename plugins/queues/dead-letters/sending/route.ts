@@ -1,0 +1,208 @@
+// Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
+import type { Route } from '../../../../db/destination/dead-letters/sent-back.ts';
+import type { SendingBack } from '../../../../messages/from.ts';
+import { describeHazard, type Hazard, hazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
+import type { RetriesOf } from '../../../../rabbitmq/hazards/retries.ts';
+import {
+  deadLetterQueueDown,
+  queueDown,
+  type SendingHazard,
+  sendingHazards,
+} from '../../../../rabbitmq/hazards/sending.ts';
+import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../../rabbitmq/routing.ts';
+import type { Survey, View } from '../../../../rabbitmq/survey.ts';
+import { deadLetteringOf, hasFrameworkError } from '../reading/death.ts';
+import type { KeptLetter } from '../kept.ts';
+import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
+import {
+  isDerivedFrom,
+  isRedriveExchange,
+  originalExchangeOf,
+  type RedriveExchange,
+  redriveExchangeOf,
+  siblingsOf,
+  stemOf,
+} from '../../../../rabbitmq/redrive-exchange.ts';
+import { resetStamps } from '../frameworks/symfony.ts';
+import { isShortText, keysOf, missingQueue, type Refused, type Surroundings, targetOf } from './target.ts';
+
+/** One of the other program's exchanges, which may be the default exchange, or one that we declare. */
+export type Through = string | RedriveExchange;
+
+export interface Plan {
+  route: Route;
+  through: Through;
+  /** None of them refuses the letter. */
+  hazards: SendingHazard[];
+}
+
+export interface Lookups extends Pick<Surroundings, 'depthOf'> {
+  view: View;
+  /** The broker's major version. */
+  major: number;
+  /** Lists the permissions that we lack to send through an exchange. */
+  missingPermissions: (through: Through) => Promise<string[]>;
+}
+
+export interface PlanOptions extends SendingBack {
+  deadLetterQueue: string;
+  isCanary: boolean;
+  /** Only set for an automatic retry. */
+  retriesOf?: RetriesOf | undefined;
+}
+
+/** This runs at redrive time, so corrected options also apply to dead letters stored earlier. Throws what a function in `returnTo` throws. */
+export async function planReturn(letter: KeptLetter, options: PlanOptions, broker: Lookups): Promise<Plan | Refused> {
+  if (isExpiredTask(letter))
+    return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
+  const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
+  if (signed && !resetStamps(signed, '').equals(signed))
+    return { refusal: 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message' };
+  const { survey } = broker.view;
+  const isWaiting = await isDown(options.deadLetterQueue, broker);
+  // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
+  const target = await targetOf(letter, options, { survey: isWaiting ? undefined : survey, depthOf: broker.depthOf });
+  if ('refusal' in target) return target;
+  const { queue } = target;
+  if (isWaiting) return { route: target, through: '', hazards: [deadLetterQueueDown(options.deadLetterQueue)] };
+  const depth = await broker.depthOf(queue);
+  if (depth === 'missing') return missingQueue(queue);
+
+  const isInferred = !isShortText(target.routingKey);
+  const route = isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target;
+  const headers = headersAfterRedrive(letter.headers ?? {}, options.errorHeader);
+  const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
+  const hazards = sendingHazards(broker.view, {
+    name: queue,
+    keys: keysOf(route),
+    headers,
+    bytes: Buffer.byteLength(letter.bytes, 'base64'),
+    propertyBytes: Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES,
+    expiration: Number.isNaN(expiration) ? undefined : expiration,
+    death: deadLetteringOf(letter.headers ?? {}, queue),
+    isGuess: isInferred,
+    deadLetterQueue: options.deadLetterQueue,
+    isImported: letter.queue !== options.deadLetterQueue,
+    isCanary: options.isCanary,
+    retriesOf: options.retriesOf,
+  });
+  if (depth === 'down') hazards.push(queueDown(queue));
+  const obstacle = obstacleIn(hazards);
+  if (obstacle?.verdict === 'refuse') return { refusal: describeHazard(obstacle) };
+
+  let missing: string[] = [];
+  for (const through of waysOf(letter, route, headers, survey)) {
+    missing = await broker.missingPermissions(through);
+    if (missing.length === 0)
+      return { route, through, hazards: [...hazards, ...changesOf(letter, route, through, broker)] };
+  }
+  return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
+}
+
+async function isDown(queue: string, { view, depthOf }: Lookups): Promise<boolean> {
+  if (view.survey?.queues.get(queue)?.isDown) return true;
+  const depth = await depthOf(queue);
+  // A quorum queue without a leader answers, but its counts are not real.
+  return depth === 'down' || (typeof depth === 'object' && depth.ready === Infinity);
+}
+
+function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {
+  if (typeof task !== 'string' || typeof expires !== 'string') return false;
+  // Celery treats a timestamp without an offset as UTC.
+  return Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires) < Date.now();
+}
+
+const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
+
+/** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
+const parkedThrough = ({ exchange = '', headers = {} }: KeptLetter, queue: string): string =>
+  deadLetteringOf(headers, queue) || hasFrameworkError(headers) ? '' : originalExchangeOf(exchange);
+
+/** Lists the exchanges that bring the letter to its queue and to no other, best first. */
+function waysOf(
+  letter: KeptLetter,
+  route: Route,
+  headers: Record<string, unknown>,
+  survey: Survey | undefined,
+): Through[] {
+  const { queue } = route;
+  const exchange = exchangeOf(route);
+  const keys = keysOf(route);
+  const isAddressedByName = keys.length === 1 && keys[0] === queue;
+  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery.
+  const parked = parkedThrough(letter, queue);
+  // Without a survey, only that name hints at an exchange that the letter does not record.
+  const stem = survey || route.exchange !== undefined || isAddressedByName ? undefined : stemOf(parked);
+  if (stem) return [redriveExchangeOf(queue, stem, [parked]), redriveExchangeOf(queue, '')];
+  if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
+
+  const reached = survey?.exchanges.get(exchange)?.isInternal === false && routeOf(survey, exchange, { keys, headers });
+  const isOriginal = Array.isArray(reached) && reached.length === 1 && reached[0] === queue;
+  const needed = isDerivedFrom(parked, exchange) ? [parked] : [];
+  const likely = survey ? siblingsOf(survey, exchange, queue) : [];
+  return [
+    ...(isOriginal ? [exchange] : []),
+    redriveExchangeOf(queue, exchange, [...needed, ...likely]),
+    redriveExchangeOf(queue, exchange, needed),
+    ...(isAddressedByName && needed.length === 0 ? [''] : []),
+  ];
+}
+
+/** Infers a dead letter's routing key when it is missing from the headers. */
+function inferKey(
+  letter: KeptLetter,
+  name: string,
+  survey: Survey | undefined,
+): Pick<Route, 'exchange' | 'routingKey'> {
+  const { exchange, routingKey = '', queue: deadLetterQueue } = letter;
+  const queue = survey?.queues.get(name);
+  const bindings = queue?.bindings.filter(({ source }) => !isRedriveExchange(source)) ?? [];
+  const parked = parkedThrough(letter, name);
+  const ofParking = bindings.filter(({ source }) => isDerivedFrom(parked, source));
+  // Applications often dead-letter a message by republishing it with its original routing key. If this looks like such a case, send it back
+  // with that key, so that it is routed correctly if it fails again.
+  if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
+    const binding = [...ofParking, ...bindings].find((one) => matchesTopic(one, routingKey));
+    if (binding || !queue) return { exchange: binding?.source, routingKey };
+  }
+  const [only, other] = ofParking.length > 0 ? ofParking : bindings;
+  const isLiteral = only !== undefined && !other && !/[*#]/.test(only.key);
+  if (only && ofParking.length > 0) return { exchange: only.source, routingKey: isLiteral ? only.key : name };
+  const needsKey = survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [name] }).length === 0;
+  return isLiteral && needsKey
+    ? { exchange: only.source, routingKey: only.key }
+    : { exchange: undefined, routingKey: undefined };
+}
+
+/** Headers that RabbitMQ adds when it converts a message from another protocol. Most converted messages have none. */
+const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$|message-id$|correlation-id$)/;
+
+/** Says how the message that the service receives differs from the one that it received the first time. */
+function changesOf(letter: KeptLetter, route: Route, through: Through, { major }: Lookups): Hazard[] {
+  const [original, used] = [exchangeOf(route), typeof through === 'string' ? through : through.name];
+  const arrives = (how: string, remedy: string) => [hazard('go on', `it arrives in ${route.queue} ${how}`, remedy)];
+  const mayBeConverted = major >= 4 || Object.keys(letter.headers ?? {}).some((name) => OF_OTHER_PROTOCOLS.test(name));
+  return [
+    ...(route.routingKey === undefined
+      ? arrives(
+          'with that name as its routing key, because its own is not recorded',
+          'Have the service add the headers x-original-exchange and x-original-routing-key',
+        )
+      : []),
+    ...(original !== '' && used !== original
+      ? arrives(
+          `through ${used || 'the default exchange'} instead of ${original}`,
+          'If the service publishes to the exchange of a delivery, it needs permission to write to ours',
+        )
+      : []),
+    ...(mayBeConverted
+      ? [
+          hazard(
+            'go on',
+            'if it was published over AMQP 1.0 or MQTT, it loses what AMQP 0-9-1 lacks, such as subject and group_sequence, and its IDs become strings',
+            'Check that the service does not need them',
+          ),
+        ]
+      : []),
+  ];
+}
