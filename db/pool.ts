@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import type { Query } from '../messages/steps.ts';
 import { isDebugged } from '../runtime/debugger.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
@@ -79,6 +80,12 @@ export const rowsOf = async <Row extends pg.QueryResultRow>(
   query: string | pg.QueryConfig | pg.QueryArrayConfig,
   values?: unknown[],
 ): Promise<Row[]> => (await client.query<Row>(query, values)).rows;
+
+/** Adapts a pool or a client for code that also runs in a handler, which has only `query`. */
+export const queryOf =
+  (client: Database): Query =>
+  (text, values) =>
+    rowsOf(client, text, [...values]);
 
 /** True if the statement returned or changed a row. */
 export const hasRow = async (client: Database, text: string, values?: unknown[]): Promise<boolean> =>

@@ -1,4 +1,5 @@
 import { storableError } from './failure.ts';
+import type { NotRetried } from './letter-facts.ts';
 
 /** How another program's message can die, in the words that people read. The first four keys are RabbitMQ's reasons. */
 export const DEATHS = {
@@ -14,6 +15,8 @@ export interface ForeignDeath {
   /** The queue in which it died, or the dead-letter queue if the letter names none. */
   queue: string;
   death: keyof typeof DEATHS;
+  /** Only set if its kind has retries, and the history does not show why this death has led to none. */
+  notRetried?: NotRetried | undefined;
 }
 
 /** Says why a letter is dead. All letters of other programs have the reason `attempts_exhausted`, which tells an operator nothing. */

@@ -186,7 +186,7 @@ function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming):
   return {
     reason,
     at,
-    ...(foreign && { foreign: mask ? foreignDeathOf(mask(foreign.queue), foreign.death) : foreign }),
+    ...(foreign && { foreign: mask ? { ...foreign, ...foreignDeathOf(mask(foreign.queue), foreign.death) } : foreign }),
     error: {
       kind: error.kind,
       message: storableError(error.message) || 'an error without a message',

@@ -349,6 +349,7 @@ export async function subscribeInOrder(connection: BrokerConnection, name: Name,
     /** Resolves with an empty list after `stop` or `leave`. Acknowledge each batch before requesting the next. */
     next: () => subscription.next(ORDERED_PREFETCH / 2, 0),
     acknowledge: (deliveries: readonly ConsumeMessage[]) => subscription.acknowledge(deliveries),
+    held: subscription.held,
     failure: subscription.failure,
     leave: (): void => void subscription.cancel(),
     close: () => subscription.close(),

@@ -45,6 +45,8 @@ export interface SurveyedQueue {
   isExclusive?: boolean;
   isTransient?: boolean;
   isDown?: boolean;
+  /** The nodes that have a replica of it. Empty if the broker does not say. */
+  nodes?: string[];
   hasPriorities?: boolean;
   hasSingleActiveConsumer?: boolean;
   maxLength?: number | undefined;
@@ -97,6 +99,7 @@ const LISTING_TIMEOUT = 20_000;
 const QUEUE_COLUMNS = [
   ...['name', 'type', 'durable', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
   ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats', 'consumers'],
+  ...['node', 'members'],
 ];
 
 type Fields = Record<string, unknown>;
@@ -218,6 +221,7 @@ function queueOf(listed: Fields, { major, version = String(major), policies, con
     isExclusive: listed.exclusive === true,
     isTransient: listed.durable === false,
     isDown: ['down', 'crashed', 'stopped', 'minority'].includes(String(listed.state)),
+    nodes: [listed.members ?? listed.node].flat().filter((node) => typeof node === 'string'),
     hasPriorities: Number(valuesOf('max-priority')[0]) > 0,
     hasSingleActiveConsumer: valuesOf('single-active-consumer')[0] === true,
     maxLength: lowest(numbersOf('max-length')),

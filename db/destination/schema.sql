@@ -224,13 +224,14 @@ CREATE TABLE ingestion.letter_sends (
   started_at timestamp with time zone NOT NULL DEFAULT now(), sent_at timestamp with time zone,
   delivered_at timestamp with time zone, expires_at timestamp with time zone, watch_until timestamp with time zone,
   ended_at timestamp with time zone, cycle integer NOT NULL, attempt integer NOT NULL, canary_detour integer,
-  origin text NOT NULL, state text COLLATE "C" NOT NULL, kind text COLLATE "C" NOT NULL,
-  queue text COLLATE "C" NOT NULL, dead_letter_queue text COLLATE "C" NOT NULL, why text,
+  seems_republished boolean, was_retrying boolean, origin text NOT NULL, state text COLLATE "C" NOT NULL,
+  kind text COLLATE "C" NOT NULL, queue text COLLATE "C" NOT NULL, dead_letter_queue text COLLATE "C" NOT NULL,
+  why text,
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
 CREATE INDEX letter_sends_failed ON ingestion.letter_sends USING btree (operation) WHERE (state = ANY (ARRAY['not_sent'::text, 'unknown'::text]));
 CREATE INDEX letter_sends_given_back ON ingestion.letter_sends USING btree (delivery_hash) WHERE (state = 'given_back'::text);
-CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (kind, queue, started_at) WHERE (origin = 'retry'::text);
+CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (kind, queue, COALESCE(delivered_at, started_at)) WHERE (origin = 'retry'::text);
 CREATE INDEX letter_sends_open ON ingestion.letter_sends USING btree (kind, dead_letter_queue, queue, state, COALESCE(watch_until, delivered_at, sent_at)) WHERE (state = ANY (ARRAY['queued'::text, 'delivered'::text, 'watching'::text]));
 
 CREATE TABLE ingestion.line (
@@ -515,7 +516,8 @@ CREATE TABLE ingestion.waits (
 CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
 
 CREATE TABLE ingestion.watermarks (
-  kind text NOT NULL, queue text NOT NULL, up_at timestamp with time zone NOT NULL, read_until timestamp with time zone,
+  kind text NOT NULL, queue text NOT NULL, up_at timestamp with time zone NOT NULL,
+  read_until timestamp with time zone NOT NULL,
   CONSTRAINT watermarks_pkey PRIMARY KEY (kind, queue)
 );
 

@@ -11,6 +11,7 @@ import { realName } from '../../rabbitmq/topology.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { createTasks } from '../../runtime/tasks.ts';
 import { createCustody } from './custody.ts';
 import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
@@ -23,6 +24,7 @@ import { connectTo, queueInlet } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { createStallMonitor } from './stalls.ts';
 import { createSteps, type Step } from './steps.ts';
+import { createTallies, type Tallies } from './tally.ts';
 
 /** How often to check whether the lane was paused or has reopened, in milliseconds. */
 const WATCH_INTERVAL = 500;
@@ -53,8 +55,11 @@ export const consumeQueues: ConsumerPart = async (context) => {
     if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
   report();
+  const readings = served.map((one) => ({ ...one, tallies: createTallies() }));
+  const tasks = createTasks(context.logger);
+  for (const one of readings) tasks.start((await one.watcher?.())?.(one, one.tallies, context));
   await Promise.all(
-    served.map((one) =>
+    readings.map((one) =>
       (one.queue.patterns ? consumeMatches : consumeQueue)(
         one,
         context,
@@ -67,12 +72,12 @@ export const consumeQueues: ConsumerPart = async (context) => {
         },
       ),
     ),
-  );
+  ).finally(tasks.stop);
 };
 
 /** Reads one queue until the consumer stops, restarting with backoff after any error. */
 async function consumeQueue(
-  read: ReadQueue,
+  read: ReadQueue & { tallies: Tallies },
   context: PartContext,
   surveyor: Surveyor,
   onProblem: (problem: string | undefined) => void,
@@ -164,6 +169,7 @@ async function consumeQueue(
       batchSize,
       batchWait,
       keepsOrder: !!soleReader,
+      tally: read.tallies.of(queueName),
       onOpen,
     });
     const store = async (batch: Parameters<typeof pass>[0]) => {

@@ -20,13 +20,14 @@ import { connectTo, queueInlet } from './reader.ts';
 import { createRota } from './rota.ts';
 import { createStallMonitor } from './stalls.ts';
 import { createSteps } from './steps.ts';
+import type { Tallies } from './tally.ts';
 
 /** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
 const REST = 250;
 const LONGEST_VISIT = 500;
 
 export async function consumeMatches(
-  read: ReadQueue,
+  read: ReadQueue & { tallies: Tallies },
   context: PartContext,
   surveyor: Surveyor,
   onProblem: (problem: string | undefined) => void,
@@ -116,7 +117,7 @@ export async function consumeMatches(
       enough.abort();
     };
     try {
-      const way = { ...outlook, polls, batchSize, batchWait, onEmpty };
+      const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
       await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
         await pass(batch, { source: sourceOfQueue(name), queueName: name, virtualHost: custody.virtualHost() });
         hasStored = true;

@@ -1,4 +1,5 @@
 // Lists and validates the external queues in a config.
+import type { PartContext } from '../../consumer/plugin.ts';
 import { fieldsOf, hashOf, idOfName, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -15,9 +16,11 @@ import {
   type Topology,
 } from '../../rabbitmq/topology.ts';
 import { ConfigurationError, faultOfUrl, splitUrls } from '../../runtime/configuration.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import { fits } from '../../runtime/wildcards.ts';
 import type { Decoding } from './decode.ts';
 import type { StoreDeliveries } from './store.ts';
+import type { Tallies } from './tally.ts';
 
 /** A queue that other programs publish to. */
 export interface ForeignQueue {
@@ -37,6 +40,8 @@ export interface QueueReading {
   decoding?: Decoding;
   /** Loads a replacement for `storeDeliveries`. */
   store?: () => Promise<StoreDeliveries>;
+  /** Loads a task that runs beside the reader, and follows its progress. */
+  watcher?: () => Promise<(read: ReadQueue, tallies: Tallies, context: PartContext) => Task>;
 }
 
 declare module '../../messages/message-kind.ts' {

@@ -14,6 +14,7 @@ import { BATCH_BYTES, createSubscription, subscribeInOrder } from '../../rabbitm
 import { type Name, realName } from '../../rabbitmq/topology.ts';
 import { pause } from '../../runtime/abort.ts';
 import { brokerUrlOf, type ForeignQueue } from './queue.ts';
+import { HOLDS_NOTHING, type Tally } from './tally.ts';
 
 /** Connects to the queue's virtual host. Rejects with a `BrokerUnavailableError` or a `ConfigurationError`. */
 export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, name: string): Promise<BrokerConnection> {
@@ -33,6 +34,7 @@ export interface InletOptions {
   startsNarrow?: boolean;
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
   keepsOrder?: boolean;
+  tally?: Tally;
   onOpen?: () => void;
   /** Called when a poll takes the queue's last message, or finds none, in which case it `wasInVain`. */
   onEmpty?: (wasInVain: boolean) => void;
@@ -46,6 +48,7 @@ interface Source {
   /** Resolves with an empty list once the signal is aborted, and nothing is left to yield. */
   next(): Promise<Message[]>;
   acknowledge(deliveries: readonly Message[]): void;
+  held(): readonly Message[];
   failure: () => Error | undefined;
   close(): Promise<void>;
 }
@@ -60,16 +63,23 @@ export const queueInlet = (connection: BrokerConnection, queue: Name, options: I
     if (signal.aborted) return;
     const open = options.polls ? poll : options.keepsOrder ? subscribeInOrder : subscribe;
     const source: Source = await open(connection, queue, signal, options);
+    const { tally = { stored: 0, held: HOLDS_NOTHING } } = options;
+    tally.held = () => source.held().length;
+    const acknowledge = (deliveries: readonly Message[]) => {
+      source.acknowledge(deliveries);
+      tally.stored += deliveries.length;
+    };
     try {
       options.onOpen?.();
       for (;;) {
         const deliveries = await source.next();
         if (deliveries.length === 0) return;
-        const confirm = () => Promise.resolve().then(() => source.acknowledge(deliveries));
+        const confirm = () => Promise.resolve().then(() => acknowledge(deliveries));
         yield { size: deliveries.length, messages: () => deliveries, confirm, failure: source.failure };
       }
     } finally {
       await source.close();
+      tally.held = HOLDS_NOTHING;
     }
   },
 });
@@ -105,8 +115,10 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
   let ended: Error | undefined;
   channel.on('error', (error: Error) => (ended ??= error));
   channel.on('close', () => (ended ??= asUnavailable(connection.lastError() ?? new Error('the channel closed'))));
+  let held: Message[] = [];
   async function next(): Promise<Message[]> {
     const batch: Message[] = [];
+    held = batch;
     let bytes = 0;
     while (!signal.aborted && batch.length < options.batchSize && bytes < BATCH_BYTES) {
       const message = await getMessage(channel, realName(connection, name));
@@ -126,7 +138,9 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
     acknowledge(deliveries: readonly Message[]): void {
       const last = deliveries.at(-1);
       if (last) channel.ack(last, true);
+      held = [];
     },
+    held: () => held,
     failure: () => ended,
     close: () => closeQuietly(channel),
   };

@@ -101,13 +101,6 @@ function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: Surv
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
 
-export const deadLetterQueueDown = (name: string): Hazard =>
-  hazard(
-    'wait',
-    `the dead-letter queue ${name} is down, so RabbitMQ would drop a letter that fails again`,
-    'Start its nodes',
-  );
-
 export const CHOOSE_QUEUE = 'Edit the letter to choose the queue of its service. With a config, returnTo can choose it';
 
 /** A letter that goes through a delay queue would reach the next queue unchecked. */

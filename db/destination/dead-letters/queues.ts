@@ -2,9 +2,6 @@
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { IS_GIVEN_BACK } from './sent-back.ts';
-import { change, type Identified } from '../messages/change.ts';
-import { noteDeath } from '../messages/transitions.ts';
-import { writeOrEscape, escapeForeign } from '../messages/encoding.ts';
 
 export interface DeadInQueue extends ForeignDeath {
   letters: number;
@@ -77,17 +74,4 @@ export const readRetrying = (pool: Pool, kinds: readonly string[], queue: string
     `select message_id as "messageId", title, cycle as deaths, case when error_kind is not null then due_at end as "dueAt"
        from ingestion.messages where ${IS_RETRYING} and died_in = $2 order by due_at limit $3`,
     [kinds, queue, limit],
-  );
-
-/** Finds the dead letters of these kinds that lack their queue, because release 1.6.0 or an earlier one has stored them. */
-export async function findUnlocated(pool: Pool, kinds: readonly string[], limit: number): Promise<string[]> {
-  const text = `select message_id from ingestion.messages where kind = any ($1::text[]) and died_at is not null and died_in is null limit $2`;
-  return (await rowsOf<[string]>(pool, { rowMode: 'array', text, values: [kinds, limit] })).flat();
-}
-
-export const noteDeaths = (pool: Pool, letters: readonly (Identified & { foreign: ForeignDeath })[]) =>
-  writeOrEscape(
-    letters,
-    (letter) => ({ ...letter, foreign: escapeForeign(letter.foreign) }),
-    (some) => change(pool, noteDeath, some),
   );

@@ -2,8 +2,9 @@
 import { RETRY_GROUP } from '../../../messages/placement.ts';
 import type { Query } from '../../../messages/steps.ts';
 import { bulkOf } from '../../bulk.ts';
-import { type Pool, rowsOf } from '../../pool.ts';
+import { type Pool, queryOf, rowsOf } from '../../pool.ts';
 import { IS_HELD } from '../scheduler/held.ts';
+import { encodeQueue } from './sends.ts';
 import { IS_GIVEN_BACK, type LetterHashes, routeIn } from './sent-back.ts';
 
 /** An older rejection is not retried, so that a first start does not replay months. A send counts as recent for as long. In milliseconds. */
@@ -49,18 +50,30 @@ const LOOKALIKES = `
 export const readLookalikes = (query: Query, letters: readonly Sought[]): Promise<Lookalike[]> =>
   query(LOOKALIKES, SOUGHT.values(letters.map((letter, nth) => ({ ...letter, nth }))));
 
-/** Counts a queue's letters by their last retry. One has `survived` if it has not come back within `grace` milliseconds. */
+/** Counts the letters of a queue that were retried lately. `idleFor` is the time since the last retry, in milliseconds. */
 export type RetryCounts = Record<'sent' | 'failed' | 'survived' | 'idleFor', number>;
 
-const countsOf = (queueHash: string, window: string, grace: string) => `
-  select count(*)::int as sent, count(*) filter (where came_back)::int as failed,
-         count(*) filter (where came_back is null and retried_at < now() - ${grace} * interval '1 ms')::int as survived,
-         coalesce(date_part('epoch', now() - max(retried_at)) * 1000, 'infinity') as "idleFor"
-    from ingestion.sent_letters where queue_hash = ${queueHash} and retried_at > now() - ${window} * interval '1 ms'`;
+const RETRY_COUNTS = `
+  select count(*)::int as sent, count(*) filter (where has_failed)::int as failed, count(*) filter (where has_survived)::int as survived,
+         coalesce(date_part('epoch', now() - max(started_at)) * 1000, 'infinity') as "idleFor"
+    from (select distinct on (message_id) started_at, s.state = 'died_again' or seems_republished as has_failed,
+                 seems_republished is null and (s.state = 'not_seen_again'
+                   or s.state = 'watching' and delivered_at + $4::float8 * interval '1 ms' <= w.read_until) as has_survived
+            from ingestion.letter_sends s left join ingestion.watermarks w on w.kind = s.kind collate "default" and w.queue = dead_letter_queue collate "default"
+           where s.kind = $1 and s.queue = $2 and origin = 'retry' and s.state <> 'not_sent'
+             and coalesce(delivered_at, started_at) > now() - $3::float8 * interval '1 ms'
+           order by message_id, cycle desc) last_retries`;
 
-/** `window` is in milliseconds. */
-export async function countRetries(query: Query, queueHash: string, window: number, grace: number) {
-  const [counts] = await query<RetryCounts>(countsOf('$1', '$2::float8', '$3::float8'), [queueHash, window, grace]);
+/**
+ * Judges each letter by its last retry within `window` milliseconds. A retry has survived if its watch has ended, or if the watermark is
+ * `grace` milliseconds past its delivery.
+ */
+export async function countRetries(
+  query: Query,
+  { kind, queue }: { kind: string; queue: string },
+  { window, grace }: { window: number; grace: number },
+): Promise<RetryCounts> {
+  const [counts] = await query<RetryCounts>(RETRY_COUNTS, [kind, encodeQueue(queue), window, grace]);
   return counts as RetryCounts;
 }
 
@@ -80,7 +93,7 @@ const QUEUES = `
     select (select queue_hash from ingestion.sent_letters where queue_hash > q.queue_hash and retried_at is not null order by 1 limit 1)
       from queues q where queue_hash is not null
   )
-  select m.kind, last.route, counts.*, latest.has_waiting as "hasWaiting",
+  select m.kind, last.route, latest.has_waiting as "hasWaiting",
          latest.are_first and (select bool_and(exists (
            select from ingestion.sent_letters
             where queue_hash = q.queue_hash and retried_at between now() - (n + 1) * gap and now() - n * gap)) from generate_series(0, 4) n) as "isEndless"
@@ -89,7 +102,6 @@ const QUEUES = `
                         where queue_hash = q.queue_hash and retried_at > now() - interval '${RECENT} ms' order by retried_at desc limit 1) last
    cross join lateral (select kind, greatest(2 * (last.retried_at - first_seen_at), '12 s') as gap
                          from ingestion.messages where message_id = last.message_id limit 1) m
-   cross join lateral (${countsOf('q.queue_hash', '$1::float8', '$2::float8')}) counts
    cross join lateral (
      select count(*) >= 10 and bool_and(cycle = 1 and came_back is null) as are_first,
             bool_or(came_back and (select state = 'waiting' from ingestion.messages where message_id = s.message_id)) is true as has_waiting
@@ -97,8 +109,13 @@ const QUEUES = `
 
 /** Lists the queues that have recently had retries. */
 export async function readRetriedQueues(pool: Pool, window: number, grace: number): Promise<RetriedQueue[]> {
-  const rows = await rowsOf<Omit<RetriedQueue, 'queue'> & { route: Buffer }>(pool, QUEUES, [window, grace]);
-  return rows.map(({ route, ...row }) => ({ ...row, queue: routeIn(route).queue }));
+  const rows = await rowsOf<Omit<RetriedQueue, 'queue' | keyof RetryCounts> & { route: Buffer }>(pool, QUEUES);
+  const queues: RetriedQueue[] = [];
+  for (const { route, ...row } of rows) {
+    const retried = { ...row, queue: routeIn(route).queue };
+    queues.push({ ...retried, ...(await countRetries(queryOf(pool), retried, { window, grace })) });
+  }
+  return queues;
 }
 
 export interface WaitingRetries {
@@ -108,7 +125,7 @@ export interface WaitingRetries {
   since: Date;
 }
 
-/** Lists the queues whose retries have been held back for several probes. The breaker lets each probe pass, so only hazards do that. */
+/** Lists the queues whose retries have been held back for several probes. The brake lets each probe pass, so only hazards do that. */
 export const readWaitingRetries = (pool: Pool): Promise<WaitingRetries[]> =>
   rowsOf(
     pool,

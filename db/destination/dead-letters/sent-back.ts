@@ -1,13 +1,12 @@
-// The `sent_letters` table tracks dead letters that were sent back to other programs, so we can recognize them if they die again.
+// The table `sent_letters` has the hashes of the letters that were sent back to other programs, so we can recognize them if they die again.
 import type { Arrived, Dead, KeptMessage } from '../../../messages/message.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import type { LetterRetry } from '../../../messages/incoming.ts';
-import type { Query } from '../../../messages/steps.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { change, copied, ID, setList } from '../messages/change.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from '../messages/encoding.ts';
-import { markDead, retryLetter } from '../messages/transitions.ts';
+import { markDead, type Retaken, retryLetter, takeBack } from '../messages/transitions.ts';
 
 /** Hashes, formatted as UUIDs. */
 export interface LetterHashes {
@@ -35,6 +34,8 @@ export interface SentLetter {
   cycle: number;
   /** Whether an operator has acted on the letter, which ends its automatic retries. */
   isOfOperator?: boolean;
+  /** Whether the letter is only dead because the fate of that send is unknown. */
+  isUnknown?: boolean;
   hashes: LetterHashes;
   route: Route;
 }
@@ -44,12 +45,12 @@ const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringif
 
 export const routeIn = (bytes: Buffer): Route => JSON.parse(bytes.toString()) as Route;
 
-type Identity = Pick<SentLetter, 'messageId' | 'hashes' | 'route'> & {
+export type Identity = Pick<SentLetter, 'messageId' | 'hashes' | 'route'> & {
   /** Only set if the kind has retries. See `hashOfQueue`. */
   queueHash: string | undefined;
 };
 
-const IDENTITY: Columns<Identity> = {
+export const IDENTITY: Columns<Identity> = {
   ...ID,
   body_hash: ['uuid', ({ hashes }) => hashes.body],
   id_hash: ['uuid', ({ hashes }) => hashes.id],
@@ -59,48 +60,7 @@ const IDENTITY: Columns<Identity> = {
 };
 const IDENTITIES = bulkOf(IDENTITY);
 
-/** `attempt` is the number of the running attempt. `retry` is its cycle, unless an operator has asked for it. */
-export type Sending = Identity & { attempt: number; retry: number | undefined };
-
-const SENDS = bulkOf<Sending>({
-  ...IDENTITY,
-  attempt: ['int4', ({ attempt }) => attempt],
-  retry: ['int4', ({ retry }) => retry],
-});
-
-// A cycle has one send, so a second note means that a crash or an outage has hidden the outcome of the first.
-const NOTE = `
-  with letters as materialized (
-    select i.*, m.cycle from (select * from ${SENDS.unnest(2)} order by message_id) i cross join lateral (
-      select cycle from ingestion.messages
-       where message_id = i.message_id and array_position('{waiting}', state) is not null and cycle > 0
-         and case when i.retry is null then error_kind is null else (cycle, attempt + 1) = (i.retry, i.attempt) end for update) m
-  ), kept as (
-    update ingestion.message_bodies set kept_until = coalesce(now() + $1::float8 * interval '1 ms', 'infinity')
-     where message_id = any (array(select message_id from letters))
-  )
-  insert into ingestion.sent_letters as s (${IDENTITIES.names}, cycle, retried_at)
-  select ${IDENTITIES.names}, cycle, case when retry is not null then now() end from letters
-      on conflict (message_id) do update
-     set cycle = excluded.cycle, route = excluded.route, queue_hash = excluded.queue_hash, retried_at = excluded.retried_at, came_back = null,
-         body_hash = excluded.body_hash, id_hash = excluded.id_hash,
-         repeated = case when s.cycle = excluded.cycle then s.repeated || s.cycle else s.repeated end
-  returning message_id as "messageId", cycle`;
-
-/**
- * Records that dead letters are being sent back, and keeps their bodies for `keepFor` ms. Resolves with their cycles, except for those
- * that have moved on, so that a stalled attempt cannot send the next retry early.
- */
-export const noteSending = (query: Query, sends: readonly Sending[], keepFor: number) =>
-  query<Pick<SentLetter, 'messageId' | 'cycle'>>(NOTE, [keepFor === Infinity ? null : keepFor, ...SENDS.values(sends)]);
-
-/** Call this if the broker has certainly not taken a letter, so that the next try does not count as a repeat. */
-export async function withdrawNote(query: Query, messageId: string, cycle: number): Promise<void> {
-  const text = 'update ingestion.sent_letters set cycle = 0, retried_at = null where message_id = $1 and cycle = $2';
-  await query(text, [messageId, cycle]);
-}
-
-/** We no longer have a letter that we have given back, so it is new to us if we read it again. */
+/** Release 1.7.0 marks a letter that it has given back only in this way, and looks for this mark. */
 export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
 /**
@@ -112,23 +72,24 @@ export async function readKnownLetters(
   kinds: readonly string[],
   { marked, alike, ownIds }: { marked: readonly string[]; alike: readonly LetterHashes[]; ownIds: readonly string[] },
 ): Promise<{ sent: SentLetter[]; givenBack: Set<string> }> {
-  const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean]>(pool, {
+  const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean, boolean]>(pool, {
     rowMode: 'array',
     text: `
-      select message_id, s.cycle, s.body_hash, s.id_hash, s.death_hash, s.route, m.operation is not null
+      select message_id, s.cycle, s.body_hash, s.id_hash, s.death_hash, s.route, m.operation is not null,
+             exists (select from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and state = 'unknown' and m.state = 'dead')
         from (select * from ingestion.sent_letters where message_id = any ($2::uuid[])
               union select s.* from unnest($3::uuid[], $4::uuid[]) as i (id_hash, body_hash)
                                     join ingestion.sent_letters s using (id_hash, body_hash)) s
         join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) and not ${IS_GIVEN_BACK}
        union all
-      select message_id, null, null, null, null, null, null from ingestion.messages m where message_id = any ($5::uuid[]) and ${IS_GIVEN_BACK}
+      select message_id, null, null, null, null, null, null, null from ingestion.messages m where message_id = any ($5::uuid[]) and ${IS_GIVEN_BACK}
        order by message_id`,
     values: [kinds, marked, alike.map(({ id }) => id ?? null), alike.map(({ body }) => body), ownIds],
   });
   const known = { sent: new Array<SentLetter>(), givenBack: new Set<string>() };
-  for (const [messageId, cycle, body, id, death, route, isOfOperator] of rows) {
+  for (const [messageId, cycle, body, id, death, route, isOfOperator, isUnknown] of rows) {
     const hashes = { body, id: id ?? undefined, death };
-    if (route) known.sent.push({ messageId, isOfOperator, cycle, hashes, route: routeIn(route) });
+    if (route) known.sent.push({ messageId, isOfOperator, isUnknown, cycle, hashes, route: routeIn(route) });
     else known.givenBack.add(messageId);
   }
   return known;
@@ -184,7 +145,11 @@ export const settleDeaths = (pool: Pool, deaths: readonly NextDeath[]): Promise<
       const options = {
         also: `sent as (
           update ingestion.sent_letters s set ${setList(copied(IDENTITY))}, came_back = true
-            from changed join ${IDENTITIES.unnest()} using (message_id) where s.message_id = i.message_id)`,
+            from changed join ${IDENTITIES.unnest()} using (message_id) where s.message_id = i.message_id
+        ), ended as (
+          update ingestion.letter_sends s set state = 'died_again', why = null, ended_at = now()
+            from changed join ingestion.sent_letters l using (message_id)
+           where s.message_id = l.message_id and s.cycle = l.cycle and s.origin <> 'return' and s.state <> 'not_sent')`,
         values: IDENTITIES.values(some),
       };
       const died = await change(client, markDead, last, options);
@@ -205,8 +170,49 @@ export async function noteFirstDeaths(client: PoolClient, letters: readonly Iden
   await client.query(
     `with recorded as (${toRecord('$2')}), returned as (
        update ingestion.sent_letters set came_back = true where ctid = any (array(
-         select ctid from ingestion.sent_letters where message_id = any ($1::uuid[]) for update skip locked)))
+         select ctid from ingestion.sent_letters where message_id = any ($1::uuid[]) for update skip locked))
+     ), suspected as (
+       update ingestion.letter_sends set seems_republished = true where ctid = any (array(
+         select s.ctid from ingestion.letter_sends s join ingestion.sent_letters using (message_id, cycle)
+          where message_id = any ($1::uuid[]) for update of s skip locked)))
      insert into ingestion.sent_letters (${IDENTITIES.names}, cycle) select *, 0 from ${IDENTITIES.unnest(2)} on conflict do nothing`,
     [ancestors, ...IDENTITIES.values(letters)],
   );
 }
+
+/** A letter that we have given back. */
+export interface ReturnedLetter {
+  messageId: string;
+  deliveryHash: string;
+  /** Whether it was waiting for an automatic retry. */
+  wasRetrying: boolean;
+}
+
+export async function hasReturned(pool: Pool): Promise<boolean> {
+  const text = `select from ingestion.letter_sends where state = 'given_back' limit 1`;
+  return (await rowsOf(pool, { name: 'has_returned_letters', text })).length > 0;
+}
+
+/** Finds the letters of these kinds that would be delivered with one of these hashes. */
+export const readReturned = (pool: Pool, kinds: readonly string[], hashes: readonly string[]) =>
+  rowsOf<ReturnedLetter>(pool, {
+    name: 'read_returned_letters',
+    text: `
+      select found.* from unnest($2::uuid[]) hash cross join lateral (
+        select message_id as "messageId", delivery_hash as "deliveryHash", s.was_retrying is true as "wasRetrying"
+          from ingestion.letter_sends s cross join lateral (select kind, state, freed_at from ingestion.messages where message_id = s.message_id limit 1) m
+         where s.state = 'given_back' and delivery_hash = hash and m.kind = any ($1::text[]) and ${IS_GIVEN_BACK} limit $3) found`,
+    values: [kinds, [...new Set(hashes)], hashes.length],
+  });
+
+/** Brings back letters that we had given back, and resolves with their IDs. */
+export const takeLettersBack = (pool: Pool, letters: readonly Retaken[]): Promise<string[]> =>
+  writeOrEscape(
+    letters,
+    (letter) => ({ ...letter, dead: escapeDead(letter.dead) }),
+    async (some) => {
+      const also = `ended as (
+        update ingestion.letter_sends set state = 'taken_back' where message_id = any (array(select message_id from changed)) and state = 'given_back')`;
+      return (await change(pool, takeBack, some, { also })).map(({ id }) => id);
+    },
+  );

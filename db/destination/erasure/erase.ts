@@ -190,6 +190,7 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
 const WITHOUT_BODIES = `
   bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
   unrecorded as (delete from ingestion.unrecorded where message_id = any ($1::uuid[])),
+  sends as (delete from ingestion.letter_sends where message_id = any ($1::uuid[])),
   routes as (
     update ingestion.sent_letters set route = coalesce(decode(substring(encode(route, 'hex') from '^.{20}(?:5c..|(?!22|5c)..)*22'), 'hex') || '}', route)
      where message_id = any ($1::uuid[]))`;

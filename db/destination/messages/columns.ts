@@ -26,4 +26,5 @@ export const ERROR: Columns<{ reason?: DeadLetterReason; error?: Failure | undef
 export const DIED: Columns<Pick<Dead, 'foreign'>> = {
   died_in: ['text', ({ foreign }) => foreign?.queue],
   died_of: ['text', ({ foreign }) => foreign?.death],
+  not_retried: ['text', ({ foreign }) => foreign?.notRetried],
 };

@@ -58,7 +58,10 @@ export const escapeFailure = ({ kind, message, stack }: Failure): Failure => ({
   ...(stack && { stack: escapeUnicode(stack) }),
 });
 
-export const escapeForeign = ({ queue, death }: ForeignDeath): ForeignDeath => ({ queue: escapeUnicode(queue), death });
+export const escapeForeign = (foreign: ForeignDeath): ForeignDeath => ({
+  ...foreign,
+  queue: escapeUnicode(foreign.queue),
+});
 
 export const escapeDead = (dead: Dead): Dead => ({
   ...dead,

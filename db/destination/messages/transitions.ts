@@ -4,7 +4,9 @@
 import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
+import type { Failure } from '../../../messages/failure.ts';
 import type { LetterRetry } from '../../../messages/incoming.ts';
+import type { NotRetried } from '../../../messages/letter-facts.ts';
 import type { Arrived, Dead, KeptMessage, Message } from '../../../messages/message.ts';
 import { DELETED_ROWS } from '../../../messages/placement.ts';
 import { ABORTED_BY } from '../../../messages/record.ts';
@@ -17,11 +19,15 @@ import { failureLineBefore, failureLineOf, withFailure } from './failures.ts';
 
 const ANY_STATE = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
+const CYCLE_AND_ATTEMPT: Columns<Pick<Message, 'cycle' | 'attempt'>> = {
+  cycle: ['int4', ({ cycle }) => cycle],
+  attempt: ['int4', ({ attempt }) => attempt],
+};
+
 /** The state and position that the message's row must still have. A message in the state `new` has since been inserted as `waiting`. */
 const POSITION: Columns<Message> = {
   was: ['text', ({ state }) => (state === 'new' ? 'waiting' : state)],
-  cycle: ['int4', ({ cycle }) => cycle],
-  attempt: ['int4', ({ attempt }) => attempt],
+  ...CYCLE_AND_ATTEMPT,
 };
 const AT_POSITION = 'm.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt';
 
@@ -126,22 +132,106 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
   body: ({ arrived }) => arrived,
 };
 
+/** Ends the watch of a letter that was sent at the position `(i.cycle, i.attempt)`, and has not died since. That is not an attempt. */
+export const endWatch: Transition<Pick<Message, 'cycle' | 'attempt'>> = {
+  from: ['waiting'],
+  input: CYCLE_AND_ATTEMPT,
+  where: 'm.cycle = i.cycle and m.attempt > i.attempt',
+  set: { state: `'stored'`, ...cleared('due_at', 'failures') },
+  notifies: false,
+};
+
+/**
+ * Returns a letter that we could not send, or whose fate is unknown. It has not died again, so it gets its service's error, and the time
+ * of death that it had before its redrive.
+ */
+export const returnToDesk: Transition<{ cycle: number; error: Failure }> = {
+  from: ['waiting'],
+  to: 'dead',
+  input: {
+    cycle: ['int4', ({ cycle }) => cycle],
+    ...columnsVia(({ error }: { error: Failure }) => ({ reason: 'attempts_exhausted' as const, error }), ERROR),
+  },
+  where: 'm.cycle = i.cycle',
+  set: {
+    ...copied(ERROR),
+    died_at:
+      'coalesce((select died_at from ingestion.acts where operation = m.operation and message_id = m.message_id), now())',
+  },
+  notifies: false,
+};
+
 const GIVEN_BACK = 'it was given back to its dead-letter queue';
 
-/** Ends a letter that we have returned to its dead-letter queue, and frees its key. A redrive that had not sent it yet has no error. */
-export const giveBack: Transition<Message> = {
+/** Ends a letter that we have returned to its dead-letter queue, and frees its key. Only a redrive that had not sent it yet has no error. */
+export const giveBack: Transition<Pick<Message, 'cycle' | 'attempt'>> = {
   from: ['dead', 'waiting'],
   to: 'discarded',
-  input: POSITION,
-  where: AT_POSITION,
+  input: CYCLE_AND_ATTEMPT,
+  where: 'm.cycle = i.cycle and m.attempt = i.attempt',
   set: {
     reason: `coalesce(m.reason, 'attempts_exhausted')`,
-    error_kind: `'transient'`,
-    error_message: `'${GIVEN_BACK}'`,
-    error_stack: 'null',
-    cause_key: `'${causeKey('attempts_exhausted', 'transient', GIVEN_BACK)}'`,
+    error_kind: `coalesce(m.error_kind, 'transient')`,
+    error_message: `coalesce(m.error_message, '${GIVEN_BACK}')`,
+    cause_key: `coalesce(m.cause_key, '${causeKey('attempts_exhausted', 'transient', GIVEN_BACK)}')`,
     freed_at: 'now()',
   },
+};
+
+/** A letter that we have read again after giving it back. `retryAt` is set if its automatic retry is still to come. */
+export type Retaken = Identified & { dead: Dead; retryAt: Date | undefined };
+
+const unlessRetrying = (value: string) => `case when i.retry_at is null then ${value} end`;
+
+/** Undoes `giveBack`. The letter keeps its position, so its history and its count of deliveries go on. */
+export const takeBack: Transition<Retaken> = {
+  from: ['discarded'],
+  input: {
+    ...columnsVia(({ dead }: Retaken) => dead, { ...ERROR, ...DIED }),
+    retry_at: ['timestamptz', ({ retryAt }) => retryAt?.getTime()],
+  },
+  where: 'm.freed_at is not null and m.erased_cycle is distinct from m.cycle',
+  set: {
+    ...copied(ERROR),
+    state: `coalesce(${unlessRetrying(`'dead'`)}, 'waiting')`,
+    reason: unlessRetrying('i.reason'),
+    cause_key: unlessRetrying('i.cause_key'),
+    died_at: unlessRetrying('m.died_at'),
+    not_retried: 'coalesce(i.not_retried, m.not_retried)',
+    due_at: 'i.retry_at',
+    freed_at: 'null',
+  },
+};
+
+/** `diedAt` is in epoch milliseconds. Without it or without a `stack`, the letter keeps what it has. */
+export interface RestoredError extends Identified {
+  revision: number;
+  message: string;
+  stack: string | undefined;
+  notRetried: NotRetried | undefined;
+  diedAt: number | undefined;
+}
+
+/** Leaves only the error of its service in a letter to which a release up to 1.7.0 has added its own words. */
+export const restoreError: Transition<RestoredError> = {
+  from: ['dead', 'discarded'],
+  input: {
+    revision: ['int4', ({ revision }) => revision],
+    error_message: ['text', ({ message }) => message],
+    error_stack: ['text', ({ stack }) => stack],
+    cause_key: ['uuid', ({ message }) => causeKey('attempts_exhausted', 'transient', message)],
+    not_retried: ['text', ({ notRetried }) => notRetried],
+    died_at: ['timestamptz', ({ diedAt }) => diedAt],
+  },
+  where: `m.revision = i.revision and m.reason = 'attempts_exhausted'`,
+  set: {
+    error_message: 'i.error_message',
+    error_stack: 'coalesce(i.error_stack, m.error_stack)',
+    cause_key: 'i.cause_key',
+    not_retried: 'i.not_retried',
+    died_at: 'coalesce(i.died_at, m.died_at)',
+  },
+  notifies: false,
 };
 
 /** Points an idempotency key's first message at its latest message. */
@@ -190,9 +280,9 @@ export const noteDeath: Transition<Pick<Message, 'messageId'> & Pick<Dead, 'fore
 
 type Retried = Message & { arrived: Arrived; dead: Dead; retry: LetterRetry };
 
-/** Like `markDead`, but begins the cycle of an automatic retry. An operator's action ends these retries. */
+/** Like `markDead`, but begins the cycle of an automatic retry. An operator's action ends these retries. A dead letter must be one of unknown fate. */
 export const retryLetter: Transition<Retried> = {
-  from: ['waiting', 'stored'],
+  from: ['waiting', 'stored', 'dead'],
   to: 'waiting',
   input: {
     ...POSITION,

@@ -25,6 +25,10 @@ create table ingestion.letter_sends (
   attempt           integer not null,
   -- Only a canary has this: how many milliseconds its failure may spend in the delay queues of its service.
   canary_detour     integer,
+  -- Set if a new letter resembles this one, so that its service has probably published it again after a failure.
+  seems_republished boolean,
+  -- Set if the letter was waiting for an automatic retry when we gave it back.
+  was_retrying      boolean,
   -- `retry`, `redrive` or `return`. `messages/letter-facts.ts` describes these, and the states.
   origin            text not null,
   state             text collate "C" not null,
@@ -39,7 +43,7 @@ create table ingestion.letter_sends (
 call ingestion.copy_grants('ingestion.letter_sends');
 create index letter_sends_open on ingestion.letter_sends (kind, dead_letter_queue, queue, state, coalesce(watch_until, delivered_at, sent_at))
   where state in ('queued', 'delivered', 'watching');
-create index letter_sends_of_retries on ingestion.letter_sends (kind, queue, started_at) where origin = 'retry';
+create index letter_sends_of_retries on ingestion.letter_sends (kind, queue, coalesce(delivered_at, started_at)) where origin = 'retry';
 create index letter_sends_failed on ingestion.letter_sends (operation) where state in ('not_sent', 'unknown');
 create index letter_sends_given_back on ingestion.letter_sends (delivery_hash) where state = 'given_back';
 
@@ -50,7 +54,7 @@ create table ingestion.watermarks (
   -- When it was last seen to be up.
   up_at      timestamptz not null,
   -- We have stored every letter that had reached it by this time.
-  read_until timestamptz,
+  read_until timestamptz not null,
   primary key (kind, queue)
 );
 call ingestion.copy_grants('ingestion.watermarks');

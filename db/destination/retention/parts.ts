@@ -58,7 +58,7 @@ const blankEdits = (acts: string) => `
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
   )`;
 
-const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
+const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters', 'letter_sends'].map(
   (table) =>
     `its_${table} as (delete from ingestion.${table} where message_id = any (array(select message_id from gone)))`,
 );

@@ -73,6 +73,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
         ? { ...foreignQueueOf({ ...options, queue: `(${name})` }, name), patterns: [...patterns] }
         : foreignQueueOf({ ...options, queue }, name),
       store: async () => (await import('./reading/store.ts')).storeLetters,
+      watcher: async () => (await import('./watching/watcher.ts')).watcherOf,
     },
     sendsBack: { ...withoutUndefined({ errorHeader, returnTo, retries }), watch: parseDuration(watch) },
     read(body) {
@@ -151,6 +152,6 @@ const deadLettersPlugin: Plugin = {
     const handle: AnyKind['handle'] = async (message, context) => (await (loading ??= load()))(message, context);
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
-  consumer: async () => (await import('./reading/locate.ts')).locateLetters,
+  consumer: async () => (await import('./reading/upgrade.ts')).upgradeLetters,
   web: async () => (await import('./web.ts')).deadLettersPart,
 };

@@ -4,7 +4,12 @@ import type { Message } from 'amqplib';
 import type { LetterHashes } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { Incoming } from '../../../messages/incoming.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../../messages/body.ts';
-import { joinProperties, rawPropertiesOf, splitProperties } from '../../../rabbitmq/raw-properties.ts';
+import {
+  joinProperties,
+  rawPropertiesOf,
+  type SplitProperties,
+  splitProperties,
+} from '../../../rabbitmq/raw-properties.ts';
 import type { Death } from './reading/death.ts';
 import { taskOf } from './frameworks/dramatiq.ts';
 import { withoutStamps } from './frameworks/symfony.ts';
@@ -26,15 +31,26 @@ export function readMark(headers: Readonly<Record<string, unknown>>): { messageI
 export const isDeliveryCount = (header: string): boolean =>
   header === 'x-delivery-count' || header === 'x-acquired-count';
 
-export function hashesOf(delivery: Message): LetterHashes {
-  const { headers = [], ...properties } = splitProperties(rawPropertiesOf(delivery));
+/** A `user_id` that we may not use moves to this header. */
+export const ORIGINAL_USER = 'x-original-user-id';
+
+function hashOfDelivery(content: Buffer, { headers = [], ...properties }: SplitProperties, route: readonly string[]) {
   // Sort the headers for a stable hash, because the broker reorders them when it adds one.
   const sorted = headers.filter(([name]) => !isDeliveryCount(name)).sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
-  const body = idOfBytes(delivery.content);
-  const { exchange, routingKey } = delivery.fields;
   const rest = hash('sha256', joinProperties({ ...properties, headers: sorted }), 'hex');
-  const death = hashOf(JSON.stringify([body, exchange, routingKey, rest]));
-  return { ...contentHashesOf(delivery.content, properties.messageId), death };
+  return hashOf(JSON.stringify([idOfBytes(content), ...route, rest]));
+}
+
+export function hashesOf(delivery: Message): LetterHashes {
+  const { content, fields } = delivery;
+  const properties = splitProperties(rawPropertiesOf(delivery));
+  const death = hashOfDelivery(content, properties, [fields.exchange, fields.routingKey]);
+  return { ...contentHashesOf(content, properties.messageId), death };
+}
+
+/** Identifies a letter that we give back to this queue, whether or not we may keep its `user_id`. */
+export function returnHashOf(content: Buffer, { userId: _, headers = [], ...others }: SplitProperties, queue: string) {
+  return hashOfDelivery(content, { ...others, headers: headers.filter(([name]) => name !== ORIGINAL_USER) }, [queue]);
 }
 
 /** The hashes that stay the same from one death to the next. */

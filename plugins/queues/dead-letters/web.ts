@@ -12,8 +12,8 @@ import { deadLetterQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
-import { type Lookups, planReturn } from './sending/route.ts';
-import { createSender } from './sending/broker.ts';
+import { createPlanner, type Lookups } from './sending/route.ts';
+import { createBrokerAccess } from './sending/broker.ts';
 
 /** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
 const TIMEOUT = 10_000;
@@ -29,10 +29,10 @@ export const deadLettersPart: WebPart = {
     if (!reads || !sendsBack) return undefined;
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
     const surveyor = surveyorOf(env, reads.queue, rabbitmq);
-    const sender = createSender(reads.queue, rabbitmq, surveyor, responseTimeout(TIMEOUT));
+    const sender = createBrokerAccess(reads.queue, rabbitmq, surveyor, responseTimeout(TIMEOUT));
     const planFor = (letter: KeptLetter, lookups: Lookups, isCanary = false) => {
       const deadLetterQueue = deadLetterQueueOf(reads.queue, rabbitmq, letter.queue);
-      return planReturn(letter, { ...sendsBack, deadLetterQueue, isCanary }, lookups);
+      return createPlanner(lookups)(letter, { ...sendsBack, deadLetterQueue, isCanary });
     };
     const check: RedriveChecker = async (body, { isCanary, isBrief = false }) => {
       const letter = keptLetterOf(body);

@@ -153,6 +153,7 @@ export function applyChanges(
     rawProperties: joinProperties({ ...properties, headers: [...wires] }).toString('base64'),
     // We recognize the next death by these hashes.
     death: { ...letter.death, hashes: { ...letter.death.hashes, ...contentHashesOf(bytes, properties.messageId) } },
+    virtualHost: letter.virtualHost,
     sendTo: queue,
   };
   const decoded = decodeDelivery(bytes, metadata as QueueDelivery, kind).payload;

@@ -48,7 +48,7 @@ export function rowOf(
   known?: { messageId: string; source: string },
 ): ReceivedMessage {
   const { kind, lanes } = options;
-  const { retry, why } = kind.sendsBack?.retries ? decideRetry(death, past, policyIn(options)) : {};
+  const { retry, why } = kind.sendsBack?.retries ? decideRetry(death, past, policyIn(options), Date.now()) : {};
   const at = new Date(Date.now() + (retry?.delay ?? 0));
   const { queue, basis, exchange, routingKey, cc, expiration } = death;
   const metadata: Omit<KeptLetter, 'bytes'> = {
@@ -66,15 +66,12 @@ export function rowOf(
     payload: 'error' in incoming.payload ? { data: undefined } : incoming.payload,
     keepsBytes: true,
     redelivered: false,
-    dead: {
-      ...deadOf(why === undefined ? death : { ...death, message: `${death.message} (not retried: ${why})` }),
-      foreign: foreignDeathOf(queue ?? options.queueName, death.how),
-    },
+    dead: { ...deadOf(death), foreign: { ...foreignDeathOf(queue ?? options.queueName, death.how), notRetried: why } },
   });
   // A letter that dies for good leaves the group of the retries.
   if (!retry && !known) return row;
   const group = groupOf(kind, { received: { ...metadata, bytes: '' } });
-  // While the breaker holds retries back, no letter spends another attempt before the others have had theirs.
+  // While the brake holds retries back, no letter spends another attempt before the others have had theirs.
   return {
     ...row,
     retry,

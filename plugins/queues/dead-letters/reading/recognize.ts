@@ -19,7 +19,8 @@ export type Candidate = SentLetter & { row: Pick<KeptMessage, 'state' | 'cycle' 
 export type Verdict<Letter> = { is: 'dead again' | 'duplicate'; letter: Letter } | undefined;
 
 /** Whether a dead letter was sent back and has not failed since. `progress` is set after the send step and cleared on the next failure. */
-const isSentBack = ({ cycle, row }: Candidate): boolean =>
+const isSentBack = ({ cycle, row, isUnknown }: Candidate): boolean =>
+  isUnknown === true ||
   row.state === 'stored' ||
   row.isErased === true ||
   row.progress !== undefined ||

@@ -1,6 +1,7 @@
 // Decides whether a death leads to an automatic retry. A retry is a delayed redrive, so its cycle counts the deaths.
 import { RECENT } from '../../../../db/destination/dead-letters/retried.ts';
 import type { LetterRetry } from '../../../../messages/incoming.ts';
+import type { NotRetried } from '../../../../messages/letter-facts.ts';
 import { delayBefore, type RetryPolicy } from '../../../../messages/retries.ts';
 import type { Death } from './death.ts';
 
@@ -15,32 +16,35 @@ export interface Past {
 }
 
 /** `why` is missing if the history already shows the reason. */
-export type Decision = { retry: LetterRetry; why?: undefined } | { retry?: undefined; why?: string | undefined };
+export type Decision = { retry: LetterRetry; why?: undefined } | { retry?: undefined; why?: NotRetried | undefined };
 
-const UNLIKELY: Partial<Record<string, string>> = {
-  reported: 'its service has already given up',
-  expired: 'it has expired',
-  maxlen: 'a retry would push other messages out of the queue',
-  delivery_limit: 'it would probably crash its service again',
+const UNLIKELY: Partial<Record<string, NotRetried>> = {
+  reported: 'given_up',
+  expired: 'expired',
+  maxlen: 'overflowed',
+  delivery_limit: 'crashed',
 };
 
-/** Whether a retry could help, regardless of the letter's past. Returns the reason if not. `policy` is undefined in an import. */
-export function whyNoRetry({ last = '', diedAt }: Death, policy: RetryPolicy | undefined): string | undefined {
-  if (!policy) return 'it was imported';
-  if (last !== 'rejected') return UNLIKELY[last] ?? 'RabbitMQ has not recorded a rejection';
-  return Date.now() - Number(diedAt ?? Infinity) > RECENT
-    ? 'it was rejected over an hour before we read it'
-    : undefined;
+type Cause = Pick<Death, 'last' | 'diedAt'>;
+
+/**
+ * Whether a retry could help, regardless of the letter's past. Returns the reason if not. `policy` is undefined in an import, and `now` is
+ * in epoch milliseconds.
+ */
+export function whyNoRetry({ last = '', diedAt }: Cause, policy: RetryPolicy | undefined, now: number) {
+  if (!policy) return 'imported';
+  if (last !== 'rejected') return (Object.hasOwn(UNLIKELY, last) ? UNLIKELY[last] : undefined) ?? 'not_rejected';
+  return now - Number(diedAt ?? now) > RECENT ? 'old' : undefined;
 }
 
-export function decideRetry(death: Death, past: Past, policy: RetryPolicy | undefined): Decision {
+export function decideRetry(death: Cause, past: Past, policy: RetryPolicy | undefined, now: number): Decision {
   const { deaths, isOfOperator, isInherited, mayBeCopy } = past;
   // A redrive stays a single attempt, so that a canary stops at once.
-  if (isOfOperator) return { why: isInherited ? 'it resembles a letter that an operator has redriven' : undefined };
-  const why = whyNoRetry(death, policy);
+  if (isOfOperator) return { why: isInherited ? 'resembles_redriven' : undefined };
+  const why = whyNoRetry(death, policy, now);
   if (!policy || why !== undefined) return { why };
-  if (mayBeCopy) return { why: 'it looks like a second copy of another letter, which has had the retries' };
+  if (mayBeCopy) return { why: 'copy' };
   const cycle = deaths + 1;
   if (cycle < policy.maxAttempts) return { retry: { cycle, delay: delayBefore(cycle + 1, policy) } };
-  return { why: isInherited ? 'it resembles a letter that has had all its attempts' : undefined };
+  return { why: isInherited ? 'resembles_exhausted' : undefined };
 }

@@ -9,7 +9,7 @@ import {
 } from '../../../../db/destination/dead-letters/sent-back.ts';
 import { readMessages } from '../../../../db/destination/messages/messages.ts';
 import type { BeforeCommit } from '../../../../db/destination/messages/receive.ts';
-import { rowsOf } from '../../../../db/pool.ts';
+import { queryOf } from '../../../../db/pool.ts';
 import type { ReceivedMessage } from '../../../../messages/incoming.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../../messages/message.ts';
@@ -21,6 +21,7 @@ import { routeAfter } from './death.ts';
 import { type Letter, letterOf, policyIn, queueHashOf, rowOf } from './delivery.ts';
 import { deadOf } from '../letter.ts';
 import { type Candidate, recognize } from './recognize.ts';
+import { takeBackReturned } from './returned.ts';
 import { type Past, whyNoRetry } from './retry.ts';
 
 type Sent = Candidate & { row: KeptMessage };
@@ -35,9 +36,9 @@ export async function storeLetters(
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
   const unknown: Unknown[] = [];
   const duplicates: ReceivedMessage[] = [];
-  const retried: string[] = [];
+  const { others, retried } = await options.retry(() => takeBackReturned(letters, options));
   // Loop until every dead letter is classified. One needs another pass if another process or another delivery in this batch changed its message row.
-  for (let open = letters; open.length > 0;) {
+  for (let open = others; open.length > 0;) {
     const round = await options.retry(() => classify(open, options));
     unknown.push(...round.unknown);
     duplicates.push(...round.duplicates);
@@ -63,12 +64,12 @@ export async function storeLetters(
 async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
   const { kind, pool } = options;
   const policy = policyIn(options);
-  const candidates = letters.filter(({ death }) => whyNoRetry(death, policy) === undefined);
+  const candidates = letters.filter(({ death }) => whyNoRetry(death, policy, Date.now()) === undefined);
   if (candidates.length === 0)
     return { rows: letters.map((letter) => rowOf(letter, { deaths: 0 }, options)), beforeCommit: options.beforeCommit };
 
   const sought = candidates.map(({ hashes, death }) => ({ ...hashes, queueHash: queueHashOf(kind, death.queue) }));
-  const found = await options.retry(() => readLookalikes((text, values) => rowsOf(pool, text, [...values]), sought));
+  const found = await options.retry(() => readLookalikes(queryOf(pool), sought));
   const lookalikes = new Map(candidates.map((letter): [Unknown | undefined, Lookalike[]] => [letter, []]));
   for (const one of found) if (namesOf(kind).includes(one.kind)) lookalikes.get(candidates[one.nth])?.push(one);
   const ancestors: string[] = [];
@@ -116,7 +117,7 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   const ownIds = letters.flatMap(idsOf);
   const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, ownIds });
   if (givenBack.size > 0) {
-    // Such a letter would count as a duplicate of its old row, so it gets another key.
+    // Release 1.7.0 has given such a letter back, or it has changed since. It would count as a duplicate of its old row, so it gets another key.
     for (const one of letters)
       if (idsOf(one).some((id) => givenBack.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
     return { ...round, open: [...letters] };
@@ -170,7 +171,7 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
 
 function nextDeathOf(
   letter: Letter,
-  { messageId, row, route: sent, isOfOperator }: Sent,
+  { messageId, row, route: sent, isOfOperator, isUnknown }: Sent,
   options: StoreOptions,
 ): NextDeath {
   const route = routeAfter(sent, letter.death);
@@ -179,7 +180,7 @@ function nextDeathOf(
   // A retry that was canceled too late has no operation.
   const past = {
     deaths: row.cycle,
-    isOfOperator: isOfOperator === true || row.state === 'dead' || row.state === 'discarded',
+    isOfOperator: isOfOperator === true || (row.state === 'dead' && !isUnknown) || row.state === 'discarded',
   };
   const arrived = rowOf({ ...letter, death }, past, options, row);
   const dead = arrived.dead ?? { ...deadOf(death), title: undefined };

@@ -1,5 +1,5 @@
 // Slows down the retries of a queue whose service rejects them, so that an outage spends few attempts.
-import { countRetries } from '../../../../db/destination/dead-letters/retried.ts';
+import { countRetries, type RetryCounts } from '../../../../db/destination/dead-letters/retried.ts';
 import type { Query } from '../../../../messages/steps.ts';
 import { rememberingAll } from '../../../../runtime/remembering.ts';
 
@@ -11,26 +11,30 @@ const WINDOW = 60_000;
 const REFRESH = 500;
 /** Without a budget, one retry in this time finds out whether the service is back. */
 const PROBE_INTERVAL = 900;
+/** Waiting for all of a long `watch` would hold up the retries of a healthy service. */
+const GRACE = WINDOW / 2;
 
-/** Returns a function that takes one retry from the budget of a queue. Each consumer may overdraw it until its next refresh. */
-export function createBreaker(watch: number): (query: Query, queueHash: string) => Promise<boolean> {
-  // Waiting for all of a long `watch` would hold up the retries of a healthy service.
-  const grace = Math.min(WINDOW / 2, Math.max(2_000, watch));
-  const stateOf = rememberingAll((_hash: string): { until: number; budget?: Promise<{ left: number }> } => ({
+/** How many retries a queue may get now. A retry whose outcome we have not read yet earns nothing. */
+export const retriesLeft = ({ sent, survived, idleFor }: Omit<RetryCounts, 'failed'>): number =>
+  Math.max(FREE + (EARNED + 1) * survived - sent, Number(idleFor > PROBE_INTERVAL));
+
+/** Returns a function that takes up to `wanted` retries from the budget of a queue. Each consumer may use all of it until its next refresh. */
+export function createBrake(kind: string): (query: Query, queue: string, wanted: number) => Promise<number> {
+  const stateOf = rememberingAll((_queue: string): { until: number; budget?: Promise<{ left: number }> } => ({
     until: 0,
   }));
-  async function read(query: Query, queueHash: string) {
-    const { sent, survived, idleFor } = await countRetries(query, queueHash, WINDOW, grace);
-    return { left: Math.max(FREE + (EARNED + 1) * survived - sent, Number(idleFor > PROBE_INTERVAL)) };
-  }
-  return async (query, queueHash) => {
-    const state = stateOf(queueHash);
+  const read = async (query: Query, queue: string) => ({
+    left: retriesLeft(await countRetries(query, { kind, queue }, { window: WINDOW, grace: GRACE })),
+  });
+  return async (query, queue, wanted) => {
+    const state = stateOf(queue);
     if (!state.budget || state.until < performance.now()) {
       state.until = Infinity;
-      state.budget = read(query, queueHash).finally(() => (state.until = performance.now() + REFRESH));
+      state.budget = read(query, queue).finally(() => (state.until = performance.now() + REFRESH));
     }
-    // The attempt whose `query` we have used may have ended.
-    const budget = await state.budget.catch(() => read(query, queueHash));
-    return (budget.left -= 1) >= 0;
+    const budget = await state.budget;
+    const granted = Math.min(wanted, budget.left);
+    budget.left -= granted;
+    return granted;
   };
 }

@@ -1,42 +1,39 @@
 // The connection through which dead letters return to their queues, and what we know about their broker.
 import type { VirtualHost } from '../../../../db/destination/dead-letters/origins.ts';
 import { Unavailable } from '../../../../messages/failure.ts';
-import { countsOn, mayBeUnreal } from '../../../../rabbitmq/confirmed-counts.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../../../rabbitmq/declare.ts';
-import { type Hazard, hazard } from '../../../../rabbitmq/hazards/hazard.ts';
+import { hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { findMissingToRoute, findMissingToWrite } from '../../../../rabbitmq/permissions.ts';
 import { joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../../../rabbitmq/reconnect.ts';
-import { STATISTICS_LAG, type Survey, type Surveyor } from '../../../../rabbitmq/survey.ts';
+import type { Surveyor } from '../../../../rabbitmq/survey.ts';
 import { inTime, shareReading } from '../../../../runtime/abort.ts';
 import { isError } from '../../../../runtime/errors.ts';
 import { rememberingAll } from '../../../../runtime/remembering.ts';
-import { unlessRefused } from '../../inspect.ts';
 import type { ForeignQueue } from '../../queue.ts';
 import { connectTo } from '../../reader.ts';
-import type { TimedDepth } from './gate.ts';
+import { type Counted, createCounter, withStatistics } from './depth.ts';
 import { isAt } from '../origin.ts';
 import { type Changes, propertiesFor } from './properties.ts';
-import { createPublisher, type Publisher, refusalOf } from './publish.ts';
+import { createPublisher, publishAsUser, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../../../rabbitmq/redrive-exchange.ts';
 import type { Lookups, Plan, Through } from './route.ts';
-import { missingQueue, type Refused } from './target.ts';
+import { missingQueue } from './target.ts';
+import type { Answer } from './transmit.ts';
 
-interface Return extends Plan {
+export interface Outgoing {
   rawProperties: Buffer;
   body: Buffer;
   changes: Omit<Changes, 'keepsUser'>;
 }
 
-/** `warning` describes a change that had to be made to the message. */
-export type Sent = { warning?: string } | Refused | { waitsFor: Hazard };
-
-/** These share one deadline, and reject with `Unavailable` once it has passed. A send that times out may still have been delivered. */
+/** These share one deadline, and reject with `Unavailable` once it has passed. */
 export interface Broker extends Lookups {
   /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
-  depthOf: (queue: string, since?: number) => Promise<TimedDepth | 'missing' | 'down' | undefined>;
-  send: (letter: Return) => Promise<Sent>;
+  depthOf: (queue: string, since?: number) => Promise<Counted>;
+  /** Resolves with an answer for each letter, and never rejects. */
+  send: (plan: Plan, letters: readonly Outgoing[]) => Promise<Answer[]>;
   /** Whether our connection leads to this virtual host. */
   isAt: (host: VirtualHost) => Promise<boolean>;
   deadline: number;
@@ -57,7 +54,7 @@ const SURVEY_INTERVAL = 2_000;
 const COUNT_INTERVAL = 1_000;
 
 /** `timeout` is in milliseconds. */
-export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surveyor: Surveyor, timeout: number) {
+export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings, surveyor: Surveyor, timeout: number) {
   const open = () =>
     reconnecting(async () => sessionOf(await connectTo(queue, rabbitmq, `sending back ${queue.source}`)));
   let sessions = open();
@@ -101,7 +98,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surv
       validSince = performance.now();
       avoided.clear();
     },
-    /** Returns the broker operations for one dead letter. */
+    /** Returns the broker operations for one batch of letters. */
     async begin(): Promise<Broker> {
       const deadline = performance.now() + timeout;
       const { major, found } = await request(deadline, async (_, { connection }) => ({
@@ -119,7 +116,17 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, surv
             ? [`write exchange ${through}`]
             : request(deadline, (cache) => cache.missingPermissions(through)),
         isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
-        send: (letter) => request(deadline, (cache, session) => send(session, cache, letter, avoided)),
+        async send(plan, letters) {
+          const answers: Answer[] = [];
+          const sendAll = async (cache: Cache, session: Session) => {
+            const sendOne = await prepare(session, cache, plan, avoided);
+            // Wait for all answers, because a letter that the broker has confirmed must not be sent again.
+            const ends = await Promise.allSettled(letters.map(async (one, n) => (answers[n] = await sendOne(one))));
+            for (const end of ends) if (end.status === 'rejected') throw end.reason;
+          };
+          const error: unknown = await request(deadline, sendAll).catch((cause: unknown) => cause);
+          return letters.map((_, n) => answers[n] ?? { error });
+        },
       };
     },
   };
@@ -137,16 +144,7 @@ type Cache = ReturnType<typeof cacheOf>;
 
 const cacheOf = (connection: BrokerConnection) => ({
   since: performance.now(),
-  counter: rememberingAll((queue: string) => {
-    let isRefused = false;
-    const read = async () => {
-      // Each refusal leaves an error in the broker's log, so we ask only once.
-      const counts = isRefused ? 'refused' : await count(connection, queue);
-      isRefused = counts === 'refused';
-      return counts;
-    };
-    return shareReading(read, () => COUNT_INTERVAL);
-  }),
+  counter: rememberingAll((queue: string) => shareReading(createCounter(connection, queue), () => COUNT_INTERVAL)),
   missingPermissions: cached(async (through: Through): Promise<string[]> => {
     if (typeof through === 'string') return findMissingToWrite(connection, [through]);
     const { name, queue, original, siblings } = through;
@@ -174,87 +172,48 @@ function cached<Args extends unknown[], T>(ask: (...args: Args) => Promise<T>): 
   return (...args) => answer(JSON.stringify(args));
 }
 
-async function count(
-  connection: BrokerConnection,
-  queue: string,
-): Promise<TimedDepth | 'missing' | 'down' | 'refused'> {
-  const at = performance.now();
-  try {
-    return await onChannel(connection, async (channel) => {
-      const openedAt = performance.now();
-      const counts = await countsOn(channel, queue);
-      const delay = performance.now() - openedAt - (openedAt - at);
-      return { ...counts, at, ...(mayBeUnreal(counts, delay) && { ready: Infinity }) };
-    });
-  } catch (error) {
-    // The broker also returns 404 when the queue's node is down, so check the error text.
-    if (replyCodeOf(error) === 404) return String(error).includes('no queue') ? 'missing' : 'down';
-    return unlessRefused(error);
-  }
-}
-
-/** Adds the programs that poll the queue. If the broker refuses to count, falls back on the survey, which lags. */
-function withStatistics(counts: Awaited<ReturnType<typeof count>>, name: string, survey: Survey | undefined) {
-  const { statistics, consumers = [] } = survey?.queues.get(name) ?? {};
-  const pollers = Number(statistics?.isPolled ?? 0);
-  if (typeof counts === 'object') return { ...counts, consumers: counts.consumers + pollers };
-  if (counts !== 'refused') return counts;
-  if (!survey || !statistics) return undefined;
-  return { ready: statistics.ready, consumers: consumers.length + pollers, at: survey.takenAt - STATISTICS_LAG };
-}
-
-async function send(
+/** Returns a function that publishes a letter along the plan. */
+async function prepare(
   session: Session,
   { bind, refusedUsers }: Cache,
-  letter: Return,
+  { route, through }: Plan,
   avoided: Set<string>,
-): Promise<Sent> {
-  const { route, through, body, changes } = letter;
+) {
   const { queue, routingKey = queue } = route;
-  const unbound = typeof through === 'object' && (await bind(through, patternOf(routingKey)));
-  if (unbound) return unbound;
-  const properties = splitProperties(letter.rawProperties);
-  const user = properties.userId?.toString();
+  const pattern = patternOf(routingKey);
+  const unbound = typeof through === 'object' && (await bind(through, pattern));
   const exchange = typeof through === 'string' ? through : through.name;
-  const publishAs = (keepsUser: boolean) =>
-    session.publish({
-      ...{ exchange, routingKey, mark: changes.mark },
-      sort: JSON.stringify([exchange, patternOf(routingKey), keepsUser && user, changes.cc]),
-      properties: joinProperties(propertiesFor(properties, { ...changes, keepsUser })),
+  return async ({ rawProperties, body, changes }: Outgoing): Promise<Answer> => {
+    if (unbound) return unbound;
+    const properties = splitProperties(rawProperties);
+    const user = properties.userId?.toString();
+    const { outcome, keepsUser } = await publishAsUser(session.publish, user, refusedUsers, (keeps) => ({
+      exchange,
+      routingKey,
+      mark: changes.mark,
+      sort: JSON.stringify([exchange, pattern, keeps && user, changes.cc]),
+      properties: joinProperties(propertiesFor(properties, { ...changes, keepsUser: keeps })),
       body,
-    });
-  let keepsUser = user === undefined || !refusedUsers.has(user);
-  let outcome = await publishAs(keepsUser);
-  if (user !== undefined && typeof outcome === 'object' && outcome.refusal.includes('user_id property')) {
-    refusedUsers.add(user);
-    outcome = await publishAs((keepsUser = false));
-  }
-  if (outcome === 'confirmed')
-    return keepsUser
-      ? {}
-      : { warning: `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator` };
-  if (outcome === 'rejected')
-    return {
-      waitsFor: hazard(
-        'wait',
+    }));
+    if (outcome === 'confirmed') return keepsUser ? CONFIRMED : { ...CONFIRMED, warning: withoutUser(user) };
+    if (outcome === 'rejected')
+      return waitFor(
         `queue ${queue} rejects messages, probably because it is full`,
         'Letters continue once it has room',
-      ),
-    };
-  // No probe shows topic permissions, and a binding may have changed since the survey. The next try uses our own exchange.
-  if (
-    typeof through === 'string' &&
-    through !== '' &&
-    (outcome === 'returned' || /ACCESS_REFUSED|NOT_FOUND/.test(outcome.refusal))
-  ) {
-    avoided.add(through);
-    return {
-      waitsFor: hazard(
-        'wait',
-        `queue ${queue} cannot be reached through exchange ${through}`,
-        'Letters take another way',
-      ),
-    };
-  }
-  return outcome === 'returned' ? missingQueue(queue) : outcome;
+      );
+    // No probe shows topic permissions, and a binding may have changed since the survey. The next try uses our own exchange.
+    const isBarred = outcome === 'returned' || /ACCESS_REFUSED|NOT_FOUND/.test(outcome.refusal);
+    if (typeof through === 'string' && through !== '' && isBarred) {
+      avoided.add(through);
+      return waitFor(`queue ${queue} cannot be reached through exchange ${through}`, 'Letters take another way');
+    }
+    return outcome === 'returned' ? missingQueue(queue) : outcome;
+  };
 }
+
+const CONFIRMED = { isConfirmed: true } as const;
+
+const waitFor = (text: string, remedy: string): Answer => ({ waitsFor: hazard('wait', text, remedy) });
+
+const withoutUser = (user = '') =>
+  `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`;

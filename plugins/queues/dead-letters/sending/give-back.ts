@@ -3,22 +3,28 @@
 import { writeAudit } from '../../../../db/destination/access/users.ts';
 import { readConfigs } from '../../../../db/destination/configs.ts';
 import { listMarkers } from '../../../../db/destination/dead-letters/origins.ts';
-import { change } from '../../../../db/destination/messages/change.ts';
-import { giveBack } from '../../../../db/destination/messages/transitions.ts';
-import { type Pool, relationExists } from '../../../../db/pool.ts';
+import type { NewSend } from '../../../../db/destination/dead-letters/sends.ts';
+import { prepareDestination } from '../../../../db/destination/prepare.ts';
+import { type Pool, queryOf, relationExists } from '../../../../db/pool.ts';
 import { isRunning, overlap } from '../../../../messages/config-summary.ts';
 import { changeClaims, claimsIn } from '../../../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import { type Returning, returningHazards } from '../../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
-import { headerValueOf, joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
+import {
+  headerValueOf,
+  joinProperties,
+  type SplitProperties,
+  splitProperties,
+} from '../../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../../../runtime/configuration.ts';
+import { createLogger } from '../../../../runtime/logger.ts';
 import { type Look, withDatabase, withSurvey } from '../../plan/read.ts';
-import { type Batch, findKindsWithLetters, heldLetters, lettersOf } from './held.ts';
+import { findKindsWithLetters, heldLetters, lettersOf } from './held.ts';
 import type { KeptLetter } from '../kept.ts';
-import { isDeliveryCount } from '../letter.ts';
+import { isDeliveryCount, ORIGINAL_USER, returnHashOf } from '../letter.ts';
 import {
   belongsTo,
   describePlace,
@@ -28,7 +34,8 @@ import {
   placeOf,
   replaceCommandFor,
 } from '../origin.ts';
-import { createPublisher, type Publication, type Publisher } from './publish.ts';
+import { createPublisher, type Outcome, type Publication, publishAsUser, type Publisher } from './publish.ts';
+import { type Answer, transmit } from './transmit.ts';
 
 /** `refusal` says why the letters of this queue stay with us, and `warning` how the queue may lose them later. */
 export interface Return {
@@ -72,8 +79,12 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
       if (!(await options.confirm(planned, describePlace(placeOf(connection))))) return undefined;
       await requireNoConsumer(pool, kinds);
       const queues = planned.filter(({ refusal }) => refusal === undefined);
-      if (queues.length > 0)
+      if (queues.length > 0) {
+        // An earlier release may have been the last to use the database.
+        const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+        await prepareDestination(options.databaseUrl, new Map(), logger, env.MIGRATE !== 'off');
         await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kinds, queues: queues.length } });
+      }
       const publisher = createPublisher(connection);
       for (const one of queues) await returnLetters(pool, kinds, one, publisher);
       const left = planned.filter(({ letters }) => letters > 0);
@@ -84,13 +95,22 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
   });
 
 async function returnLetters(pool: Pool, kinds: readonly string[], planned: Planned, publisher: Publisher) {
-  for await (const batch of lettersOf(pool, planned.ids)) {
-    const refusals = await sendInOrder(publisher, batch, planned.queue);
+  const { queue } = planned;
+  const refusedUsers = new Set<string>();
+  async function publish(sends: readonly Returned[]): Promise<Answer[]> {
+    const answers = await publishInOrder(publisher, sends, refusedUsers);
     // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
     await requireNoConsumer(pool, kinds);
-    const sent = batch.flatMap(({ row }, n) => (refusals[n] === undefined ? row : []));
-    planned.letters -= (await change(pool, giveBack, sent)).length;
-    planned.refusal = refusals.find(Boolean);
+    return answers;
+  }
+  for await (const batch of lettersOf(pool, planned.ids)) {
+    const sends = batch.map(({ row: { messageId, cycle, attempt }, letter }): Returned => {
+      const send = { messageId, cycle, attempt, origin: 'return', queue, deadLetterQueue: undefined } as const;
+      return { ...send, ...returnOf(letter, queue) };
+    });
+    const answers = [...(await transmit(sends, { query: queryOf(pool), keepFor: Infinity, publish })).values()];
+    planned.letters -= answers.filter((answer) => 'isConfirmed' in answer).length;
+    planned.refusal = answers.find((answer) => 'refusal' in answer)?.refusal;
     if (planned.refusal !== undefined) return;
   }
 }
@@ -167,46 +187,40 @@ async function hazardsOf(
   return returningHazards(survey, { ...letters, ready: (counts ?? statistics)?.ready ?? 0 });
 }
 
-/** Resolves with a reason for each letter that the broker has not taken. Only messages on the same channel keep their order. */
-async function sendInOrder({ publish, isAlone }: Publisher, batch: Batch, queue: string) {
-  const sends: Promise<string | undefined>[] = [];
-  for (const { letter } of batch) {
-    const [message, withoutUser] = publicationsOf(letter, queue);
-    const mayOvertake = isAlone(message);
-    if (mayOvertake) await Promise.all(sends);
-    sends.push(send(publish, message, withoutUser));
-    if (mayOvertake) await Promise.all(sends);
+type Returned = NewSend & { user: string | undefined; publicationOf: (keepsUser: boolean) => Publication };
+
+/** Only messages on the same channel keep their order. */
+async function publishInOrder({ publish, isAlone }: Publisher, sends: readonly Returned[], refusedUsers: Set<string>) {
+  const answers: Promise<Answer>[] = [];
+  for (const { user, publicationOf } of sends) {
+    const mayOvertake = isAlone(publicationOf(!refusedUsers.has(user ?? '')));
+    if (mayOvertake) await Promise.all(answers);
+    answers.push(publishAsUser(publish, user, refusedUsers, publicationOf).then(({ outcome }) => answerOf(outcome)));
+    if (mayOvertake) await Promise.all(answers);
   }
-  return Promise.all(sends);
+  return Promise.all(answers);
 }
 
-/** The second one is for a letter whose `user_id` we may not use. */
-function publicationsOf(letter: KeptLetter, queue: string): [Publication, Publication | undefined] {
+/** A letter returns as we have read it, without a header of ours. So we recognize it by the hash of its next delivery. */
+function returnOf(letter: KeptLetter, queue: string): Pick<Returned, 'user' | 'publicationOf' | 'deliveryHash'> {
   const { userId, headers = [], ...properties } = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   // The default exchange would send copies to the queues that `CC` names.
   const kept = headers.flatMap(([name, value]): [string, Buffer][] =>
     isDeliveryCount(name) || name === 'BCC' ? [] : [[name === 'CC' ? 'x-original-CC' : name, value]],
   );
   const body = Buffer.from(letter.bytes, 'base64');
-  const having = (more: object) => ({
+  const asRead = { ...properties, ...(kept.length > 0 && { headers: kept }), ...(userId && { userId }) };
+  const withoutUser = userId && { ...properties, headers: [...kept, [ORIGINAL_USER, headerValueOf(userId)]] };
+  const publicationOf = (keepsUser: boolean) => ({
     ...{ exchange: '', routingKey: queue, body },
-    sort: JSON.stringify([queue, 'userId' in more && userId]),
-    properties: joinProperties({ ...properties, ...(kept.length > 0 && { headers: kept }), ...more }),
+    sort: JSON.stringify([queue, keepsUser && userId]),
+    properties: joinProperties(keepsUser || !withoutUser ? asRead : (withoutUser as SplitProperties)),
   });
-  return [
-    having(userId ? { userId } : {}),
-    userId && having({ headers: [...kept, ['x-original-user-id', headerValueOf(userId)]] }),
-  ];
+  return { user: userId?.toString(), publicationOf, deliveryHash: returnHashOf(body, asRead, queue) };
 }
 
-async function send(publish: Publisher['publish'], message: Publication, withoutUser: Publication | undefined) {
-  let outcome = await publish(message);
-  if (withoutUser && typeof outcome === 'object' && outcome.refusal.includes('user_id property'))
-    outcome = await publish(withoutUser);
-  if (typeof outcome === 'object') return outcome.refusal;
-  return {
-    confirmed: undefined,
-    rejected: 'it rejects messages, probably because it is full',
-    returned: 'it no longer exists',
-  }[outcome];
+function answerOf(outcome: Outcome): Answer {
+  if (outcome === 'confirmed') return { isConfirmed: true };
+  if (outcome === 'rejected') return { refusal: 'it rejects messages, probably because it is full' };
+  return outcome === 'returned' ? { refusal: 'it no longer exists' } : outcome;
 }

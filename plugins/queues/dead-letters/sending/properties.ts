@@ -1,7 +1,7 @@
 // Builds a redriven dead letter's properties. The failure history is stripped, because brokers and consumers act on it: a broker drops a
 // message whose `x-death` looks like a cycle, and a consumer gives up on a message with no retries left.
 import { filterTable, headerValueOf, type SplitProperties } from '../../../../rabbitmq/raw-properties.ts';
-import { isDeliveryCount, LETTER_HEADER } from '../letter.ts';
+import { isDeliveryCount, LETTER_HEADER, ORIGINAL_USER } from '../letter.ts';
 
 export interface Changes {
   /** The value for `LETTER_HEADER`. */
@@ -44,7 +44,7 @@ export function propertiesFor(given: SplitProperties, changes: Changes): SplitPr
   const { userId, headers = [], ...others } = given;
   const added: [string, Buffer][] = [[LETTER_HEADER, headerValueOf(mark)]];
   if (cc.length > 0) added.push(['CC', headerValueOf(cc)]);
-  if (userId && !keepsUser) added.push(['x-original-user-id', headerValueOf(userId)]);
+  if (userId && !keepsUser) added.push([ORIGINAL_USER, headerValueOf(userId)]);
   const dropped = [Buffer.from(errorHeader).toString('latin1'), ...added.map(([name]) => name)];
   const kept = headers
     .filter(([name]) => !dropped.includes(name) && isKept(name))

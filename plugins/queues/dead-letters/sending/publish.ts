@@ -58,6 +58,25 @@ export function createPublisher(connection: BrokerConnection) {
 }
 
 export type Publisher = ReturnType<typeof createPublisher>;
+
+/**
+ * Publishes a message with its `user_id`, or without it if the broker refuses that. `refusedUsers` collects the refused names, so that later
+ * messages need only one try.
+ */
+export async function publishAsUser(
+  publish: Publisher['publish'],
+  user: string | undefined,
+  refusedUsers: Set<string>,
+  publicationOf: (keepsUser: boolean) => Publication,
+): Promise<{ outcome: Outcome; keepsUser: boolean }> {
+  const keepsUser = user === undefined || !refusedUsers.has(user);
+  const outcome = await publish(publicationOf(keepsUser));
+  if (user === undefined || typeof outcome !== 'object' || !outcome.refusal.includes('user_id property'))
+    return { outcome, keepsUser };
+  refusedUsers.add(user);
+  return { outcome: await publish(publicationOf(false)), keepsUser: false };
+}
+
 type Line = Awaited<ReturnType<typeof openLine>>;
 
 /** Opens a channel. If the broker closes it, all messages in flight get that refusal. */

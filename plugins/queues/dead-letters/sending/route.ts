@@ -1,16 +1,13 @@
 // Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
 import type { Route } from '../../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../../messages/from.ts';
+import { type Outage, outageOf, waitForDeadLetterQueue } from '../../../../rabbitmq/hazards/failures.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import type { RetriesOf } from '../../../../rabbitmq/hazards/retries.ts';
-import {
-  deadLetterQueueDown,
-  queueDown,
-  type SendingHazard,
-  sendingHazards,
-} from '../../../../rabbitmq/hazards/sending.ts';
+import { queueDown, type Sending, type SendingHazard, sendingHazards } from '../../../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey, View } from '../../../../rabbitmq/survey.ts';
+import { rememberingAll } from '../../../../runtime/remembering.ts';
 import { deadLetteringOf, hasFrameworkError } from '../reading/death.ts';
 import type { KeptLetter } from '../kept.ts';
 import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
@@ -34,6 +31,8 @@ export interface Plan {
   through: Through;
   /** None of them refuses the letter. */
   hazards: SendingHazard[];
+  /** The queue in which we would see the letter die again. Undefined if that does not exist, and need not. */
+  deadLetterQueue: string | undefined;
 }
 
 export interface Lookups extends Pick<Surroundings, 'depthOf'> {
@@ -51,59 +50,111 @@ export interface PlanOptions extends SendingBack {
   retriesOf?: RetriesOf | undefined;
 }
 
-/** This runs at redrive time, so corrected options also apply to dead letters stored earlier. Throws what a function in `returnTo` throws. */
-export async function planReturn(letter: KeptLetter, options: PlanOptions, broker: Lookups): Promise<Plan | Refused> {
-  if (isExpiredTask(letter))
-    return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
-  const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
-  if (signed && !resetStamps(signed, '').equals(signed))
-    return { refusal: 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message' };
+/** Everything about a letter on which the way to its queue depends. */
+interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf'> {
+  route: Route;
+  isRetry: boolean;
+  /** See `parkedThrough`. */
+  parked: string;
+  mayBeConverted: boolean;
+}
+
+/**
+ * Returns a function that plans a letter's way. Letters with the same needs get the same plan, so use it for one batch only. It runs at
+ * redrive time, so corrected options also apply to dead letters stored earlier. It throws what a function in `returnTo` throws.
+ */
+export function createPlanner(lookups: Lookups) {
+  const broker = { ...lookups, depthOf: rememberingAll((queue: string) => lookups.depthOf(queue)) };
   const { survey } = broker.view;
-  const isWaiting = await isDown(options.deadLetterQueue, broker);
-  // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
-  const target = await targetOf(letter, options, { survey: isWaiting ? undefined : survey, depthOf: broker.depthOf });
-  if ('refusal' in target) return target;
-  const { queue } = target;
-  if (isWaiting) return { route: target, through: '', hazards: [deadLetterQueueDown(options.deadLetterQueue)] };
+  const routesByHeaders = [...(survey?.exchanges.values() ?? [])].some(({ type }) => !BY_KEYS.includes(type));
+  const plans = new Map<string, Promise<Plan | Refused>>();
+
+  function needsOf(letter: KeptLetter, target: Route, options: PlanOptions): Needs {
+    const { headers = {} } = letter;
+    const { queue } = target;
+    const isInferred = !isShortText(target.routingKey);
+    const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
+    const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
+    return {
+      route: isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target,
+      headers: routesByHeaders ? headersAfterRedrive(headers, options.errorHeader) : {},
+      bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
+      propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
+      expiration: Number.isNaN(expiration) ? undefined : expiration,
+      death: deadLetteringOf(headers, queue),
+      isGuess: isInferred,
+      deadLetterQueue: options.deadLetterQueue,
+      isImported: letter.queue !== options.deadLetterQueue,
+      isCanary: options.isCanary,
+      isRetry: options.retriesOf !== undefined,
+      parked: parkedThrough(letter, queue),
+      mayBeConverted: broker.major >= 4 || Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
+    };
+  }
+
+  return async (letter: KeptLetter, options: PlanOptions): Promise<Plan | Refused> => {
+    const refusal = whyUseless(letter);
+    if (refusal !== undefined) return { refusal };
+    const { deadLetterQueue } = options;
+    const depth = await broker.depthOf(deadLetterQueue);
+    // A quorum queue without a leader answers, but its counts are not real.
+    const isSilent = typeof depth === 'object' && depth.ready === Infinity;
+    const outage = isSilent ? 'down' : outageOf(survey?.queues.get(deadLetterQueue), depth);
+    // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
+    const surroundings = { survey: outage === 'down' ? undefined : survey, depthOf: broker.depthOf };
+    const target = await targetOf(letter, options, surroundings);
+    if ('refusal' in target) return target;
+
+    const needs = needsOf(letter, target, options);
+    const key = JSON.stringify(needs);
+    const plan = plans.get(key) ?? planRoute(needs, outage, options.retriesOf, broker);
+    plans.set(key, plan);
+    return plan;
+  };
+}
+
+/** The types of exchanges that ignore headers. */
+const BY_KEYS = ['direct', 'fanout', 'topic'];
+
+async function planRoute(
+  needs: Needs,
+  outage: Outage | undefined,
+  retriesOf: RetriesOf | undefined,
+  broker: Lookups,
+): Promise<Plan | Refused> {
+  const { route, deadLetterQueue, death, isImported } = needs;
+  const { queue } = route;
+  if (outage === 'down')
+    return { route, through: '', deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
   const depth = await broker.depthOf(queue);
   if (depth === 'missing') return missingQueue(queue);
 
-  const isInferred = !isShortText(target.routingKey);
-  const route = isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target;
-  const headers = headersAfterRedrive(letter.headers ?? {}, options.errorHeader);
-  const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
-  const hazards = sendingHazards(broker.view, {
-    name: queue,
-    keys: keysOf(route),
-    headers,
-    bytes: Buffer.byteLength(letter.bytes, 'base64'),
-    propertyBytes: Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES,
-    expiration: Number.isNaN(expiration) ? undefined : expiration,
-    death: deadLetteringOf(letter.headers ?? {}, queue),
-    isGuess: isInferred,
-    deadLetterQueue: options.deadLetterQueue,
-    isImported: letter.queue !== options.deadLetterQueue,
-    isCanary: options.isCanary,
-    retriesOf: options.retriesOf,
-  });
+  const hazards = sendingHazards(broker.view, { ...needs, name: queue, keys: keysOf(route), retriesOf });
   if (depth === 'down') hazards.push(queueDown(queue));
+  // A service that parks its failures declares its error queue when it needs it, and an imported letter never came through ours.
+  const isWatched = outage !== 'missing' || (death !== undefined && !isImported);
+  if (outage && isWatched) hazards.unshift(waitForDeadLetterQueue(deadLetterQueue, outage));
   const obstacle = obstacleIn(hazards);
   if (obstacle?.verdict === 'refuse') return { refusal: describeHazard(obstacle) };
 
   let missing: string[] = [];
-  for (const through of waysOf(letter, route, headers, survey)) {
+  for (const through of waysOf(needs, broker.view.survey)) {
     missing = await broker.missingPermissions(through);
-    if (missing.length === 0)
-      return { route, through, hazards: [...hazards, ...changesOf(letter, route, through, broker)] };
+    if (missing.length > 0) continue;
+    hazards.push(...changesOf(needs, through));
+    return { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };
   }
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
 }
 
-async function isDown(queue: string, { view, depthOf }: Lookups): Promise<boolean> {
-  if (view.survey?.queues.get(queue)?.isDown) return true;
-  const depth = await depthOf(queue);
-  // A quorum queue without a leader answers, but its counts are not real.
-  return depth === 'down' || (typeof depth === 'object' && depth.ready === Infinity);
+/** Returns why the letter's framework would not process it properly, wherever we send it. */
+function whyUseless(letter: KeptLetter): string | undefined {
+  if (isExpiredTask(letter))
+    return 'the task has expired, so Celery would discard it. Discard the letter, and send a new task';
+  const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
+  return signed && !resetStamps(signed, '').equals(signed)
+    ? 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message'
+    : undefined;
 }
 
 function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {
@@ -119,19 +170,13 @@ const parkedThrough = ({ exchange = '', headers = {} }: KeptLetter, queue: strin
   deadLetteringOf(headers, queue) || hasFrameworkError(headers) ? '' : originalExchangeOf(exchange);
 
 /** Lists the exchanges that bring the letter to its queue and to no other, best first. */
-function waysOf(
-  letter: KeptLetter,
-  route: Route,
-  headers: Record<string, unknown>,
-  survey: Survey | undefined,
-): Through[] {
+function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefined): Through[] {
   const { queue } = route;
   const exchange = exchangeOf(route);
   const keys = keysOf(route);
   const isAddressedByName = keys.length === 1 && keys[0] === queue;
-  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery.
-  const parked = parkedThrough(letter, queue);
-  // Without a survey, only that name hints at an exchange that the letter does not record.
+  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery. Without a survey, only that
+  // name hints at an exchange that the letter does not record.
   const stem = survey || route.exchange !== undefined || isAddressedByName ? undefined : stemOf(parked);
   if (stem) return [redriveExchangeOf(queue, stem, [parked]), redriveExchangeOf(queue, '')];
   if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
@@ -178,10 +223,9 @@ function inferKey(
 const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$|message-id$|correlation-id$)/;
 
 /** Says how the message that the service receives differs from the one that it received the first time. */
-function changesOf(letter: KeptLetter, route: Route, through: Through, { major }: Lookups): Hazard[] {
+function changesOf({ route, mayBeConverted }: Needs, through: Through): Hazard[] {
   const [original, used] = [exchangeOf(route), typeof through === 'string' ? through : through.name];
   const arrives = (how: string, remedy: string) => [hazard('go on', `it arrives in ${route.queue} ${how}`, remedy)];
-  const mayBeConverted = major >= 4 || Object.keys(letter.headers ?? {}).some((name) => OF_OTHER_PROTOCOLS.test(name));
   return [
     ...(route.routingKey === undefined
       ? arrives(

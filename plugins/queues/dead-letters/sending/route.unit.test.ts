@@ -3,7 +3,7 @@ import { type Described, surveyLike } from '../../../../rabbitmq/survey.fixture.
 import type { View } from '../../../../rabbitmq/survey.ts';
 import { deathOf } from '../reading/death.ts';
 import type { KeptLetter } from '../kept.ts';
-import { planReturn } from './route.ts';
+import { createPlanner } from './route.ts';
 
 const hashes = { body: '', id: undefined, death: '' };
 const BROKER: Described = {
@@ -40,18 +40,18 @@ function plan(
   }: { mayDeclare?: boolean; options?: object; view?: View; down?: string } = {},
 ) {
   const death = { ...deathOf(headers, { deadLetterQueue: 'dead' }), hashes };
+  const planReturn = createPlanner({
+    ...{ view, major: 3 },
+    depthOf(name) {
+      if (name === down) return Promise.resolve('down');
+      const queue = survey.queues.get(name);
+      return Promise.resolve(queue ? { ready: 0, consumers: queue.consumers?.length ?? 0 } : 'missing');
+    },
+    missingPermissions: (through) => Promise.resolve(typeof through === 'object' && !mayDeclare ? ['configure'] : []),
+  });
   return planReturn(
     { queue: 'dead', exchange: '', routingKey: 'dead', headers, bytes: '', rawProperties: '', death, ...more },
     { watch: 0, deadLetterQueue: 'dead', isCanary: false, ...options },
-    {
-      ...{ view, major: 3 },
-      depthOf(name) {
-        if (name === down) return Promise.resolve('down');
-        const queue = survey.queues.get(name);
-        return Promise.resolve(queue ? { ready: 0, consumers: queue.consumers?.length ?? 0 } : 'missing');
-      },
-      missingPermissions: (through) => Promise.resolve(typeof through === 'object' && !mayDeclare ? ['configure'] : []),
-    },
   );
 }
 

@@ -1,0 +1,24 @@
+import { LONGEST_STACK, type Failure, storableError } from '../../../../messages/failure.ts';
+import { maskFailure, maskOfBody } from '../../../../messages/hide.ts';
+import type { AnyKind } from '../../../../messages/message-kind.ts';
+import { keptLetterOf } from '../kept.ts';
+import { deadOf } from '../letter.ts';
+import { type Death, deathOf } from './death.ts';
+
+/** Reads the last death of a stored letter from its parsed envelope. `error` is masked, and ready to be stored. */
+export function errorOfKept(kind: AnyKind, body: unknown): { death: Death; error: Failure } {
+  const { headers = {}, queue = '', bytes = '' } = keptLetterOf(body) ?? {};
+  const errorHeader = kind.sendsBack?.errorHeader;
+  const death = deathOf(headers, { deadLetterQueue: queue, errorHeader, body: Buffer.from(bytes, 'base64') });
+  const mask = kind.hide && maskOfBody(kind.hide, body);
+  const { error } = deadOf(death);
+  const { message, stack } = mask ? maskFailure(error, mask) : error;
+  return {
+    death,
+    error: {
+      kind: error.kind,
+      message: storableError(message),
+      ...(stack !== undefined && { stack: storableError(stack, LONGEST_STACK) }),
+    },
+  };
+}

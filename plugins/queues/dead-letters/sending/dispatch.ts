@@ -1,0 +1,85 @@
+// Publishes letters along their plan, as their service should receive them.
+import type { NewSend } from '../../../../db/destination/dead-letters/sends.ts';
+import type { SendingBack } from '../../../../messages/from.ts';
+import { retentionOf } from '../../../../messages/retention.ts';
+import type { Query } from '../../../../messages/steps.ts';
+import type { Hazard } from '../../../../rabbitmq/hazards/hazard.ts';
+import { SHORT_TTL } from '../../../../rabbitmq/hazards/sending.ts';
+import { hashOfQueue, type ReadQueue } from '../../queue.ts';
+import { resetRetries } from '../frameworks/dramatiq.ts';
+import { resetStamps } from '../frameworks/symfony.ts';
+import { writeMark } from '../letter.ts';
+import type { Broker, Outgoing } from './broker.ts';
+import { type Due, NOT_DUE, sendOf } from './due.ts';
+import { CHECK_SERVICE } from './failed.ts';
+import type { Plan } from './route.ts';
+import type { Refused } from './target.ts';
+import { detourOf, isTakenInTime, mayHaveExpired } from './timing.ts';
+import { transmit } from './transmit.ts';
+
+/** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
+const DEFAULT_KEEP = 7 * 24 * 3_600_000;
+
+/** `doubt` says why the fate of a published letter is unknown. */
+type Setback = Refused | { waitsFor: Hazard } | { doubt: string };
+
+export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHeader }: SendingBack) {
+  const { keep } = kind;
+  const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
+  const keepFor = watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
+
+  function outgoingOf({ letter, origin, standing }: Due, { route }: Plan): Outgoing {
+    const mark = writeMark(standing.messageId, standing.cycle);
+    const bytes = Buffer.from(letter.bytes, 'base64');
+    const keepsCounters = origin === 'retry';
+    return {
+      rawProperties: Buffer.from(letter.rawProperties, 'base64'),
+      body: keepsCounters ? bytes : resetStamps(resetRetries(bytes), mark),
+      changes: { mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
+    };
+  }
+
+  /** Resolves the handlers of the letters, except for those in the result. */
+  return async (letters: readonly Due[], plan: Plan, { query, broker }: { query: Query; broker: Broker }) => {
+    const { route, hazards, deadLetterQueue } = plan;
+    const { queue } = route;
+    const dropsAfter = Math.min(...hazards.map((one) => one.dropsAfter ?? Infinity));
+    const needsHash = kind.sendsBack?.retries !== undefined || letters.some(({ origin }) => origin === 'retry');
+    const queueHash = needsHash ? hashOfQueue(own, queue) : undefined;
+    const sends = letters.map((due): NewSend & { due: Due } => ({
+      ...sendOf(due, queue, deadLetterQueue),
+      due,
+      identity: { messageId: due.standing.messageId, hashes: due.letter.death.hashes, route, queueHash },
+      canaryDetour: due.standing.isCanary ? detourOf(due.letter, queue, broker.view.survey) : undefined,
+      dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
+    }));
+
+    let isInTime = true;
+    async function publish(started: readonly { due: Due }[]) {
+      const dropsAt = performance.now() + dropsAfter;
+      const answers = await broker.send(
+        plan,
+        started.map(({ due }) => outgoingOf(due, plan)),
+      );
+      // The watcher is too slow for a short TTL.
+      if (dropsAfter < SHORT_TTL && answers.some((answer) => 'isConfirmed' in answer))
+        isInTime = await isTakenInTime(queue, dropsAt, broker).catch(() => false);
+      return answers;
+    }
+    const answers = await transmit(sends, { query, keepFor, publish });
+
+    const setbacks = new Map<Due, Setback>();
+    for (const send of sends) {
+      const [{ due }, answer] = [send, answers.get(send)];
+      if (!answer) due.resolve(NOT_DUE);
+      else if ('error' in answer) due.resolve(answer);
+      else if (!('isConfirmed' in answer)) setbacks.set(due, answer);
+      else if (!isInTime) setbacks.set(due, { doubt: `${mayHaveExpired(queue)}. ${CHECK_SERVICE}` });
+      else {
+        if (answer.warning !== undefined) due.log.warn({ queue }, `a dead letter was sent back, but ${answer.warning}`);
+        due.resolve({ queue });
+      }
+    }
+    return setbacks;
+  };
+}

@@ -1,0 +1,85 @@
+// Follows a dead-letter queue while sends depend on it: how far we have read it, and whether it can have missed a death.
+import { saveWatermark, READER_TIMEOUT, type Watermark } from '../../../../db/destination/dead-letters/watermarks.ts';
+import type { Pool } from '../../../../db/pool.ts';
+import { describeOutage, outageOf } from '../../../../rabbitmq/hazards/failures.ts';
+import type { Survey } from '../../../../rabbitmq/survey.ts';
+import { responseTimeout } from '../../../../runtime/response-timeout.ts';
+import type { Tally } from '../../tally.ts';
+import type { Counted } from '../sending/depth.ts';
+import { advance, type Candidate, confirm, NO_PROGRESS, upSince } from './watermark.ts';
+
+/** What one round of the watcher has found. Its times are on the database's clock. */
+export interface Round {
+  now: number;
+  /** Converts a value of `performance.now()`. The result may be a little too early, but never too late. */
+  timeOf: (at: number) => number;
+  survey: Survey | undefined;
+  counts: ReadonlyMap<string, Counted>;
+  othersStoredUntil: number;
+  readUptimes: () => Promise<ReadonlyMap<string, number>>;
+}
+
+/** The sends that started before `startedBefore` may have died without our knowledge. */
+export interface Loss {
+  startedBefore: number;
+  why: string;
+}
+
+/** After a longer gap than this many milliseconds, we need evidence that the queue was up. */
+const LONGEST_GAP = 3_000;
+const SHORTEST_OUTAGE = 5_000;
+
+export function followDeadLetterQueue(pool: Pool, kind: string, name: string, tally: Tally) {
+  let progress = NO_PROGRESS;
+  let candidates: readonly Candidate[] = [];
+  let hasFailed = false;
+
+  async function lossInGap({ upAt }: Watermark, at: number, queues: readonly string[], round: Round) {
+    if (!hasFailed && at - upAt <= LONGEST_GAP) return undefined;
+    const nodesOf = (queue: string) => round.survey?.queues.get(queue)?.nodes ?? [];
+    const since = upSince({
+      ...{ at, hasFailed, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
+      uptimes: await round.readUptimes(),
+      shortestOutage: responseTimeout(SHORTEST_OUTAGE),
+    });
+    const why = `the dead-letter queue ${name} may have been down while we could not watch it`;
+    return since > upAt ? { startedBefore: since, why } : undefined;
+  }
+
+  function lossInBacklog(readUntil: number, at: number, { survey }: Round): Loss | undefined {
+    const { ttl = Infinity } = survey?.queues.get(name) ?? {};
+    const why = `the dead-letter queue ${name} lets letters expire faster than we have read them`;
+    return readUntil < at - ttl ? { startedBefore: at - ttl, why } : undefined;
+  }
+
+  /** `queues` have open sends from this queue. `lose` must end the exposed ones before the watermark passes them. */
+  return async (stored: Watermark, queues: readonly string[], round: Round, lose: (loss: Loss) => Promise<void>) => {
+    const { counts, survey, now, timeOf } = round;
+    const depth = counts.get(name);
+    const outage = outageOf(survey?.queues.get(name), depth);
+    if (outage) await lose({ startedBefore: now, why: describeOutage(name, outage) });
+    if (outage || typeof depth === 'string' || !counts.has(name) || depth?.ready === Infinity) {
+      // A slow answer is more often a busy broker than one without a leader.
+      hasFailed ||= !counts.has(name) || outage !== undefined;
+      return stored.readUntil;
+    }
+
+    const at = depth ? timeOf(depth.at) : now;
+    const held = tally.held();
+    // If the broker refuses to count, only an idle reader shows that the queue is empty.
+    const ready = depth?.ready ?? (held > 0 ? Infinity : 0);
+    progress = advance(progress, { at, waiting: ready + held, gone: tally.stored });
+    const reachedAt = timeOf(performance.now());
+    // A reader that has timed out since may have returned its deliveries to the queue.
+    const recent = candidates.filter((one) => one.reachedAt > now - READER_TIMEOUT / 2);
+    const confirmed = confirm([...recent, { watermark: progress.watermark, reachedAt }], round.othersStoredUntil);
+    candidates = confirmed.candidates;
+    const readUntil = Math.max(stored.readUntil, confirmed.watermark);
+
+    for (const loss of [await lossInGap(stored, at, queues, round), lossInBacklog(stored.readUntil, at, round)])
+      if (loss) await lose(loss);
+    await saveWatermark(pool, kind, name, { upAt: at, readUntil });
+    hasFailed = false;
+    return readUntil;
+  };
+}

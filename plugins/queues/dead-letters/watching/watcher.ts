@@ -1,0 +1,232 @@
+// Ends the sends of a kind on evidence: their queue has delivered them, the `watch` time has passed, and we have read their dead-letter
+// queue up to then. Each consumer of the kind runs this task. They need no lock, because each statement only acts on what its caller has seen.
+import { randomUUID } from 'node:crypto';
+import type { PartContext } from '../../../../consumer/plugin.ts';
+import { noteWaitForQueue } from '../../../../db/destination/dead-letters/sends.ts';
+import {
+  abandonSends,
+  AT_ONCE,
+  endWatches,
+  type Exposure,
+  leaveInQueue,
+  markDelivered,
+  markFinished,
+  type OpenWatch,
+  readExposed,
+  readOpenWatches,
+  type Watch,
+} from '../../../../db/destination/dead-letters/watches.ts';
+import {
+  NO_WATERMARK,
+  READER_TIMEOUT,
+  readWatermarks,
+  removeReader,
+  reportReader,
+} from '../../../../db/destination/dead-letters/watermarks.ts';
+import { readMessages, withLargeBody } from '../../../../db/destination/messages/messages.ts';
+import { queryOf } from '../../../../db/pool.ts';
+import { parsedOfKept } from '../../../../messages/body.ts';
+import { namesOf } from '../../../../messages/message-kind.ts';
+import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
+import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
+import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
+import type { Task } from '../../../../runtime/tasks.ts';
+import { managementOfQueue, surveyorOf } from '../../inspect.ts';
+import type { ReadQueue } from '../../queue.ts';
+import type { Tallies } from '../../tally.ts';
+import { CHECK_SERVICE, type Failed, returnFailed } from '../sending/failed.ts';
+import { mayHaveExpired } from '../sending/timing.ts';
+import { createCounting } from './counting.ts';
+import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
+import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
+import { waitsOf } from './waits.ts';
+import { advance, NO_PROGRESS } from './watermark.ts';
+
+/** The pauses between two rounds with and without open sends, and how long a shutdown waits for the database. In milliseconds. */
+const INTERVAL = 400;
+const IDLE_INTERVAL = 1_000;
+const LEAVE_TIMEOUT = 1_000;
+/** How long a survey is reused while a canary waits for statistics, and how long a round waits for its first survey. */
+const CANARY_SURVEY = 2_000;
+const FIRST_SURVEY = 10_000;
+/** How many letters of unknown fate return to the desk in one statement. */
+const LOST_AT_ONCE = 200;
+
+export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContext): Task {
+  const { kind, queue: own } = read;
+  const { pool, logger } = context;
+  const { rabbitmq } = context.configuration;
+  const duration = kind.sendsBack?.watch ?? 0;
+  const surveyor = surveyorOf(rabbitmq, own, rabbitmq);
+  const management = managementOfQueue(own, rabbitmq);
+  const counting = createCounting(read, rabbitmq, pool);
+  const reader = { id: randomUUID(), progress: NO_PROGRESS, reportedAt: -Infinity };
+  let deadLetterQueues = new Map<string, ReturnType<typeof followDeadLetterQueue>>();
+  let services = new Map<string, ServiceProgress>();
+  /** The operations for which this process has noted a wait, each with its queue. */
+  let noted = new Map<string, string>();
+
+  /** Resolves with the time up to which the other consumers have stored their deliveries. */
+  async function report(now: number): Promise<number> {
+    const { held, stored } = tallies.total();
+    reader.progress = advance(reader.progress, { at: now, waiting: held, gone: stored });
+    reader.reportedAt = performance.now();
+    return reportReader(pool, kind.name, reader.id, reader.progress.watermark);
+  }
+
+  /** A slow management API must not interrupt the counts, so only a gap waits for it. */
+  async function currentSurvey(watches: readonly OpenWatch[]) {
+    const reading = surveyor.read(undefined, watches.some(({ delivered }) => delivered) ? CANARY_SURVEY : undefined);
+    const isFirst = services.size + deadLetterQueues.size === 0;
+    await inTime(reading, isFirst ? FIRST_SURVEY : 0);
+    const { survey, error } = surveyor.last();
+    return error === undefined ? survey : undefined;
+  }
+
+  async function lose(watch: Watch, exposure: Exposure, doubt: string): Promise<void> {
+    const why = `${doubt}. ${CHECK_SERVICE}`;
+    for (let sends; (sends = await readExposed(pool, watch, exposure, LOST_AT_ONCE)).length > 0;) {
+      const ids = sends.map(({ messageId }) => messageId);
+      const rows = await readMessages(pool, ids);
+      const failed: Failed[] = [];
+      let lost = 0;
+      for (const send of sends) {
+        const row = rows.get(send.messageId);
+        const bytes = row && (await withLargeBody(pool, row)).body();
+        failed.push({ send, state: 'unknown', why, body: bytes && parsedOfKept(send.messageId, bytes) });
+        const isLarge = row?.largeBytes !== undefined;
+        if (isLarge || send === sends.at(-1))
+          lost += (await returnFailed(queryOf(pool), kind, failed.splice(0))).length;
+      }
+      await abandonSends(pool, ids);
+      if (lost > 0)
+        logger.warn(
+          { queue: watch.queue, letters: lost },
+          `the fate of letters that were sent back is unknown: ${why}`,
+        );
+      if (sends.length < LOST_AT_ONCE) return;
+      context.stop.throwIfAborted();
+    }
+  }
+
+  function observeService(queue: string, { counts, survey, now, timeOf }: Round): ServiceProgress {
+    const before = services.get(queue) ?? UNOBSERVED;
+    const depth = counts.get(queue);
+    if (!counts.has(queue) || typeof depth === 'string' || depth?.ready === Infinity) return before;
+    const found = survey?.queues.get(queue)?.statistics;
+    const statistics = survey &&
+      found && {
+        at: timeOf(survey.takenAt - STATISTICS_LAG),
+        isEmpty: found.ready + found.unacknowledged === 0,
+        totals: survey.seesPollers
+          ? { delivered: found.delivered + found.fetched, finished: found.finished }
+          : undefined,
+      };
+    // If the broker refuses to count the queue, only the `watch` time can cover its backlog.
+    return observe(before, { at: depth ? timeOf(depth.at) : now, ready: depth?.ready ?? 0, statistics });
+  }
+
+  /** Resolves with the largest number of sends that one statement has changed. */
+  async function advanceSends(watch: OpenWatch, watermark: number, { counts, timeOf }: Round): Promise<number> {
+    const { queue, queued, delivered, watching } = watch;
+    const [service = UNOBSERVED, depth] = [services.get(queue), counts.get(queue)];
+    const changed = [0];
+    if (queued) {
+      const until = deliveredUntil(service);
+      if (queued.time <= until) changed.push(await markDelivered(pool, watch, until, duration));
+      if (typeof depth === 'object' && depth.consumers === 0 && depth.ready > 0 && depth.ready < Infinity)
+        changed.push(await leaveInQueue(pool, watch, timeOf(depth.at), duration));
+      if (queued.mayExpire) await lose(watch, 'expired', mayHaveExpired(queue));
+      if (depth === 'missing') await lose(watch, 'queued', `queue ${queue} was deleted, possibly with the letter`);
+    }
+    if (delivered) changed.push(await markFinished(pool, watch, finishedUntil(service, duration), duration));
+    if (watching && watching.time <= watermark) changed.push(await endWatches(pool, watch, watermark));
+    return Math.max(...changed);
+  }
+
+  async function noteWaits(watches: readonly OpenWatch[], round?: Round): Promise<void> {
+    const waiting = new Map<string, string>();
+    for (const watch of watches) {
+      const hasStatistics = round?.survey?.hasStatistics === true;
+      for (const [operation, reason] of waitsOf(watch, { now: round?.now ?? 0, duration, hasStatistics })) {
+        if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, watch.queue, reason);
+        waiting.set(operation, waiting.get(operation) ?? watch.queue);
+      }
+    }
+    for (const [operation, queue] of noted)
+      if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, undefined);
+    noted = waiting;
+  }
+
+  /** Resolves with the watermark of each dead-letter queue. */
+  async function followDeadLetterQueues(names: readonly string[], watches: readonly OpenWatch[], round: Round) {
+    const stored = await readWatermarks(pool, kind.name, names);
+    const follow = (name: string) =>
+      deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, kind.name, name, tallies.of(name));
+    deadLetterQueues = new Map(names.map((name) => [name, follow(name)]));
+    const watermarks = new Map<string | undefined, number>([[undefined, round.now]]);
+    for (const [name, update] of deadLetterQueues) {
+      const dependent = watches.filter(({ deadLetterQueue }) => deadLetterQueue === name);
+      const queues = dependent.map(({ queue }) => queue);
+      const watermark = await update(
+        stored.get(name) ?? NO_WATERMARK,
+        queues,
+        round,
+        async ({ why, startedBefore }) => {
+          for (const watch of dependent) await lose(watch, { startedBefore }, why);
+        },
+      );
+      watermarks.set(name, watermark);
+    }
+    return watermarks;
+  }
+
+  async function rest(now: number): Promise<void> {
+    counting.rest();
+    deadLetterQueues.clear();
+    services.clear();
+    await noteWaits([]);
+    if (performance.now() - reader.reportedAt > READER_TIMEOUT / 3) await report(now);
+  }
+
+  async function runRound() {
+    const { now, watches } = await readOpenWatches(pool, namesOf(kind));
+    const offset = now - performance.now();
+    if (watches.length === 0) return rest(now).then(() => ({ nextIn: IDLE_INTERVAL }));
+
+    const othersStoredUntil = await report(now);
+    const survey = await currentSurvey(watches);
+    const names = [...new Set(watches.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []))];
+    const queues = [
+      ...new Set(watches.flatMap(({ queue, queued, delivered }) => ((queued ?? delivered) ? queue : []))),
+    ];
+    const counts = await counting.count([...new Set([...names, ...queues])], survey);
+    let uptimes: ReturnType<typeof readUptimes> | undefined;
+    const round: Round = {
+      ...{ now, survey, counts, othersStoredUntil },
+      timeOf: (at) => at + offset,
+      readUptimes: () => (uptimes ??= readUptimes(management)),
+    };
+
+    const watermarks = await followDeadLetterQueues(names, watches, round);
+    services = new Map(queues.map((queue) => [queue, observeService(queue, round)]));
+    let hasMore = false;
+    for (const watch of watches)
+      if ((await advanceSends(watch, watermarks.get(watch.deadLetterQueue) ?? -Infinity, round)) >= AT_ONCE)
+        hasMore = true;
+    await noteWaits(watches, round);
+    return hasMore ? { nextIn: 0 } : undefined;
+  }
+
+  return {
+    name: 'watching sent letters',
+    interval: INTERVAL,
+    restFactor: 1,
+    maxBackoff: 2 * IDLE_INTERVAL,
+    runOnce: (stop) => (context.isConsuming() ? unlessAborted(runRound(), stop) : undefined),
+    async close() {
+      await inTime(counting.close(), LEAVE_TIMEOUT);
+      if (reader.reportedAt > -Infinity) await inTime(removeReader(pool, kind.name, reader.id), LEAVE_TIMEOUT);
+    },
+  };
+}
