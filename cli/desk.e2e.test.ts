@@ -100,7 +100,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   await expect(desk(env, '--give-back')).rejects.toThrow('add --yes');
   await channel.assertQueue('nowhere');
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 4');
-  // Letters that we read again are new to us, however often they were given back.
+  // Letters that we read again are the same letters, however often they were given back.
   args.splice(2);
   for (let round = 0; round < 2; round += 1) {
     const again = await startDesk(env, args);
@@ -109,7 +109,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
     expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 4');
   }
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 0');
-  expect(await states()).toEqual([...Array<string>(12).fill('discarded'), 'stored', 'stored']);
+  expect(await states()).toEqual([...Array<string>(4).fill('discarded'), 'stored', 'stored']);
   const restorable = conditionOfAction('restore', {}, 1);
   expect(
     await queryOnce(database.url, `select from ingestion.messages m where ${restorable.sql}`, restorable.values),
@@ -153,7 +153,7 @@ test('letters that were given back get their retries again, also from the config
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 1');
   // Looking at a letter, as the management UI does, marks it as redelivered.
   channel.reject(await next('billing.dlq'), true);
-  await takeUntil('discarded', 'retrying');
+  await takeUntil('retrying');
 
   const service = await startService(channel, 'billing', () => 'ack');
   const kinds = [deadLettersOf('billing.dlq', { name: KIND, watch: '0s' })];
@@ -164,7 +164,7 @@ test('letters that were given back get their retries again, also from the config
   for (const running of [consumer, web]) onTestFinished(() => running.stop());
   const login = { DESK_OPERATOR_PASSWORD: settings.DESK_OPERATOR_PASSWORD };
   await runAction(web.url, (terminal) => retryNow(terminal, KIND), false, login);
-  await untilStates('discarded', 'stored');
+  await untilStates('stored');
   await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
 });
 

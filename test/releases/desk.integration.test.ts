@@ -55,15 +55,6 @@ describe.each(releasesWith('desk.sql'))('in a restored desk of release %s', (rel
       billing = await desk.serve('billing', () => 'ack');
     });
     const untilDelivered = (name: string) => eventually(() => expect(billing.counts()).toHaveProperty(name));
-    /** The desk watches a sent letter for ten seconds. This saves that time. */
-    async function endWatch(name: string) {
-      const id = (await desk.lettersOf(name))[0]?.id;
-      const isBeingSent = `select from ingestion.messages join ingestion.message_bodies using (message_id)
-                            where message_id = $1 and state = 'waiting' and progress is null`;
-      await eventually(async () => expect(await queryOnce(desk.url, isBeingSent, [id])).toEqual([]));
-      await running.ask(`/v0/messages/${id}/run`, {});
-      await desk.untilLetter(name, 'stored');
-    }
 
     test('a waiting retry arrives', async () => {
       const id = await desk.untilLetter('retrying', 'retrying');
@@ -80,7 +71,7 @@ describe.each(releasesWith('desk.sql'))('in a restored desk of release %s', (rel
     });
 
     test('the books balance, and the service has got each letter once', async () => {
-      for (const name of ['retrying', 'dead', 'edited']) await endWatch(name);
+      for (const name of ['retrying', 'dead', 'edited']) await desk.untilLetter(name, 'stored');
       await eventually(async () =>
         expect((await running.ask('/v0/balance')).body).toMatchObject({ quiet: true, balanced: true }),
       );

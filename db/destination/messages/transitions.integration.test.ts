@@ -62,12 +62,12 @@ const NEW_CYCLE = {
   due_at: 'now',
   follows_failure: true,
 };
-const GIVEN_BACK = {
-  ...{ ...REVISED, ...NOTIFIED, state: 'discarded', error_kind: 'transient', error_stack: null },
-  freed_at: 'now',
-  error_message: 'it was given back to its dead-letter queue',
-  cause_key: uuidOf(causeKey('attempts_exhausted', 'transient', 'it was given back to its dead-letter queue')),
-};
+const GIVEN_BACK = { ...REVISED, ...NOTIFIED, state: 'discarded', freed_at: 'now' };
+const RETURNED = 'it was given back to its dead-letter queue';
+const causeOf = (message: string) => uuidOf(causeKey('attempts_exhausted', 'transient', message));
+const NEW_ERROR = { error_kind: 'invalid_message', error_message: 'new', error_stack: 'new' };
+const takeBack = (retryAt: Date | undefined) => (message: KeptMessage) =>
+  change(pool, transitions.takeBack, [{ ...message, dead, retryAt }]);
 const NEW_BODY = { body: 'new', progress: null };
 const PLACED = { lane: 'new', group_key: '' };
 const NEW_VERSION = {
@@ -160,18 +160,70 @@ const CASES: Record<string, Case> = {
       return change(pool, transitions.retryLetter, [{ ...message, arrived, dead, retry: { cycle: 3, delay: 0 } }]);
     },
     given: { operation: null },
-    changes: from(['waiting', 'stored'], {
+    changes: from(['waiting', 'stored', 'dead'], {
       ...{ ...NEW_CYCLE, ...PLACED, ...NEW_BODY, attempt: 1, notified: ['new'] },
       ...{ error_kind: 'invalid_message', error_message: 'new', error_stack: 'new' },
       failures: expect.stringMatching(/^old\n\[3,1,.*"new"/),
     }),
     unless: [...MOVED, 'erased_cycle = cycle', 'operation = message_id'],
   },
+  endWatch: {
+    run: (message) => change(pool, transitions.endWatch, [{ ...message, attempt: 2 }]),
+    changes: { waiting: { ...REVISED, state: 'stored', due_at: null, failures: null } },
+    unless: ['cycle = 3', 'attempt = 2'],
+  },
+  returnToDesk: {
+    run: (message) => change(pool, transitions.returnToDesk, [{ ...message, error: dead.error }]),
+    changes: {
+      waiting: {
+        ...{ ...REVISED, ...NEW_ERROR, state: 'dead', due_at: null, died_at: 'now', reason: 'attempts_exhausted' },
+        cause_key: uuidOf(causeKey('attempts_exhausted', 'invalid_message', 'new')),
+      },
+    },
+    unless: ['cycle = 3'],
+  },
   giveBack: {
     run: apply(transitions.giveBack),
     given: { reason: 'attempts_exhausted' },
-    changes: { dead: GIVEN_BACK, waiting: { ...GIVEN_BACK, due_at: null, died_at: 'now' } },
-    unless: MOVED,
+    changes: {
+      dead: GIVEN_BACK,
+      waiting: { ...GIVEN_BACK, due_at: null, died_at: 'now', cause_key: causeOf(RETURNED) },
+    },
+    unless: ['cycle = 3', 'attempt = 4'],
+  },
+  takeBack: {
+    run: takeBack(undefined),
+    given: { freed_at: new Date(0) },
+    changes: {
+      discarded: {
+        ...{ ...REVISED, ...NOTIFIED, ...NEW_ERROR, state: 'dead', freed_at: null, reason: dead.reason },
+        cause_key: uuidOf(causeKey(dead.reason, 'invalid_message', 'new')),
+      },
+    },
+    unless: ['freed_at = null', 'erased_cycle = cycle'],
+  },
+  'takeBack for a retry': {
+    run: takeBack(new Date()),
+    given: { freed_at: new Date(0) },
+    changes: {
+      discarded: {
+        ...REVISED,
+        ...NOTIFIED,
+        ...NO_ERROR,
+        ...NEW_ERROR,
+        state: 'waiting',
+        freed_at: null,
+        due_at: 'now',
+      },
+    },
+  },
+  restoreError: {
+    run: ({ messageId }) =>
+      change(pool, transitions.restoreError, [
+        { messageId, revision: 7, message: 'new', stack: undefined, notRetried: 'old', diedAt: undefined },
+      ]),
+    changes: from(['dead', 'discarded'], { error_message: 'new', cause_key: causeOf('new'), not_retried: 'old' }),
+    unless: ['revision = 8', `reason = 'canceled'`],
   },
   reuseKey: { run: apply(transitions.reuseKey), changes: from(STATES, { reused_as: NEW }) },
   adopt: {

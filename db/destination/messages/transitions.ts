@@ -187,7 +187,8 @@ const unlessRetrying = (value: string) => `case when i.retry_at is null then ${v
 export const takeBack: Transition<Retaken> = {
   from: ['discarded'],
   input: {
-    ...columnsVia(({ dead }: Retaken) => dead, { ...ERROR, ...DIED }),
+    ...columnsVia(({ dead }: Retaken) => dead, ERROR),
+    not_retried: ['text', ({ dead }) => dead.foreign?.notRetried],
     retry_at: ['timestamptz', ({ retryAt }) => retryAt?.getTime()],
   },
   where: 'm.freed_at is not null and m.erased_cycle is distinct from m.cycle',

@@ -84,7 +84,7 @@ for (const { title, broker } of eachBroker()) {
       const reason = expect.stringContaining('lacks permissions (write queue sibling)') as string;
       expect(await system.requestRedrive('sibling', { dry_run: true })).toMatchObject({ refusals: [{ reason }] });
       await system.redrive('sibling');
-      await system.untilLetters('sibling', [{ state: 'dead', error_message: reason }]);
+      await system.untilLetters('sibling', [{ state: 'dead', send: 'not_sent', why: reason }]);
     });
 
     test('survive a wait for a retry although they had expired in their queue', async () => {
@@ -155,7 +155,7 @@ for (const { title, broker } of eachBroker()) {
       channel.sendToQueue('brief.dlq', EMPTY, { headers });
       await system.untilLetters('keyless', [{ state: 'dead' }]);
       await system.redrive('keyless');
-      await system.untilLetters('keyless', [{ error_message: expect.stringContaining('would drop it') as string }]);
+      await system.untilLetters('keyless', [{ why: expect.stringContaining('would drop it') as string }]);
       await channel.bindQueue('brief.dlq', 'dlx', 'keyless');
       await system.redrive('keyless');
       await system.reject('keyless');
@@ -275,7 +275,7 @@ for (const { title, broker } of eachBroker()) {
         refusals: expect.arrayContaining([{ reason: 'queue lost.missing does not exist', count: 1 }]) as unknown,
       });
       await Promise.all([system.redrive('lost'), system.redrive('brief.dlq')]);
-      const dead = (why: string) => ({ state: 'dead', error_message: expect.stringContaining(why) as string });
+      const dead = (why: string) => ({ state: 'dead', why: expect.stringContaining(why) as string });
       await system.untilLetters('lost', [dead('lost.full is too low'), dead('lost.missing does not exist')]);
       await system.untilLetters('brief.dlq', [dead('Edit the letter')]);
     });

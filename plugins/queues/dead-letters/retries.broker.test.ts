@@ -4,6 +4,7 @@ import type { MessageDetails } from '../../../apis/web/messages/details.ts';
 import { sampleMoves } from '../../../db/destination/scheduler/regroup.ts';
 import { deadLettersOf, importQueue } from '../../../index.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
+import { WHY_NOT_RETRIED } from '../../../messages/letter-facts.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../test/harness/vhosts.ts';
 import { idsOf, readyIn, systemFor, withoutManagement } from '../hazards.fixture.ts';
@@ -131,9 +132,11 @@ for (const { title, broker } of eachBroker()) {
       await channel.waitForConfirms();
       await importQueue(system.env, system.config, { queue: 'old.dlq', kind: 'billing.dlq', as: 'dead' });
       await system.until({ dead: 8 });
-      const { rows } = await system.pool.query<{ title: string; error_message: string }>('table ingestion.messages');
-      for (const row of rows)
-        expect(row.error_message).toMatch(new RegExp(`not retried: .*${row.title.replace(/^\S+ /, '')}`));
+      const reasons: Record<string, string> = WHY_NOT_RETRIED;
+      for (const { title: name, error_message: error, not_retried: code } of await system.letters('')) {
+        expect(reasons[String(code)]).toContain(name.replace(/^\S+ /, ''));
+        expect(error).not.toContain('not retried');
+      }
       expect(service.counts()).toEqual({});
     });
 
@@ -177,27 +180,46 @@ for (const { title, broker } of eachBroker()) {
       // Without a watch, a letter is briefly stored before its next death.
       await eventually(() => expect(mail.counts()).toEqual({ m: 3 }));
       await system.until({ waiting: 400, stored: 1 });
-      // Without the breaker, all of them would be dead by now.
+      // Without the brake, all of them would be dead by now.
       expect(Object.values(billing.counts()).filter((count) => count === 1).length).toBeGreaterThan(100);
       isDown = false;
       await system.until({ stored: 401 });
       await eventually(async () => expect(await system.problems()).toEqual([]));
     });
 
-    test('can be run now, canceled and erased, and a redrive stays one attempt', async () => {
+    async function startWaiting() {
       const system = await start({ retries: { attempts: 2, backoff: { first: '1h', max: '1h' } } });
       const service = await startService(system.channel, 'billing', () => 'reject');
-      for (const name of ['canceled', 'erased', 'run']) send(system.channel, 'billing', name);
-      await system.until({ waiting: 3 });
-      const [canceled, erased] = (await system.letters('')).map(({ message_id: id }) => id);
-      await system.post(`/v0/messages/${String(canceled)}/cancel`, {});
-      await system.post('/v0/erasures', { selection: { message_ids: [erased] }, reason: 'asked' });
-      await system.until({ waiting: 1, discarded: 2 });
-      await system.post('/v0/messages/retry', { kind: 'billing.dlq' });
-      await system.until({ dead: 1, discarded: 2 });
-      await system.redrive('billing run');
-      await system.untilLetters('billing run', [{ state: 'dead', cycle: 2 }]);
-      expect(service.counts()).toEqual({ canceled: 1, erased: 1, run: 3 });
+      for (const name of ['first', 'second']) send(system.channel, 'billing', name);
+      await system.until({ waiting: 2 });
+      const runAll = () => system.post('/v0/messages/retry', { kind: 'billing.dlq' });
+      return { ...system, service, runAll, first: String((await system.letters(''))[0]?.message_id) };
+    }
+
+    test('do not happen once their letter is canceled', async () => {
+      const system = await startWaiting();
+      await system.post(`/v0/messages/${system.first}/cancel`, {});
+      await system.runAll();
+      await system.until({ dead: 1, discarded: 1 });
+      expect(system.service.counts()).toEqual({ first: 1, second: 2 });
+    });
+
+    test('do not happen once their letter is erased', async () => {
+      const system = await startWaiting();
+      await system.post('/v0/erasures', { selection: { message_ids: [system.first] }, reason: 'asked' });
+      await system.until({ waiting: 1, discarded: 1 });
+      await system.runAll();
+      await system.until({ dead: 1, discarded: 1 });
+      expect(system.service.counts()).toEqual({ first: 1, second: 2 });
+    });
+
+    test('do not start again after a redrive', async () => {
+      const system = await startWaiting();
+      await system.runAll();
+      await system.until({ dead: 2 });
+      await system.redrive('billing first');
+      await system.untilLetters('billing first', [{ state: 'dead', cycle: 2 }]);
+      expect(system.service.counts()).toEqual({ first: 3, second: 2 });
     });
 
     test('show a send that may have been repeated', async () => {
@@ -263,7 +285,7 @@ for (const { title, broker } of eachBroker()) {
       const names = /queue billing dead-letters to (billing.dlq, long.dlq|long.dlq, billing.dlq)/;
       await system.untilLetters(
         '',
-        [0, 1].map(() => ({ state: 'dead', error_message: expect.stringMatching(names) as string })),
+        [0, 1].map(() => ({ state: 'dead', why: expect.stringMatching(names) as string })),
       );
       expect(service.counts()).toEqual({ a: 1 });
     });

@@ -26,9 +26,14 @@ function documentedPermissions() {
 
 interface Letter {
   message_id: string;
+  title: string;
   state: string;
   cycle: number;
   error_message: string | null;
+  not_retried: string | null;
+  /** The state of its last send in this cycle, and why that has failed. */
+  send: string | null;
+  why: string | null;
 }
 
 interface Setup {
@@ -91,7 +96,10 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare }: Set
   });
   const post = async (path: string, body: object) => call(path, body, await login());
   const letters = async (title: string) => {
-    const text = 'select * from ingestion.messages where starts_with(title, $1) order by title, error_message';
+    const text = `
+      select m.*, s.state as send, s.why from ingestion.messages m left join lateral (
+               select * from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) s on true
+       where starts_with(title, $1) order by title, error_message, why`;
     return (await pool.query<Letter>(text, [title])).rows;
   };
   const take = (queue: string) =>

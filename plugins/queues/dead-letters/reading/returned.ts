@@ -27,7 +27,9 @@ export async function takeBackReturned(letters: readonly Letter[], options: Stor
     const dead = match && rowOf(letter, { deaths: Infinity }, options).dead;
     if (!match || !dead) continue;
     const isDue = match.wasRetrying && whyNoRetry(letter.death, policyIn(options), Date.now()) === undefined;
-    const retaken = { messageId: match.messageId, dead, retryAt: isDue ? new Date() : undefined };
+    // A letter that was already dead keeps its reason for having had no retry.
+    const foreign = match.wasRetrying ? dead.foreign : undefined;
+    const retaken = { messageId: match.messageId, dead: { ...dead, foreign }, retryAt: isDue ? new Date() : undefined };
     matches.set(match.messageId, { letter, retaken });
   }
   const retaken = [...matches.values()].map((match) => match.retaken);

@@ -73,7 +73,7 @@ for (const { title, broker } of eachBroker()) {
         expect(JSON.stringify(await system.get('/v0/overview'))).toContain('redrive_waiting'),
       );
       expect(await system.post(`/v0/operations/${id}/cancel`, {})).toMatchObject({ state: 'cancelled' });
-      await system.untilLetters('full', times(80, { state: 'dead', error_message: containing('was canceled') }));
+      await system.untilLetters('full', times(80, { state: 'dead', why: containing('was canceled') }));
       expect((await system.take('full')).properties.messageId).toBe('new0');
     });
 
@@ -85,11 +85,11 @@ for (const { title, broker } of eachBroker()) {
       await system.until(2, 'dead');
       await system.untilWaiting(await system.redrive(''), 'has no consumer');
       const service = await startSlowService(channel, 'billing');
-      const ended = `select state, error_message from ingestion.messages where state <> 'waiting' order by 1`;
+      const ended = `select state, why from ingestion.letter_sends where ended_at is not null order by 1 desc`;
       await eventually(async () =>
         expect((await system.pool.query(ended)).rows).toMatchObject([
-          { state: 'dead', error_message: containing('did not deliver it in time') },
-          { state: 'stored' },
+          { state: 'unknown', why: containing('did not deliver it in time') },
+          { state: 'not_seen_again' },
         ]),
       );
       expect(service.received).toHaveLength(1);
@@ -186,7 +186,10 @@ for (const { title, broker } of eachBroker()) {
         redrive: { queue: 'billing', consumers: 0 },
       });
       await system.redrive('');
-      await system.untilLetters('', [...times(3, { state: 'stored' }), ...times(3, { error_message: refusal })]);
+      await system.untilLetters('', [
+        ...times(3, { state: 'stored' }),
+        ...times(3, { error_message: 'down', why: refusal }),
+      ]);
       expect([await readyIn(channel, 'billing'), await readyIn(channel, 'refunds')]).toEqual([3, 0]);
     });
 
