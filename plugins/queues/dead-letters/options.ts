@@ -47,11 +47,11 @@ export interface DeadLettersOptions {
    */
   returnTo?: ReturnTo;
   /**
-   * How long to watch for a redriven message to die again, up to 49 days. After that time, it counts as `stored`. We cannot see whether the
-   * other program has processed a message, so choose a time that covers its backlog and its retries.
+   * How long to watch for a message to die again after its queue has delivered it, up to 49 days. It counts as `stored` once we have read
+   * the dead-letter queue up to then. We cannot see whether the other program has processed a message, so choose a time that covers its work
+   * and its own retries. A message that dies later still becomes a dead letter again.
    *
-   * A message that dies later still becomes a dead letter again. Each step of a canary takes at least this long, and also waits until the
-   * program has taken its messages.
+   * Each step of a canary also waits until the program is idle. If we never see that, it takes twelve times as long.
    *
    * @defaultValue `'10s'`
    */
