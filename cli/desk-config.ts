@@ -12,14 +12,16 @@ import { openProject } from './project.ts';
 export interface DeskFlags {
   take?: string[];
   retry?: string[];
+  watch?: string;
   hide?: string[];
 }
 
 const KEEP = { stored: '30d', discarded: '90d' };
 
-const optionsOf = ({ take = [], retry, hide }: DeskFlags) => ({
+const optionsOf = ({ take = [], retry, watch, hide }: DeskFlags) => ({
   patterns: take,
   ...(retry && { retries: { attempts: retry.length + 1, delays: retry } }),
+  ...(watch && { watch }),
   ...(hide && { hide }),
 });
 

@@ -62,6 +62,18 @@ test('bad settings get an error that says what to do', async () => {
   await expect(desk(settings, '--retry', '10s')).rejects.toThrow('need --take');
 });
 
+test.each(['10', '', 'soon', '50d'])('--watch refuses "%s"', async (watch) => {
+  await expect(desk({}, '--take', '*', '--watch', watch)).rejects.toThrow('up to 49 days, such as 30s or 5m');
+});
+
+test('--watch needs --take', async () => {
+  await expect(desk({}, '--watch', '5m')).rejects.toThrow('need --take');
+});
+
+test('--watch becomes the option watch of the kind', async () => {
+  expect(await desk({}, '--take', '*', '--watch', '5m', '--print-config')).toContain('"watch":"5m"');
+});
+
 test('a desk takes the queues that it may, retries, and gives everything back', async () => {
   const { vhost, database, env, channel, states } = await openWorld();
   async function declare(queue: string) {

@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
-import { ConfigurationError, isDuration } from '../runtime/configuration.ts';
+import { LONGEST_DELAY } from '../messages/failure.ts';
+import { ConfigurationError, isDuration, parseDuration } from '../runtime/configuration.ts';
 import type { DeskFlags } from './desk-config.ts';
 import { print } from './output.ts';
 
@@ -17,6 +18,11 @@ function readDelays(text: string): string[] {
   throw new InvalidArgumentError('It must be a list of durations, such as 10s,1m,10m.');
 }
 
+function readWatch(text: string): string {
+  if (isDuration(text) && parseDuration(text) <= LONGEST_DELAY) return text;
+  throw new InvalidArgumentError('It must be a duration of up to 49 days, such as 30s or 5m.');
+}
+
 export const desk = new Command('desk')
   .description(
     'finds the dead-letter queues of RABBITMQ_URL, and runs retries and a dashboard for them without a config',
@@ -30,6 +36,11 @@ export const desk = new Command('desk')
     '--retry <delays>',
     'sends a rejected message back after each of these delays, such as 10s,1m,10m',
     readDelays,
+  )
+  .option(
+    '--watch <duration>',
+    'watches this long for a message that was sent back to die again, such as 5m. The default is 10s',
+    readWatch,
   )
   .option('--hide <name>', 'hides this field or header. It can be repeated', addName)
   .option('--print-config', 'prints the config that these flags stand for, and exits')
@@ -50,9 +61,9 @@ For notifications, set SLACK_URL, or WEBHOOK_URL and WEBHOOK_SECRET.
 If --give-back is killed, repeat it. Up to 100 letters can then be in their queue twice.`,
   )
   .action(async (flags: Flags) => {
-    const { take, retry, hide, printConfig, giveBack, queue, yes, json } = flags;
-    if (!take && (retry ?? hide ?? printConfig))
-      throw new ConfigurationError("--retry, --hide and --print-config need --take, as in --take '*'");
+    const { take, retry, watch, hide, printConfig, giveBack, queue, yes, json } = flags;
+    if (!take && (retry ?? watch ?? hide ?? printConfig))
+      throw new ConfigurationError("--retry, --watch, --hide and --print-config need --take, as in --take '*'");
     if (yes && !giveBack) throw new ConfigurationError('--yes needs --give-back');
     if (queue !== undefined && !giveBack) throw new ConfigurationError('--queue needs --give-back');
     const env = loadProjectSettings();

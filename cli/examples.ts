@@ -13,7 +13,7 @@ export const EXAMPLES: Record<string, readonly string[]> = {
   clean: [''],
   consumer: ['--lanes payments', '--until-idle --max-time 50s'],
   web: [''],
-  desk: ['', `--take '*' --retry 10s,1m,10m`, '--give-back --yes'],
+  desk: ['', `--take '*' --retry 10s,1m,10m`, `--take 'billing.*' --watch 5m`, '--give-back --yes'],
   source: ['billing'],
   'kafka-relay': [''],
   status: ['--kind welcome'],
