@@ -14,9 +14,10 @@ interface WayOut {
 /** Returns the route of a dead letter for each routing key that the queue's messages are likely to have. */
 export function waysOutOf(survey: Survey, queue: SurveyedQueue): WayOut[] {
   const { name, deadLettering, bindings } = queue;
+  const someHeaders = diesFirstIn(survey, name) ? { [FIRST_QUEUE]: name } : {};
   const wayOf = (address: Address, isCertain: boolean) => ({
     address,
-    route: deadLetterRouteOf(survey, queue, address),
+    route: deadLetterRouteOf(survey, queue, { ...address, someHeaders }),
     isCertain,
   });
   if (!deadLettering || deadLettering.routingKey !== undefined) return [wayOf({}, true)];
@@ -36,6 +37,24 @@ export function waysOutOf(survey: Survey, queue: SurveyedQueue): WayOut[] {
   }
   const ways = [...keys].map(([key, isCertain]) => wayOf({ keys: [key] }, isCertain));
   return isOpen && ways.every(({ route }) => route.length === 0) ? [...ways, wayOf({}, true)] : ways;
+}
+
+const FIRST_QUEUE = 'x-first-death-queue';
+const queuesWithFirstDeaths = new WeakMap<Survey, Set<string>>();
+
+/** Whether no queue dead-letters to this one, so that its messages have not died before. It is only computed if a binding depends on it. */
+function diesFirstIn(survey: Survey, name: string): boolean {
+  let found = queuesWithFirstDeaths.get(survey);
+  if (!found) {
+    const bindings = [...survey.exchanges.values()].flatMap((exchange) => exchange.bindings);
+    const queues = bindings.some((binding) => FIRST_QUEUE in binding.arguments) ? [...survey.queues.values()] : [];
+    queuesWithFirstDeaths.set(survey, (found = new Set(queues.map((queue) => queue.name))));
+    for (const queue of queues) {
+      const route = deadLetterRouteOf(survey, queue, {});
+      for (const target of route === 'unknown' ? [] : route) found.delete(target);
+    }
+  }
+  return found.has(name);
 }
 
 /** Returns keys that match a binding with wildcards, and that the dead-letter exchange expects. */

@@ -168,6 +168,31 @@ async function compareRoutes(random: Random, host: Host) {
   return messages;
 }
 
+/** Binds one queue for each header of a death, and one for a wrong value of it. */
+async function compareDeathHeaders({ channel, survey: readSurvey }: Host): Promise<void> {
+  await channel.assertExchange('dlx', 'headers');
+  await channel.assertQueue('work', { deadLetterExchange: 'dlx' });
+  await channel.bindQueue('work', 'amq.direct', 'key');
+  const bound: string[] = [];
+  for (const which of ['first', 'last'])
+    for (const [field, right] of Object.entries({ queue: 'work', reason: 'rejected', exchange: 'amq.direct' }))
+      for (const value of [right, 'wrong']) {
+        const { queue } = await channel.assertQueue(`${which} ${field} ${value}`);
+        await channel.bindQueue(queue, 'dlx', '', { 'x-match': 'all-with-x', [`x-${which}-death-${field}`]: value });
+        bound.push(queue);
+      }
+  channel.publish('amq.direct', 'key', Buffer.from('a'));
+  await channel.waitForConfirms();
+  for (let message; (message = await channel.get('work'));) channel.reject(message, false);
+  const real: string[] = [];
+  for (const queue of bound.sort()) if (await channel.get(queue, { noAck: true })) real.push(queue);
+
+  const survey = await readSurvey();
+  const work = survey.queues.get('work');
+  expect(work && deadLetterRouteOf(survey, work, { keys: ['key'], headers: {}, exchange: 'amq.direct' })).toEqual(real);
+  expect(real).toContain('first queue work');
+}
+
 /** The limits are far enough apart to be told from each other, although a quorum queue rejects messages a little late. */
 const LENGTHS = [2, 5, 8] as const;
 const SENT = 12;
@@ -286,6 +311,10 @@ for (const { title, broker } of eachBroker()) {
       expect(known.length / all.length).toBeGreaterThan(0.9);
       for (const count of [0, 1, 2])
         expect(known.filter(({ real }) => real.length === count).length).toBeGreaterThan(20);
+    });
+
+    test('a dead letter is routed by the headers that this version adds to it', async () => {
+      await repeat('deaths', 1, (_, host) => compareDeathHeaders(host));
     });
 
     test('queues have the length limit, overflow and dead-letter exchange that the survey derives from arguments and policies', async () => {

@@ -2,14 +2,24 @@
 import type { Binding, Survey, SurveyedExchange, SurveyedQueue } from './survey.ts';
 
 type Headers = Readonly<Record<string, unknown>>;
-type Topology = Pick<Survey, 'queues' | 'exchanges'>;
+type Topology = Pick<Survey, 'queues' | 'exchanges' | 'namesLastDeath'>;
 
 /** Without `keys` or `headers`, the answer includes every queue that some value of them could reach. */
 export interface Address {
   /** The routing key, and those of the `CC` header. */
   keys?: readonly string[] | undefined;
   headers?: Headers | undefined;
+  /** Replaces `headers` if only some of them are known. The value undefined means that the message lacks that header. */
+  someHeaders?: Headers | undefined;
+  /** The exchange through which the message has reached its queue. The broker records it in a dead letter's headers. */
+  exchange?: string | undefined;
 }
+
+export const DEATH_REASONS = ['rejected', 'delivery_limit', 'expired', 'maxlen'] as const;
+export type DeathReason = (typeof DEATH_REASONS)[number];
+
+/** Stands for a header whose value we don't know. No binding can be compared with an object. */
+const UNKNOWN_VALUE = {};
 
 /** Returns the sorted names of the queues, or `unknown` if the message meets an exchange or a binding that we cannot evaluate. */
 export function routeOf(survey: Topology, exchange: string, address: Address): string[] | 'unknown' {
@@ -32,18 +42,44 @@ export function routeOf(survey: Topology, exchange: string, address: Address): s
 }
 
 /** Like `routeOf`, for a message that `queue` dead-letters. */
-export function deadLetterRouteOf(survey: Topology, queue: SurveyedQueue, address: Address): string[] | 'unknown' {
+export function deadLetterRouteOf(
+  survey: Topology,
+  queue: SurveyedQueue,
+  address: Address,
+  reason: DeathReason = 'rejected',
+): string[] | 'unknown' {
   if (!queue.deadLettering) return [];
-  const { exchange, routingKey } = queue.deadLettering;
-  return routeOf(survey, exchange, routingKey === undefined ? address : { ...address, keys: [routingKey] });
+  return routeOf(survey, queue.deadLettering.exchange, addressAfterDeath(survey, queue, address, reason));
 }
 
-function matchingBindings({ type, bindings }: SurveyedExchange, { keys, headers }: Address): Binding[] | 'unknown' {
+/** Returns the address of a message that `queue` has dead-lettered. The broker adds its headers before it routes the message. */
+export function addressAfterDeath(
+  { namesLastDeath }: Topology,
+  { name, deadLettering }: SurveyedQueue,
+  { keys, headers, someHeaders, exchange }: Address,
+  reason: DeathReason,
+): Address {
+  const death = (which: 'first' | 'last') => ({
+    [`x-${which}-death-queue`]: name,
+    [`x-${which}-death-reason`]: reason,
+    [`x-${which}-death-exchange`]: exchange ?? UNKNOWN_VALUE,
+  });
+  return {
+    exchange: deadLettering?.exchange,
+    keys: deadLettering?.routingKey === undefined ? keys : [deadLettering.routingKey],
+    headers: headers && { ...death('first'), ...headers, ...(namesLastDeath && death('last')) },
+    someHeaders: { ...someHeaders, 'x-last-death-queue': namesLastDeath ? name : undefined },
+  };
+}
+
+function matchingBindings({ type, bindings }: SurveyedExchange, address: Address): Binding[] | 'unknown' {
+  const { keys, headers, someHeaders = {} } = address;
   if (type === 'fanout') return bindings;
   if (type === 'direct') return bindings.filter(({ key }) => keys?.includes(key) ?? true);
   if (type === 'topic') return bindings.filter((binding) => keys?.some((key) => matchesTopic(binding, key)) ?? true);
   if (type !== 'headers') return 'unknown';
-  const results = bindings.map((binding) => headers === undefined || matchesHeaders(binding, headers));
+  if (!headers) return bindings.filter((binding) => matchesHeaders(binding, someHeaders, true) !== false);
+  const results = bindings.map((binding) => matchesHeaders(binding, headers));
   return results.includes(undefined) ? 'unknown' : bindings.filter((_, n) => results[n]);
 }
 
@@ -70,12 +106,17 @@ export function matchesTopic(binding: Binding, key: string): boolean {
   return counts.includes(words.length);
 }
 
-/** Returns undefined if the result depends on AMQP types, which the management API does not show. */
-function matchesHeaders({ arguments: { 'x-match': mode, ...wanted } }: Binding, headers: Headers): boolean | undefined {
+/** Returns undefined if the result depends on AMQP types, which the management API does not show, or on a header that a partial list lacks. */
+function matchesHeaders(
+  { arguments: { 'x-match': mode, ...wanted } }: Binding,
+  headers: Headers,
+  isPartial = false,
+): boolean | undefined {
   const results = Object.entries(wanted)
     .filter(([name]) => !name.startsWith('x-') || String(mode).endsWith('-with-x'))
     .map(([name, value]) => {
-      if (!Object.hasOwn(headers, name)) return false;
+      if (!Object.hasOwn(headers, name)) return isPartial ? undefined : false;
+      if (isPartial && headers[name] === undefined) return false;
       // The API shows a void value, which matches any other, as the text "undefined".
       const isComparable = typeof value === typeof headers[name] && typeof value !== 'object' && value !== 'undefined';
       // The integer 1 does not match the float 1.0, but both reach us as the same number.

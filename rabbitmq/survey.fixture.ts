@@ -9,7 +9,7 @@ type DescribedQueue = { type?: string; consumers?: number; ours?: number; listed
 export interface Described {
   queues: Record<string, DescribedQueue>;
   exchanges?: Record<string, string | { type: string; arguments: object }>;
-  bindings?: [exchange: string, key: string, queue: string][];
+  bindings?: [exchange: string, key: string, queue: string, headers?: object][];
   policies?: (Partial<Policy> & Pick<Policy, 'definition'>)[];
   major?: number;
   version?: string;
@@ -39,11 +39,12 @@ export function surveyLike(described: Described): Survey {
       ...(typeof one === 'string' ? { type: one } : one),
     })),
     bindings: [
-      ...bindings.map(([source, key, destination]) => ({
+      ...bindings.map(([source, key, destination, headers]) => ({
         source,
         routing_key: key,
         destination,
         destination_type: 'queue',
+        arguments: headers,
       })),
       ...claims.map(([prefix, queue], n) => ({
         ...{ source: deskMarkerOf(prefix, 'id'), routing_key: queue },

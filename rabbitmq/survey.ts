@@ -9,6 +9,8 @@ export interface Survey {
   takenAt: number;
   /** The broker's major version. */
   major: number;
+  /** Whether the broker adds the headers `x-last-death-*`, as it does since 3.13. */
+  namesLastDeath: boolean;
   queues: ReadonlyMap<string, SurveyedQueue>;
   /** The default exchange is not included. */
   exchanges: ReadonlyMap<string, SurveyedExchange>;
@@ -179,9 +181,10 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
     const tags = queues.get(String(name))?.consumers;
     while (tags && tags.length < Number(count)) tags.push(HIDDEN_CONSUMER);
   }
-  const { major, policies, consumers, hasRates = true } = listings;
+  const { major, version = '', policies, consumers, hasRates = true } = listings;
+  const namesLastDeath = major > 3 || Number(version.split('.')[1]) >= 13;
   const hasStatistics = consumers !== undefined;
-  return { major, queues, exchanges, policies, hasStatistics, seesPollers: hasStatistics && hasRates };
+  return { major, namesLastDeath, queues, exchanges, policies, hasStatistics, seesPollers: hasStatistics && hasRates };
 }
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);

@@ -28,8 +28,7 @@ function findCopies(survey: Survey, name: string): Copy[] {
   }
   return feedersOf(survey, name).flatMap(([queue, { keys }]) =>
     (keys ?? likelyKeysOf(queue)).flatMap((key) => {
-      const headers = { 'x-first-death-queue': queue.name, 'x-first-death-reason': 'rejected' };
-      const route = deadLetterRouteOf(survey, queue, { keys: [key], headers });
+      const route = deadLetterRouteOf(survey, queue, { keys: [key], headers: {} });
       if (route === 'unknown' || !route.includes(name)) return [];
       // A policy for all queues makes dead-letter queues feed each other, but nothing dies in them.
       if (route.includes(queue.name)) return [];

@@ -1,5 +1,5 @@
 // Finds topologies in which one rejection would lead to more than one retry, so that the deliveries double with each attempt.
-import { type Address, deadLetterRouteOf } from '../routing.ts';
+import { type Address, addressAfterDeath, deadLetterRouteOf } from '../routing.ts';
 import type { Survey, SurveyedQueue } from '../survey.ts';
 import { type Hazard, hazard, isOurs, isServed, listOf } from './hazard.ts';
 
@@ -23,10 +23,9 @@ export function multiplication(
   const route = deadLetterRouteOf(survey, queue, address);
   if (route === 'unknown' || !route.includes(deadLetterQueue)) return undefined;
   const others = route.flatMap((name) => (name === deadLetterQueue ? [] : (survey.queues.get(name) ?? [])));
-  const key = queue.deadLettering?.routingKey;
-  const next = key === undefined ? address : { ...address, keys: [key] };
+  const next = addressAfterDeath(survey, queue, address, 'rejected');
   const loop = others.find((other) => {
-    const back = other.ttl === undefined ? 'unknown' : deadLetterRouteOf(survey, other, next);
+    const back = other.ttl === undefined ? 'unknown' : deadLetterRouteOf(survey, other, next, 'expired');
     return other === queue || (back !== 'unknown' && back.includes(queue.name));
   });
   if (loop)

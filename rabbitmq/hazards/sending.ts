@@ -1,5 +1,5 @@
 // The hazards of sending a dead letter to another program's queue, both for the letter and for the messages that are already there.
-import { type Address, deadLetterRouteOf } from '../routing.ts';
+import { type Address, addressAfterDeath, DEATH_REASONS, type DeathReason, deadLetterRouteOf } from '../routing.ts';
 import type { Survey, SurveyedQueue, View } from '../survey.ts';
 import { type Hazard, hazard, isOurs, isServed, listOf, unchecked } from './hazard.ts';
 import { multiplication, type RetriesOf } from './retries.ts';
@@ -64,14 +64,13 @@ export function sendingHazards({ survey, error }: View, sending: Sending): Sendi
       ...(death === 'rejected' ? [] : [whileUnserved(name, 'may let the letter expire')]),
       ...(isImported ? [blindCanary(sending, 'return to a queue that we do not read')] : []),
     ];
-  const fate = fateOf(survey, queue, sending);
   return [
     ...ofRetry,
     ...ofType(queue),
     ...ofDelay(survey, queue, sending),
     ...ofLength(queue, sending),
-    ...ofTtl(queue, sending, fate),
-    ...ofNextFailure(survey, queue, sending, fate),
+    ...ofTtl(queue, sending, fateOf(survey, queue, sending, 'expired')),
+    ...ofNextFailure(survey, queue, sending),
     ...ofCopies(survey, queue, sending),
   ];
 }
@@ -106,7 +105,7 @@ export const CHOOSE_QUEUE = 'Edit the letter to choose the queue of its service.
 /** A letter that goes through a delay queue would reach the next queue unchecked. */
 function ofDelay(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
   if (sending.death || queue.ttl === undefined || queue.consumers?.length !== 0) return [];
-  const route = deadLetterRouteOf(survey, queue, sending);
+  const route = deadLetterRouteOf(survey, queue, sending, 'expired');
   const served =
     route === 'unknown'
       ? []
@@ -172,16 +171,16 @@ export const SHORT_TTL = 60_000;
 /** Where a message ends up if the queue dead-letters it. `retried` means that it returns to this queue. */
 type Fate = 'returns' | 'retried' | 'elsewhere' | 'dropped' | 'unknown';
 
-function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending): Fate {
+function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending, firstReason: DeathReason): Fate {
   const reached = new Set<string>();
-  const hops: [SurveyedQueue, Address][] = [[queue, sending]];
-  for (const [from, address] of hops) {
-    const route = deadLetterRouteOf(survey, from, address);
+  const hops: [SurveyedQueue, Address, DeathReason][] = [[queue, sending, firstReason]];
+  for (const [from, address, reason] of hops) {
+    const route = deadLetterRouteOf(survey, from, address, reason);
     if (route === 'unknown') return route;
-    const key = from.deadLettering?.routingKey;
+    const after = addressAfterDeath(survey, from, address, reason);
     for (const name of route) {
       const next = survey.queues.get(name);
-      if (next && !reached.has(name)) hops.push([next, key === undefined ? address : { ...address, keys: [key] }]);
+      if (next && !reached.has(name)) hops.push([next, after, next.ttl === undefined ? 'rejected' : 'expired']);
       reached.add(name);
     }
   }
@@ -192,10 +191,13 @@ function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending): Fate {
   return reached.size > 0 ? 'elsewhere' : 'dropped';
 }
 
-function ofNextFailure(survey: Survey, { name, deadLettering }: SurveyedQueue, sending: Sending, fate: Fate): Hazard[] {
+function ofNextFailure(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
+  const { name, deadLettering } = queue;
   const { death, isGuess, isImported, keys = [] } = sending;
+  const fate = fateOf(survey, queue, sending, 'rejected');
   const dropsByKey =
-    fate === 'dropped' &&
+    // A headers exchange may route only some reasons for dying, which has nothing to do with the key.
+    DEATH_REASONS.every((reason) => fateOf(survey, queue, sending, reason) === 'dropped') &&
     deadLettering?.routingKey === undefined &&
     Boolean(survey.exchanges.get(deadLettering?.exchange ?? '')?.bindings.length);
   // A letter that keeps its routing keys and was parked by its service runs no more risk than a new message.
