@@ -49,6 +49,24 @@ for (const { title, broker } of eachBroker()) {
       };
     }
 
+    test('go out if the dead-letter exchange routes by the queue of the first death', async () => {
+      const { channel, until } = await start();
+      await channel.assertExchange('sorter', 'headers');
+      await channel.bindQueue('billing.dlq', 'sorter', '', { 'x-match': 'all-with-x', 'x-first-death-queue': 'work' });
+      await channel.assertQueue('work', { deadLetterExchange: 'sorter' });
+      const service = await startService(channel, 'work', (_, nth) => (nth === 3 ? 'ack' : 'reject'));
+      send(channel, 'work', 'flaky');
+      await eventually(() => expect(service.counts()).toEqual({ flaky: 3 }));
+      await until({ stored: 1 });
+    });
+
+    test('go out after a repeated rejection, although the first one was long ago', async () => {
+      const { channel } = await start();
+      const service = await startService(channel, 'billing', (_, nth) => (nth === 2 ? 'ack' : 'reject'));
+      send(channel, 'billing', 'moved', { messageId: 'moved', headers: diedIn('billing', 'rejected', 8_000) });
+      await eventually(() => expect(service.counts()).toEqual({ moved: 2 }));
+    });
+
     test.each([
       ['with', {}],
       ['without', withoutManagement(broker)],

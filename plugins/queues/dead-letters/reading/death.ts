@@ -15,7 +15,7 @@ export interface Death extends Omit<Route, 'queue'> {
   expiration?: string | undefined;
   /** True if the headers include a timestamp, so that repeated failures of the same message can be told apart. */
   hasTime: boolean;
-  /** When it died, if the broker or a framework has recorded that. */
+  /** When it last died, if the broker or a framework has recorded that. */
   diedAt?: Date | undefined;
   /** The broker's reason for the last death, such as `rejected`, or `reported` if the service has given up and written its error. */
   last?: string | undefined;
@@ -147,11 +147,11 @@ export const lastDeathIn = (headers: Headers): string | undefined => textOf(entr
 const JUST_NOW = 2_000;
 
 function timeOf(report: Report, entry: Headers | undefined, entries: readonly Headers[]): Date | undefined {
-  // An entry keeps the time of its first death, so after several rounds, another entry may be closer to the last one.
-  const recorded = entry && Number(textOf(entry.count) ?? 1) <= 1 ? [entry] : entries;
+  // An entry keeps the time of its first death, so it does not say when a repeated one happened.
+  const recorded = [entry, entries[0]].find((one) => one && Number(textOf(one.count) ?? 1) <= 1);
   // NServiceBus writes 2027-01-04 09:30:00:123456 Z.
   const reported = Date.parse(report.time?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z') ?? '');
-  const time = reported || Math.max(0, ...recorded.map((one) => Date.parse(textOf(one.time) ?? '') || 0));
+  const time = reported || Date.parse(textOf(recorded?.time) ?? '');
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
 }
 

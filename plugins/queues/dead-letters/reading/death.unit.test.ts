@@ -89,7 +89,7 @@ test('a letter has died at the time that the broker or its framework has recorde
     deathOf(headers, { deadLetterQueue: 'dlq' }).diedAt?.toISOString();
   const deaths = (count: number, time = first) => ({
     'x-death': [
-      { queue: 'other', reason: 'expired', count, time: last },
+      { queue: 'other', reason: 'expired', count: 1, time: last },
       { queue: 'billing', reason: 'rejected', count, time },
     ],
   });
@@ -99,4 +99,15 @@ test('a letter has died at the time that the broker or its framework has recorde
     timeOf({ 'NServiceBus.ExceptionInfo.Message': 'no', 'NServiceBus.TimeOfFailure': '2026-01-02 00:00:00:123456 Z' }),
   ).toBe(last);
   for (const time of ['2999-01-01T00:00:00Z', 'never']) expect(timeOf(deaths(1, time))).toBeUndefined();
+});
+
+const LONG_AGO = '2026-01-01T00:00:00.000Z';
+const longAgo = (queue: string, reason: string, count: number) => ({ ...entry(queue, reason, count), time: LONG_AGO });
+
+test.each([
+  ['a repeated rejection', [longAgo('billing', 'rejected', 2)]],
+  ['a rejection after one delay', [longAgo('billing', 'rejected', 2), longAgo('wait', 'expired', 1)]],
+  ['a repeated delay', [longAgo('wait', 'expired', 3), longAgo('billing', 'rejected', 3)]],
+])('the time of %s is unknown, because the broker keeps that of the first death', (_, entries) => {
+  expect(deathOf({ 'x-death': entries }, options).diedAt).toBeUndefined();
 });
