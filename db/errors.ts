@@ -41,6 +41,11 @@ export const isDatabaseError = (error: unknown, ...conditions: (keyof typeof COD
   error instanceof pg.DatabaseError &&
   (conditions.length === 0 || conditions.some((condition) => error.code?.startsWith(CODES[condition])));
 
+/** On a full disk, a new connection can fail because it cannot write its cache file. PostgreSQL 15 reports that as an internal error. */
+export const isDiskFull = (error: unknown): boolean =>
+  isDatabaseError(error, 'disk_full') ||
+  (isDatabaseError(error, 'internal_error') && error.message === 'could not write init file');
+
 /** These two match on the SQLSTATE alone, because the tests of users may pass a client from another driver. */
 export const isInFailedTransaction = (error: unknown): boolean =>
   fieldsOf(error).code === CODES.in_failed_sql_transaction;

@@ -256,3 +256,28 @@ test('a handler does not time out while it waits for a connection, but does when
   for (const outcome of outcomes) expect(outcome).toMatchObject(failedWith('waiting', 'no result after 500 ms'));
   await eventually(async () => expect(await written()).toHaveLength(11));
 });
+
+/** Resolves with a function that frees the space. */
+async function fillDisk() {
+  await pool.query(`
+    create or replace function refuse() returns trigger language plpgsql as $$ begin raise disk_full; end $$;
+    create trigger full_disk after insert on written for each row execute function refuse()`);
+  const free = async () => {
+    await pool.query('drop trigger if exists full_disk on written');
+  };
+  onTestFinished(free);
+  return free;
+}
+
+test('a full disk is an outage for a statement in a transaction', async () => {
+  await fillDisk();
+  const attempt = openLane()((sql) => sql('begin').then(() => sql(write('a'))));
+  await expect(attempt).rejects.toThrow(DestinationOutageError);
+});
+
+test('a full disk is an outage for a handler that times out while it waits for space', async () => {
+  const free = await fillDisk();
+  await expect(openLane({ timeout: 2_000 })((sql) => sql(write('a')))).rejects.toThrow(DestinationOutageError);
+  await free();
+  await eventually(async () => expect(await written()).toEqual(['a']));
+});

@@ -4,7 +4,7 @@ import {
   OpenTransactionError,
   type SessionOptions,
 } from '../../db/destination/access/user-sessions.ts';
-import { isDatabaseError, isTemporary } from '../../db/errors.ts';
+import { isDatabaseError, isDiskFull, isTemporary } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
 import { InvalidResultError } from '../../messages/failure.ts';
 import { inTime } from '../../runtime/abort.ts';
@@ -26,10 +26,17 @@ export function openQueries(
   { pool, hold, logger, share }: Needs<'pool' | 'hold' | 'logger'> & { share?: Share },
 ): Pick<HandlerOptions, 'openSession' | 'isAnswering'> & { close: () => Promise<void> } {
   const sessions = createUserSessions(url, { name, logger, share });
+  /** A full database still responds, so this count tells a handler that waits for space from one that is slow. */
+  let waitingForSpace = 0;
   const recover: NonNullable<SessionOptions['recover']> = async (error, again) => {
     if (!isTemporary(error)) throw error;
+    const isFull = isDiskFull(error);
+    if (again && isFull) {
+      waitingForSpace += 1;
+      return hold(again).finally(() => (waitingForSpace -= 1));
+    }
     if (again && !isTimeout(error)) return hold(again);
-    if (await isAnswering(pool)) throw error;
+    if (!isFull && (await isAnswering(pool))) throw error;
     if (again) return hold(again);
     // The statement cannot be retried outside its transaction, so rerun the whole attempt.
     const message = `the destination database became unavailable to a handler: ${reasonOf(error)}`;
@@ -44,7 +51,7 @@ export function openQueries(
       };
       return { ...session, finish: () => session.finish().catch(withoutRetry) };
     },
-    isAnswering: () => isAnswering(pool),
+    isAnswering: async () => waitingForSpace === 0 && (await isAnswering(pool)),
     close: sessions.close,
   };
 }

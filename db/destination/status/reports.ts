@@ -6,6 +6,7 @@ import { type ProcessReport, REPORT_TTL } from '../../../runtime/reports.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { isDatabaseError } from '../../errors.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
+import { createSpaceProbe, describeFullDisk } from './free-space.ts';
 
 /** SQL that lets this transaction commit while a synchronous standby is down. It is only for statistics, and for rows that are rewritten every few seconds. */
 export const WITHOUT_STANDBY = `set_config('synchronous_commit', 'local', true)`;
@@ -48,20 +49,31 @@ export function createWriteProbe(pool: Pool): () => Promise<string | undefined> 
           and query_start < now() - interval '${TIMEOUTS.standby / 2} ms'`,
       [PROBE],
     );
+  const probeSpace = createSpaceProbe(pool);
   const write = shareReading(
     // The table is missing until the migrations have run.
     () =>
       pool.query(PROBE).then(
-        () => '',
-        (error: unknown) => (isDatabaseError(error, 'undefined_table', 'invalid_schema_name') ? '' : reasonOf(error)),
+        async () => (await probeSpace()) ?? '',
+        (error: unknown) =>
+          isDatabaseError(error, 'undefined_table', 'invalid_schema_name')
+            ? ''
+            : (describeFullDisk(error) ?? reasonOf(error)),
       ),
     () => 0,
   );
-  return async () => {
+  async function probe(): Promise<string | undefined> {
     // Such a commit keeps its session even after we disconnect, so don't start another one.
     if (await waitsForStandby()) return NO_STANDBY;
     const writing = write();
     if ((await inTime(writing, TIMEOUTS.standby)) === undefined && (await waitsForStandby())) return NO_STANDBY;
     return ((await inTime(writing, responseTimeout(TIMEOUTS.write))) ?? 'a write does not finish') || undefined;
-  };
+  }
+  // A full disk can also refuse new connections, which must not look like a database that is down.
+  return () =>
+    probe().catch((error: unknown) => {
+      const reason = describeFullDisk(error);
+      if (reason === undefined) throw error;
+      return reason;
+    });
 }
