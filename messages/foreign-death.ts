@@ -33,3 +33,6 @@ export const foreignDeathOf = (queue: string, how = ''): ForeignDeath => ({
   queue: storableError(queue, 255),
   death: Object.hasOwn(DEATHS, how) ? (how as ForeignDeath['death']) : 'unknown',
 });
+
+/** Once we hold this many letters from one dead-letter queue, we leave the rest in RabbitMQ. */
+export const MAX_HELD_LETTERS = 1_000_000;

@@ -13,6 +13,7 @@ import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { createCustody } from './custody.ts';
+import { createFloodLimit } from './flood.ts';
 import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { createLookout, type Outlook } from './lookout.ts';
@@ -95,9 +96,13 @@ async function consumeQueue(
   const steps = createSteps(`queue ${queueName}`, { ...context, logger }, onProblem);
   const { problems, report, fails, succeeds, tryOnce } = steps;
   const stalls = createStallMonitor({ ...context, logger }, { isFailing: () => problems.size > 0 });
+  const withFloodLimit = createFloodLimit(kind, context);
   const lookout = stalls.watch(
     queueName,
-    createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view)),
+    withFloodLimit(
+      source,
+      createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view)),
+    ),
   );
   const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
   const custody = kind.sendsBack && createCustody(read, { ...context, logger }, steps);

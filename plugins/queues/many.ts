@@ -9,6 +9,7 @@ import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { createCustody } from './custody.ts';
+import { createFloodLimit } from './flood.ts';
 import { openLaneAccess } from './lane-access.ts';
 import { createLookout } from './lookout.ts';
 import { createPass } from './pass.ts';
@@ -41,10 +42,14 @@ export async function consumeMatches(
   const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
   const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
   const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
+  const withFloodLimit = createFloodLimit(kind, context);
   const lookoutOf = rememberingAll((name: string) =>
     stalls.watch(
       name,
-      createLookout({ ...read, queue: { source: sourceOfQueue(name), name, url: many.url } }, surveyor, logger),
+      withFloodLimit(
+        sourceOfQueue(name),
+        createLookout({ ...read, queue: { source: sourceOfQueue(name), name, url: many.url } }, surveyor, logger),
+      ),
     ),
   );
   const rota = createRota(stalls);

@@ -19,6 +19,7 @@ import * as body from '../../messages/body.ts';
 import { LONGEST_TITLE } from '../../messages/content.ts';
 import { LONGEST_DELAY, LONGEST_MESSAGE, LONGEST_STACK, MAX_TIME_AHEAD } from '../../messages/failure.ts';
 import { MAX_FOLLOW_UPS, MAX_MEBIBYTES } from '../../messages/follow-ups.ts';
+import { MAX_HELD_LETTERS } from '../../messages/foreign-death.ts';
 import { DEEPEST_DATA } from '../../messages/incoming.ts';
 import { MAX_SHARED, NAME as LANE_NAME } from '../../messages/lane-options.ts';
 import { LONGEST_KEY, MAX_PRIORITY } from '../../messages/placement.ts';
@@ -112,6 +113,7 @@ const LIMITS: Record<string, Record<string, string>> = {
       '1,250,000 bytes. For a larger one, the broker closes the channel of its publisher.',
     'A list of messages in one delivery': `${body.MAX_IN_LIST} messages, with ${size(body.MAX_BODY_BYTES)} in total.`,
     'The header `dead-letter-error`': `${LONGEST_HEADER_TEXT} characters.`,
+    'Letters that we hold from one dead-letter queue': `${number(MAX_HELD_LETTERS)}, dead or waiting. The rest stays in RabbitMQ. Letters that we have sent back and are watching don't count.`,
     'A dry run of `import-queue`': `reads ${number(MAX_READ)} messages.`,
     'Attempts that wait for Kafka': `${size(MAX_BYTES_FOR_KAFKA)}.`,
   },

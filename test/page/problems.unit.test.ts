@@ -85,6 +85,15 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { balance: balanceWith({ queues: [{ name: 'mail', state: 'readable', backlog: 0, hazards: [SHARED] }] }) },
     { balance: undefined },
   ],
+  queue_flooded: [
+    'problem',
+    'queue_flooded:mail',
+    {
+      balance: balanceWith({ queues: [{ name: 'mail', state: 'readable', backlog: 5 }] }),
+      floods: [{ kind: 'people', source: 'queue:mail', letters: 1_000_000 }],
+    },
+    { floods: undefined },
+  ],
   never_died: [
     'warning',
     'never_died:work',

@@ -70,6 +70,7 @@ export function factsWith(changes: Changes = {}): Facts {
     reports: [],
     policyLosses: [],
     queueNotices: [],
+    floods: [],
     losses: [],
     retries: { queues: [], waiting: [] },
     failures: [],

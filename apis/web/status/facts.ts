@@ -1,5 +1,6 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
+import { readFloods } from '../../../db/destination/dead-letters/floods.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
@@ -41,6 +42,8 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   retries?: RetryFacts | undefined;
   /** Undefined if the read failed. */
   queueNotices?: readonly QueueNotice[] | undefined;
+  /** The sources from which we hold too many letters to read more. Undefined if the read failed. */
+  floods?: readonly { kind: string; source: string; letters: number }[] | undefined;
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -106,6 +109,13 @@ export async function createHealth(
     );
     return (await Promise.all(reading)).flat();
   }
+  async function readAllFloods() {
+    const floods = [];
+    for (const kind of kinds.values())
+      for (const [source, letters] of kind.sendsBack ? await readFloods(services.deskPool, namesOf(kind)) : [])
+        floods.push({ kind: kind.name, source, letters });
+    return floods;
+  }
   const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
 
   /** Makes a read best-effort, so that the other facts are still reported if it is slow or fails. */
@@ -125,6 +135,7 @@ export async function createHealth(
       shareReading(() => readRetryFacts(services.deskPool), sharedFor(20, 0, 30_000)),
     ),
     queueNotices: optional('queues of the patterns', readQueueNotices),
+    floods: optional('floods', shareReading(readAllFloods, sharedFor(20, 0, 30_000))),
     drift: optional('drift', readDrifts),
     streaks: optional(
       'failures',
@@ -160,6 +171,7 @@ export async function createHealth(
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];
     const retries = sendingBack.length > 0 ? await parts.retries() : undefined;
     const queueNotices = sendingBack.length > 0 ? await parts.queueNotices() : [];
+    const floods = await parts.floods();
     const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
@@ -169,7 +181,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    const ofLetters = { sendingBack, retrying, waitingRedrives, retries, queueNotices };
+    const ofLetters = { sendingBack, retrying, waitingRedrives, retries, queueNotices, floods };
     const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }

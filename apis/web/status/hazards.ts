@@ -1,4 +1,5 @@
 // Problems with RabbitMQ's queues: the hazards of other programs' queues, and policies that drop our own messages.
+import { MAX_HELD_LETTERS } from '../../../messages/foreign-death.ts';
 import { type Lanes, PRIMARY_LANE } from '../../../messages/lanes.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { describeHazard, type Hazard } from '../../../rabbitmq/hazards/hazard.ts';
@@ -45,6 +46,27 @@ export const queueLeftAlone = rule({
   absence: ({ queue }, facts) =>
     overIf(facts.balance && !queuesIn(facts).some(({ name, state }) => name === queue && state !== 'readable')),
   over: ({ queue }) => `queue ${queue} is being read again`,
+});
+
+export const queueFlooded = rule({
+  severity: 'problem',
+  find: ({ balance, floods }) =>
+    (balance?.sources ?? []).flatMap(({ source, received }) => {
+      const flood = floods?.find((one) => one.source === source);
+      if (!flood) return [];
+      const detail = `Redrive or discard its letters. Reading continues once we hold fewer than ${MAX_HELD_LETTERS.toLocaleString('en-US')}.`;
+      return (received?.queues ?? []).map(({ name }) => ({
+        kinds: [flood.kind],
+        queue: name,
+        count: flood.letters,
+        detail,
+      }));
+    }),
+  summary: ({ queue, count }) =>
+    `We hold ${counted(count, 'letter')} from queue ${queue}, and leave the rest in RabbitMQ`,
+  absence: (_, { balance, floods }) => overIf(balance && floods),
+  over: ({ queue }) => `we are below the limit of letters from queue ${queue} again`,
+  many: ['We have reached the limit of letters from # queues', 'we are below the limit of letters from # queues again'],
 });
 
 export const neverDied = rule({

@@ -1,4 +1,5 @@
 // The text of docs/reference/problems.md. No process imports this file.
+import { MAX_HELD_LETTERS } from '../../../messages/foreign-death.ts';
 import type { ProblemType } from './rule.ts';
 import type { Problem } from './schema.ts';
 
@@ -129,7 +130,8 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   destination_unwritable: {
     topic: PROCESSES,
-    meaning: 'Your database is read-only or full, or its commits wait for a synchronous standby.',
+    meaning:
+      'Your database is read-only or full, or its commits wait for a synchronous standby. Waiting for space costs no attempts.',
     action: 'Remove the cause that the problem names, and leave the processes running.',
     fields: ['', 'the reason in `detail`'],
   },
@@ -214,6 +216,13 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
       'We do not read a queue that a kind names, or that a pattern has taken before. Another program or desk reads it, it is down, or its letters also reach a queue that we read.',
     action: 'Apply the remedy that the problem names. Reading resumes automatically.',
     fields: ['`queue`', 'the remedy in `detail`'],
+  },
+  queue_flooded: {
+    topic: RABBITMQ,
+    meaning: `We hold ${MAX_HELD_LETTERS.toLocaleString('en-US')} letters from one dead-letter queue, so we leave the rest in RabbitMQ. We go on reading the other queues.`,
+    action:
+      'Fix the service, and then redrive or discard its letters. Reading resumes automatically. A canary only passes once we have read the queue, so make room for its backlog first, or redrive without one.',
+    fields: ['`queue`', '`count`, and the remedy in `detail`'],
   },
   never_died: {
     topic: RABBITMQ,

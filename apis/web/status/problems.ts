@@ -10,7 +10,7 @@ import { configMismatch, ignoredOption, notConfigured } from './configs.ts';
 import { crashing } from './crashing.ts';
 import type { Facts } from './facts.ts';
 import { failing } from './failing.ts';
-import { harmfulPolicy, neverDied, queueLeftAlone, queueUnavailable, redriveWaiting } from './hazards.ts';
+import { harmfulPolicy, neverDied, queueFlooded, queueLeftAlone, queueUnavailable, redriveWaiting } from './hazards.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
 import { isLate, LATE } from './late.ts';
 import {
@@ -160,6 +160,7 @@ export const RULES: Record<ProblemType, Rule> = {
   }),
   queue_unavailable: queueUnavailable,
   queue_left_alone: queueLeftAlone,
+  queue_flooded: queueFlooded,
   never_died: neverDied,
   redrive_waiting: redriveWaiting,
   service_failing: serviceFailing,

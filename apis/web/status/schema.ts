@@ -46,6 +46,7 @@ export const Problem = named('Problem', {
     'broker_mismatch',
     'harmful_policy',
     'queue_left_alone',
+    'queue_flooded',
     'redrive_waiting',
     'service_failing',
     'retries_waiting',

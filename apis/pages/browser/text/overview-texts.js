@@ -80,6 +80,10 @@ export const overviewTexts = {
   'problem.source_outdated': ['Source {name} needs an update.', 'A origem {name} precisa de uma atualização.'],
   'problem.queue_unavailable': ['Queue {name} cannot be read.', 'Não é possível ler a fila {name}.'],
   'problem.queue_left_alone': ['Queue {name} is not being read.', 'A fila {name} não está sendo lida.'],
+  'problem.queue_flooded': [
+    'We hold too many letters from queue {name}, and leave the rest in RabbitMQ.',
+    'Temos mensagens demais da fila {name} e deixamos as restantes no RabbitMQ.',
+  ],
   'problem.never_died': [
     'We hold messages of queue {name} that never died.',
     'Temos mensagens da fila {name} que nunca falharam.',
