@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { CONSUMER_TAG } from '../subscription.ts';
-import { HIDDEN_CONSUMER } from '../survey.ts';
-import { outageOf } from './failures.ts';
+import { HIDDEN_CONSUMER, type SurveyedQueue } from '../survey.ts';
+import { type Outage, outageOf } from './failures.ts';
 
 const depth = (ready: number, consumers = 0) => ({ ready, consumers });
 
-test.each([
+test.each<[string, Partial<SurveyedQueue>, Parameters<typeof outageOf>[1], Outage | undefined]>([
   ['has a backlog', {}, depth(1_000_000), undefined],
   ['is down according to AMQP', {}, 'down', 'down'],
   ['is down according to the survey', { isDown: true }, depth(0), 'down'],
@@ -16,7 +16,7 @@ test.each([
   ['had one until a moment ago', { consumers: ['archive'] }, depth(0), undefined],
   ['has room', { maxLength: 100 }, depth(89), undefined],
   ['is close to its limit', { maxLength: 100 }, depth(90), 'full'],
-] as const)('the outage of a dead-letter queue that %s', (_, settings, counted, outage) => {
-  const queue = { name: 'billing.dlq', type: 'classic', bindings: [], ...(settings as object) };
+])('the outage of a dead-letter queue that %s', (_, settings, counted, outage) => {
+  const queue = { name: 'billing.dlq', type: 'classic', bindings: [], ...settings };
   expect(outageOf(queue, counted)).toBe(outage);
 });

@@ -5,7 +5,7 @@ import { bulkOf } from '../../bulk.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { change, ID, type Identified } from '../messages/change.ts';
 import { escapeForeign, writeOrEscape } from '../messages/encoding.ts';
-import { noteDeath, type RestoredError, restoreError } from '../messages/transitions.ts';
+import { noteDeath, type RestoredError, restoreError } from '../messages/letter-transitions.ts';
 
 /** Finds the dead letters of these kinds that lack their queue, because release 1.6.0 or an earlier one has stored them. */
 export async function findUnlocated(pool: Pool, kinds: readonly string[], limit: number): Promise<string[]> {

@@ -6,7 +6,7 @@ import type { Position, Query } from '../../../messages/steps.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import { ID, updateOf } from '../messages/change.ts';
 import { escapeFailure, writeOrEscape } from '../messages/encoding.ts';
-import { giveBack, returnToDesk } from '../messages/transitions.ts';
+import { giveBack, returnToDesk } from '../messages/letter-transitions.ts';
 import { IDENTITY, type Identity } from './sent-back.ts';
 
 export interface SendKey {
@@ -105,7 +105,7 @@ const NEW_SENDS = bulkOf<NewSend>({
   ),
   ...SEND,
   delivery_hash: ['uuid', ({ deliveryHash }) => deliveryHash],
-} as Columns<NewSend>);
+});
 const IDENTITY_NAMES = Object.keys(IDENTITY).join(', ');
 
 // A cycle has one send, so a second start means that a crash or an outage has hidden the outcome of the first. Release 1.7.0 counts its

@@ -6,7 +6,7 @@ import { bulkOf, type Columns } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { change, copied, ID, setList } from '../messages/change.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from '../messages/encoding.ts';
-import { markDead, type Retaken, retryLetter, takeBack } from '../messages/transitions.ts';
+import { markDead, type Retaken, retryLetter, takeBack } from '../messages/letter-transitions.ts';
 
 /** Hashes, formatted as UUIDs. */
 export interface LetterHashes {

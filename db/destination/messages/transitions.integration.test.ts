@@ -24,8 +24,10 @@ import {
   testChanges,
   uuidOf,
 } from './changes.fixture.ts';
-import * as transitions from './transitions.ts';
+import * as ofLetters from './letter-transitions.ts';
+import * as ofAll from './transitions.ts';
 
+const transitions = { ...ofAll, ...ofLetters };
 const { pool } = await openEndput();
 
 const placement = { lane: 'new', group: '' };

@@ -49,7 +49,8 @@ export function hashesOf(delivery: Message): LetterHashes {
 }
 
 /** Identifies a letter that we give back to this queue, whether or not we may keep its `user_id`. */
-export function returnHashOf(content: Buffer, { userId: _, headers = [], ...others }: SplitProperties, queue: string) {
+export function returnHashOf(content: Buffer, properties: SplitProperties, queue: string): string {
+  const { userId: _, headers = [], ...others } = properties;
   return hashOfDelivery(content, { ...others, headers: headers.filter(([name]) => name !== ORIGINAL_USER) }, [queue]);
 }
 

@@ -1,6 +1,6 @@
 // Recognizes the letters that we have given back to their dead-letter queue, so that they keep their history if we read them again.
 import { hasReturned, readReturned, takeLettersBack } from '../../../../db/destination/dead-letters/sent-back.ts';
-import type { Retaken } from '../../../../db/destination/messages/transitions.ts';
+import type { Retaken } from '../../../../db/destination/messages/letter-transitions.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { rawPropertiesOf, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import type { StoreOptions } from '../../store.ts';

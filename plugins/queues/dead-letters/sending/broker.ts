@@ -18,7 +18,7 @@ import { isAt } from '../origin.ts';
 import { type Changes, propertiesFor } from './properties.ts';
 import { createPublisher, publishAsUser, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../../../rabbitmq/redrive-exchange.ts';
-import type { Lookups, Plan, Through } from './route.ts';
+import { type Lookups, nameOf, type Plan, type Through } from './route.ts';
 import { missingQueue } from './target.ts';
 import type { Answer } from './transmit.ts';
 
@@ -182,7 +182,7 @@ async function prepare(
   const { queue, routingKey = queue } = route;
   const pattern = patternOf(routingKey);
   const unbound = typeof through === 'object' && (await bind(through, pattern));
-  const exchange = typeof through === 'string' ? through : through.name;
+  const exchange = nameOf(through);
   return async ({ rawProperties, body, changes }: Outgoing): Promise<Answer> => {
     if (unbound) return unbound;
     const properties = splitProperties(rawProperties);

@@ -2,26 +2,24 @@
 import type { NewSend } from '../../../../db/destination/dead-letters/sends.ts';
 import type { SendingBack } from '../../../../messages/from.ts';
 import { retentionOf } from '../../../../messages/retention.ts';
-import type { Query } from '../../../../messages/steps.ts';
 import type { Hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { SHORT_TTL } from '../../../../rabbitmq/hazards/sending.ts';
 import { hashOfQueue, type ReadQueue } from '../../queue.ts';
 import { resetRetries } from '../frameworks/dramatiq.ts';
 import { resetStamps } from '../frameworks/symfony.ts';
 import { writeMark } from '../letter.ts';
-import type { Broker, Outgoing } from './broker.ts';
+import type { Batch } from './batch.ts';
+import type { Outgoing } from './broker.ts';
 import { type Due, NOT_DUE, sendOf } from './due.ts';
 import { CHECK_SERVICE } from './failed.ts';
 import type { Plan } from './route.ts';
-import type { Refused } from './target.ts';
 import { detourOf, isTakenInTime, mayHaveExpired } from './timing.ts';
 import { transmit } from './transmit.ts';
 
 /** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
-/** `doubt` says why the fate of a published letter is unknown. */
-type Setback = Refused | { waitsFor: Hazard } | { doubt: string };
+export type Dispatch = ReturnType<typeof createDispatch>;
 
 export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHeader }: SendingBack) {
   const { keep } = kind;
@@ -39,8 +37,9 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
     };
   }
 
-  /** Resolves the handlers of the letters, except for those in the result. */
-  return async (letters: readonly Due[], plan: Plan, { query, broker }: { query: Query; broker: Broker }) => {
+  /** Deals with each letter according to the broker's answer. Resolves with the hazard for which further letters have to wait, if any. */
+  return async (batch: Batch, letters: readonly Due[], plan: Plan): Promise<Hazard | undefined> => {
+    const { query, broker } = batch;
     const { route, hazards, deadLetterQueue } = plan;
     const { queue } = route;
     const dropsAfter = Math.min(...hazards.map((one) => one.dropsAfter ?? Infinity));
@@ -54,7 +53,7 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
       dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
     }));
 
-    let isInTime = true;
+    const delivery = { isInTime: true };
     async function publish(started: readonly { due: Due }[]) {
       const dropsAt = performance.now() + dropsAfter;
       const answers = await broker.send(
@@ -63,23 +62,26 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
       );
       // The watcher is too slow for a short TTL.
       if (dropsAfter < SHORT_TTL && answers.some((answer) => 'isConfirmed' in answer))
-        isInTime = await isTakenInTime(queue, dropsAt, broker).catch(() => false);
+        delivery.isInTime = await isTakenInTime(queue, dropsAt, broker).catch(() => false);
       return answers;
     }
     const answers = await transmit(sends, { query, keepFor, publish });
 
-    const setbacks = new Map<Due, Setback>();
+    let obstacle: Hazard | undefined;
     for (const send of sends) {
       const [{ due }, answer] = [send, answers.get(send)];
       if (!answer) due.resolve(NOT_DUE);
       else if ('error' in answer) due.resolve(answer);
-      else if (!('isConfirmed' in answer)) setbacks.set(due, answer);
-      else if (!isInTime) setbacks.set(due, { doubt: `${mayHaveExpired(queue)}. ${CHECK_SERVICE}` });
+      else if ('refusal' in answer) batch.refuse(due, answer, queue);
+      else if ('waitsFor' in answer) {
+        obstacle = answer.waitsFor;
+        batch.hold(due, queue, obstacle);
+      } else if (!delivery.isInTime) batch.fail(due, 'unknown', `${mayHaveExpired(queue)}. ${CHECK_SERVICE}`, queue);
       else {
         if (answer.warning !== undefined) due.log.warn({ queue }, `a dead letter was sent back, but ${answer.warning}`);
         due.resolve({ queue });
       }
     }
-    return setbacks;
+    return obstacle;
   };
 }

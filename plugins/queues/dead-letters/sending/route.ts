@@ -26,6 +26,8 @@ import { isShortText, keysOf, missingQueue, type Refused, type Surroundings, tar
 /** One of the other program's exchanges, which may be the default exchange, or one that we declare. */
 export type Through = string | RedriveExchange;
 
+export const nameOf = (through: Through): string => (typeof through === 'string' ? through : through.name);
+
 export interface Plan {
   route: Route;
   through: Through;
@@ -129,20 +131,27 @@ async function planRoute(
   const depth = await broker.depthOf(queue);
   if (depth === 'missing') return missingQueue(queue);
 
-  const hazards = sendingHazards(broker.view, { ...needs, name: queue, keys: keysOf(route), retriesOf });
-  if (depth === 'down') hazards.push(queueDown(queue));
   // A service that parks its failures declares its error queue when it needs it, and an imported letter never came through ours.
   const isWatched = outage !== 'missing' || (death !== undefined && !isImported);
-  if (outage && isWatched) hazards.unshift(waitForDeadLetterQueue(deadLetterQueue, outage));
-  const obstacle = obstacleIn(hazards);
-  if (obstacle?.verdict === 'refuse') return { refusal: describeHazard(obstacle) };
+  const hazardsThrough = (exchange: string | undefined) => [
+    ...(outage && isWatched ? [waitForDeadLetterQueue(deadLetterQueue, outage)] : []),
+    ...sendingHazards(broker.view, { ...needs, name: queue, keys: keysOf(route), exchange, retriesOf }),
+    ...(depth === 'down' ? [queueDown(queue)] : []),
+  ];
+  const refusalIn = (hazards: readonly Hazard[]) => {
+    const obstacle = obstacleIn(hazards);
+    return obstacle?.verdict === 'refuse' ? { refusal: describeHazard(obstacle) } : undefined;
+  };
+  const refused = refusalIn(hazardsThrough(undefined));
+  if (refused) return refused;
 
   let missing: string[] = [];
   for (const through of waysOf(needs, broker.view.survey)) {
     missing = await broker.missingPermissions(through);
     if (missing.length > 0) continue;
-    hazards.push(...changesOf(needs, through));
-    return { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };
+    // A dead-letter exchange can route by the exchange through which the letter has come.
+    const hazards = [...hazardsThrough(nameOf(through)), ...changesOf(needs, through)];
+    return refusalIn(hazards) ?? { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };
   }
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
 }
@@ -224,7 +233,7 @@ const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$|message-id
 
 /** Says how the message that the service receives differs from the one that it received the first time. */
 function changesOf({ route, mayBeConverted }: Needs, through: Through): Hazard[] {
-  const [original, used] = [exchangeOf(route), typeof through === 'string' ? through : through.name];
+  const [original, used] = [exchangeOf(route), nameOf(through)];
   const arrives = (how: string, remedy: string) => [hazard('go on', `it arrives in ${route.queue} ${how}`, remedy)];
   return [
     ...(route.routingKey === undefined

@@ -2,6 +2,7 @@
 import { saveWatermark, READER_TIMEOUT, type Watermark } from '../../../../db/destination/dead-letters/watermarks.ts';
 import type { Pool } from '../../../../db/pool.ts';
 import { describeOutage, outageOf } from '../../../../rabbitmq/hazards/failures.ts';
+import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { responseTimeout } from '../../../../runtime/response-timeout.ts';
 import type { Tally } from '../../tally.ts';
@@ -23,6 +24,8 @@ export interface Round {
 export interface Loss {
   startedBefore: number;
   why: string;
+  /** Set if only the sends to this queue are affected. */
+  queue?: string;
 }
 
 /** After a longer gap than this many milliseconds, we need evidence that the queue was up. */
@@ -33,6 +36,25 @@ export function followDeadLetterQueue(pool: Pool, kind: string, name: string, ta
   let progress = NO_PROGRESS;
   let candidates: readonly Candidate[] = [];
   let hasFailed = false;
+  /** The queues that dead-lettered to this one according to the last survey. */
+  let feeders = new Set<string>();
+
+  /** Finds the queues whose policy, dead-letter exchange or binding has been removed. */
+  function lossesByRoute(queues: readonly string[], { survey, now }: Round): Loss[] {
+    if (!survey) return [];
+    const routeOf = (queue: string) => {
+      const found = survey.queues.get(queue);
+      return found && !found.isDown ? deadLetterRouteOf(survey, found, {}) : 'unknown';
+    };
+    const routes = queues.map((queue) => ({ queue, route: routeOf(queue) }));
+    const cut = routes.filter(({ queue, route }) => feeders.has(queue) && route !== 'unknown' && !route.includes(name));
+    feeders = new Set(routes.flatMap(({ queue, route }) => (route !== 'unknown' && route.includes(name) ? queue : [])));
+    return cut.map(({ queue }) => ({
+      queue,
+      startedBefore: now,
+      why: `queue ${queue} stopped dead-lettering to ${name}`,
+    }));
+  }
 
   async function lossInGap({ upAt }: Watermark, at: number, queues: readonly string[], round: Round) {
     if (!hasFailed && at - upAt <= LONGEST_GAP) return undefined;
@@ -76,8 +98,12 @@ export function followDeadLetterQueue(pool: Pool, kind: string, name: string, ta
     candidates = confirmed.candidates;
     const readUntil = Math.max(stored.readUntil, confirmed.watermark);
 
-    for (const loss of [await lossInGap(stored, at, queues, round), lossInBacklog(stored.readUntil, at, round)])
-      if (loss) await lose(loss);
+    const losses = [
+      await lossInGap(stored, at, queues, round),
+      lossInBacklog(stored.readUntil, at, round),
+      ...lossesByRoute(queues, round),
+    ];
+    for (const loss of losses) if (loss) await lose(loss);
     await saveWatermark(pool, kind, name, { upAt: at, readUntil });
     hasFailed = false;
     return readUntil;

@@ -61,8 +61,8 @@ for (const { title, broker } of eachBroker()) {
         /** Keeps the reader from storing the letter `blocker`, and so all letters behind it, until the returned function is called. */
         async blockReader() {
           const client = await pool.connect();
-          let isHeld = true;
-          const release = () => void (isHeld && ((isHeld = false), client.release(true)));
+          const held = [client];
+          const release = () => held.pop()?.release(true);
           onTestFinished(release);
           await client.query(`
             create function public.block() returns trigger language plpgsql as $$
@@ -111,7 +111,10 @@ for (const { title, broker } of eachBroker()) {
       await eventually(async () => expect(await system.letters('')).toHaveLength(600));
       await system.blockReader();
       let deliveries = 0;
-      await channel.consume('billing', (message) => message && ((deliveries += 1), channel.reject(message, false)));
+      await channel.consume('billing', (message) => {
+        deliveries += 1;
+        if (message) channel.reject(message, false);
+      });
       const began = performance.now();
       await system.post('/v0/messages/retry', { kind: 'billing.dlq' });
       // The probes of the brake come after its budget.
@@ -159,6 +162,19 @@ for (const { title, broker } of eachBroker()) {
       await system.channel.assertQueue('billing.dlq');
       await system.redrive('');
       expect((await system.take('billing')).properties.messageId).toBe('a');
+    });
+
+    test('keeps the letter if its queue stops dead-lettering', async () => {
+      const system = await start({ watch: '1h' });
+      const { channel } = system;
+      await system.declare('mail', 'billing.dlq');
+      channel.publish('events', 'to.mail', Buffer.from('{}'));
+      await system.reject('mail');
+      await system.untilLetters('', [{ state: 'dead' }]);
+      await system.redrive('');
+      await system.untilSends('watching', 1);
+      await channel.unbindQueue('billing.dlq', 'dlx', 'to.mail');
+      await system.untilLetters('', [{ state: 'dead', why: containing('stopped dead-lettering to billing.dlq') }]);
     });
 
     test('lets the retries go on if a letter of unknown fate dies after all', async () => {

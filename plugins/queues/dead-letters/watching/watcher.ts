@@ -4,17 +4,13 @@ import { randomUUID } from 'node:crypto';
 import type { PartContext } from '../../../../consumer/plugin.ts';
 import { noteWaitForQueue } from '../../../../db/destination/dead-letters/sends.ts';
 import {
-  abandonSends,
   AT_ONCE,
   endWatches,
-  type Exposure,
   leaveInQueue,
   markDelivered,
   markFinished,
   type OpenWatch,
-  readExposed,
   readOpenWatches,
-  type Watch,
 } from '../../../../db/destination/dead-letters/watches.ts';
 import {
   NO_WATERMARK,
@@ -23,9 +19,7 @@ import {
   removeReader,
   reportReader,
 } from '../../../../db/destination/dead-letters/watermarks.ts';
-import { readMessages, withLargeBody } from '../../../../db/destination/messages/messages.ts';
 import { queryOf } from '../../../../db/pool.ts';
-import { parsedOfKept } from '../../../../messages/body.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
@@ -34,11 +28,11 @@ import type { Task } from '../../../../runtime/tasks.ts';
 import { managementOfQueue, surveyorOf } from '../../inspect.ts';
 import type { ReadQueue } from '../../queue.ts';
 import type { Tallies } from '../../tally.ts';
-import { CHECK_SERVICE, type Failed, returnFailed } from '../sending/failed.ts';
 import { mayHaveExpired } from '../sending/timing.ts';
 import { createCounting } from './counting.ts';
 import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
 import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
+import { createGiveUp } from './unknown.ts';
 import { waitsOf } from './waits.ts';
 import { advance, NO_PROGRESS } from './watermark.ts';
 
@@ -46,20 +40,21 @@ import { advance, NO_PROGRESS } from './watermark.ts';
 const INTERVAL = 400;
 const IDLE_INTERVAL = 1_000;
 const LEAVE_TIMEOUT = 1_000;
-/** How long a survey is reused while a canary waits for statistics, and how long a round waits for its first survey. */
-const CANARY_SURVEY = 2_000;
+/** How long a survey is reused while a send is about to change its state, and how long a round waits for its first survey. */
+const BUSY_SURVEY = 2_000;
 const FIRST_SURVEY = 10_000;
-/** How many letters of unknown fate return to the desk in one statement. */
-const LOST_AT_ONCE = 200;
+/** A watch is about to end if it has fewer than this many milliseconds left. */
+const SOON = 10_000;
 
 export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContext): Task {
   const { kind, queue: own } = read;
-  const { pool, logger } = context;
+  const { pool } = context;
   const { rabbitmq } = context.configuration;
   const duration = kind.sendsBack?.watch ?? 0;
   const surveyor = surveyorOf(rabbitmq, own, rabbitmq);
   const management = managementOfQueue(own, rabbitmq);
   const counting = createCounting(read, rabbitmq, pool);
+  const giveUp = createGiveUp(kind, context);
   const reader = { id: randomUUID(), progress: NO_PROGRESS, reportedAt: -Infinity };
   let deadLetterQueues = new Map<string, ReturnType<typeof followDeadLetterQueue>>();
   let services = new Map<string, ServiceProgress>();
@@ -74,39 +69,16 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     return reportReader(pool, kind.name, reader.id, reader.progress.watermark);
   }
 
-  /** A slow management API must not interrupt the counts, so only a gap waits for it. */
-  async function currentSurvey(watches: readonly OpenWatch[]) {
-    const reading = surveyor.read(undefined, watches.some(({ delivered }) => delivered) ? CANARY_SURVEY : undefined);
+  /** A slow management API must not interrupt the counts, so only the first round waits for it. */
+  async function currentSurvey(watches: readonly OpenWatch[], now: number) {
+    const isBusy = watches.some(
+      ({ queued, delivered, watching }) => queued ?? delivered ?? Number(watching?.time) < now + SOON,
+    );
+    const reading = surveyor.read(undefined, isBusy ? BUSY_SURVEY : undefined);
     const isFirst = services.size + deadLetterQueues.size === 0;
     await inTime(reading, isFirst ? FIRST_SURVEY : 0);
     const { survey, error } = surveyor.last();
     return error === undefined ? survey : undefined;
-  }
-
-  async function lose(watch: Watch, exposure: Exposure, doubt: string): Promise<void> {
-    const why = `${doubt}. ${CHECK_SERVICE}`;
-    for (let sends; (sends = await readExposed(pool, watch, exposure, LOST_AT_ONCE)).length > 0;) {
-      const ids = sends.map(({ messageId }) => messageId);
-      const rows = await readMessages(pool, ids);
-      const failed: Failed[] = [];
-      let lost = 0;
-      for (const send of sends) {
-        const row = rows.get(send.messageId);
-        const bytes = row && (await withLargeBody(pool, row)).body();
-        failed.push({ send, state: 'unknown', why, body: bytes && parsedOfKept(send.messageId, bytes) });
-        const isLarge = row?.largeBytes !== undefined;
-        if (isLarge || send === sends.at(-1))
-          lost += (await returnFailed(queryOf(pool), kind, failed.splice(0))).length;
-      }
-      await abandonSends(pool, ids);
-      if (lost > 0)
-        logger.warn(
-          { queue: watch.queue, letters: lost },
-          `the fate of letters that were sent back is unknown: ${why}`,
-        );
-      if (sends.length < LOST_AT_ONCE) return;
-      context.stop.throwIfAborted();
-    }
   }
 
   function observeService(queue: string, { counts, survey, now, timeOf }: Round): ServiceProgress {
@@ -136,8 +108,8 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
       if (queued.time <= until) changed.push(await markDelivered(pool, watch, until, duration));
       if (typeof depth === 'object' && depth.consumers === 0 && depth.ready > 0 && depth.ready < Infinity)
         changed.push(await leaveInQueue(pool, watch, timeOf(depth.at), duration));
-      if (queued.mayExpire) await lose(watch, 'expired', mayHaveExpired(queue));
-      if (depth === 'missing') await lose(watch, 'queued', `queue ${queue} was deleted, possibly with the letter`);
+      if (queued.mayExpire) await giveUp(watch, 'expired', mayHaveExpired(queue));
+      if (depth === 'missing') await giveUp(watch, 'queued', `queue ${queue} was deleted, possibly with the letter`);
     }
     if (delivered) changed.push(await markFinished(pool, watch, finishedUntil(service, duration), duration));
     if (watching && watching.time <= watermark) changed.push(await endWatches(pool, watch, watermark));
@@ -172,8 +144,9 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
         stored.get(name) ?? NO_WATERMARK,
         queues,
         round,
-        async ({ why, startedBefore }) => {
-          for (const watch of dependent) await lose(watch, { startedBefore }, why);
+        async ({ why, startedBefore, queue }) => {
+          for (const watch of dependent)
+            if (watch.queue === (queue ?? watch.queue)) await giveUp(watch, { startedBefore }, why);
         },
       );
       watermarks.set(name, watermark);
@@ -195,7 +168,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     if (watches.length === 0) return rest(now).then(() => ({ nextIn: IDLE_INTERVAL }));
 
     const othersStoredUntil = await report(now);
-    const survey = await currentSurvey(watches);
+    const survey = await currentSurvey(watches, now);
     const names = [...new Set(watches.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []))];
     const queues = [
       ...new Set(watches.flatMap(({ queue, queued, delivered }) => ((queued ?? delivered) ? queue : []))),

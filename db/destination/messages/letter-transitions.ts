@@ -1,0 +1,184 @@
+// The transitions that only the letters of other programs have. `transitions.ts` has all others, and describes the rules.
+import { causeKey } from '../../../messages/cause.ts';
+import type { Failure } from '../../../messages/failure.ts';
+import type { LetterRetry } from '../../../messages/incoming.ts';
+import type { NotRetried } from '../../../messages/letter-facts.ts';
+import type { Arrived, Dead, Message } from '../../../messages/message.ts';
+import { columnsVia } from '../../bulk.ts';
+import { PLACEMENT } from '../scheduler/pending.ts';
+import { cleared, copied, type Identified, type Transition } from './change.ts';
+import { DIED, ERROR } from './columns.ts';
+import { failureLineBefore, failureLineOf, withFailure } from './failures.ts';
+import { ANY_STATE, AT_POSITION, CYCLE_AND_ATTEMPT, POSITION, TAKES_PLACEMENT } from './transition-parts.ts';
+
+/** Marks a message as dead after we sent it back to another program's queue and it failed again. A running attempt can then no longer settle. */
+export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = {
+  from: ANY_STATE,
+  to: 'dead',
+  input: {
+    ...POSITION,
+    ...columnsVia(({ dead }: { dead: Dead }) => dead, { ...ERROR, ...DIED }),
+    ...columnsVia(({ arrived }: { arrived: Arrived }) => arrived, PLACEMENT),
+    title: ['text', ({ dead }) => dead.title],
+    died_at: ['timestamptz', ({ dead }) => dead.at?.getTime()],
+    failure: [
+      'text',
+      (message) =>
+        failureLineOf({
+          message,
+          outcome: { state: 'dead', ...message.dead },
+          endedAt: new Date(),
+          durationMs: undefined,
+        }),
+    ],
+  },
+  // Check for erasure explicitly, because erasing a stored message does not change its position.
+  where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle`,
+  set: {
+    ...copied({ ...ERROR, ...DIED }),
+    ...TAKES_PLACEMENT,
+    attempt: 'm.attempt + 1',
+    deaths: '0',
+    // The death must follow the redrive even if the broker's clock lags. Otherwise, that redrive would select the message again.
+    died_at: `least(now(), greatest(coalesce(i.died_at, now()),
+      (select o.until + interval '1 microsecond' from ingestion.operations o where o.id = m.operation)))`,
+    title: 'i.title',
+    failures: withFailure('i.failure'),
+  },
+  body: ({ arrived }) => arrived,
+};
+
+type Retried = Message & { arrived: Arrived; dead: Dead; retry: LetterRetry };
+
+/** Like `markDead`, but begins the cycle of an automatic retry. An operator's action ends these retries. A dead letter must be one of unknown fate. */
+export const retryLetter: Transition<Retried> = {
+  from: ['waiting', 'stored', 'dead'],
+  to: 'waiting',
+  input: {
+    ...POSITION,
+    ...columnsVia(({ dead }: Retried) => ({ error: dead.error, foreign: dead.foreign }), { ...ERROR, ...DIED }),
+    ...columnsVia(({ arrived }: Retried) => arrived, PLACEMENT),
+    failure: ['text', ({ retry, arrived, dead }) => failureLineBefore(retry, arrived, dead.error)],
+  },
+  where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle and m.operation is null`,
+  set: {
+    ...copied({ ...ERROR, ...DIED }),
+    ...TAKES_PLACEMENT,
+    attempt: '1',
+    due_at: 'i.at',
+    failures: withFailure('i.failure'),
+  },
+  body: ({ arrived }) => arrived,
+};
+
+/** Ends the watch of a letter that was sent at the position `(i.cycle, i.attempt)`, and has not died since. That is not an attempt. */
+export const endWatch: Transition<Identified & Pick<Message, 'cycle' | 'attempt'>> = {
+  from: ['waiting'],
+  input: CYCLE_AND_ATTEMPT,
+  where: 'm.cycle = i.cycle and m.attempt > i.attempt',
+  set: { state: `'stored'`, ...cleared('due_at', 'failures') },
+  notifies: false,
+};
+
+/**
+ * Returns a letter that we could not send, or whose fate is unknown. It has not died again, so it gets its service's error, and the time
+ * of death that it had before its redrive.
+ */
+export const returnToDesk: Transition<Identified & { cycle: number; error: Failure }> = {
+  from: ['waiting'],
+  to: 'dead',
+  input: {
+    cycle: ['int4', ({ cycle }) => cycle],
+    ...columnsVia(({ error }: { error: Failure }) => ({ reason: 'attempts_exhausted' as const, error }), ERROR),
+  },
+  where: 'm.cycle = i.cycle',
+  set: {
+    ...copied(ERROR),
+    died_at:
+      'coalesce((select died_at from ingestion.acts where operation = m.operation and message_id = m.message_id), now())',
+  },
+  notifies: false,
+};
+
+const GIVEN_BACK = 'it was given back to its dead-letter queue';
+
+/** Ends a letter that we have returned to its dead-letter queue, and frees its key. Only a redrive that had not sent it yet has no error. */
+export const giveBack: Transition<Identified & Pick<Message, 'cycle' | 'attempt'>> = {
+  from: ['dead', 'waiting'],
+  to: 'discarded',
+  input: CYCLE_AND_ATTEMPT,
+  where: 'm.cycle = i.cycle and m.attempt = i.attempt',
+  set: {
+    reason: `coalesce(m.reason, 'attempts_exhausted')`,
+    error_kind: `coalesce(m.error_kind, 'transient')`,
+    error_message: `coalesce(m.error_message, '${GIVEN_BACK}')`,
+    cause_key: `coalesce(m.cause_key, '${causeKey('attempts_exhausted', 'transient', GIVEN_BACK)}')`,
+    freed_at: 'now()',
+  },
+};
+
+/** A letter that we have read again after giving it back. `retryAt` is set if its automatic retry is still to come. */
+export type Retaken = Identified & { dead: Dead; retryAt: Date | undefined };
+
+const unlessRetrying = (value: string) => `case when i.retry_at is null then ${value} end`;
+
+/** Undoes `giveBack`. The letter keeps its position, so its history and its count of deliveries go on. */
+export const takeBack: Transition<Retaken> = {
+  from: ['discarded'],
+  input: {
+    ...columnsVia(({ dead }: Retaken) => dead, ERROR),
+    not_retried: ['text', ({ dead }) => dead.foreign?.notRetried],
+    retry_at: ['timestamptz', ({ retryAt }) => retryAt?.getTime()],
+  },
+  where: 'm.freed_at is not null and m.erased_cycle is distinct from m.cycle',
+  set: {
+    ...copied(ERROR),
+    state: `coalesce(${unlessRetrying(`'dead'`)}, 'waiting')`,
+    reason: unlessRetrying('i.reason'),
+    cause_key: unlessRetrying('i.cause_key'),
+    died_at: unlessRetrying('m.died_at'),
+    not_retried: 'coalesce(i.not_retried, m.not_retried)',
+    due_at: 'i.retry_at',
+    freed_at: 'null',
+  },
+};
+
+/** `diedAt` is in epoch milliseconds. Without it or without a `stack`, the letter keeps what it has. */
+export interface RestoredError extends Identified {
+  revision: number;
+  message: string;
+  stack: string | undefined;
+  notRetried: NotRetried | undefined;
+  diedAt: number | undefined;
+}
+
+/** Leaves only the error of its service in a letter to which a release up to 1.7.0 has added its own words. */
+export const restoreError: Transition<RestoredError> = {
+  from: ['dead', 'discarded'],
+  input: {
+    revision: ['int4', ({ revision }) => revision],
+    error_message: ['text', ({ message }) => message],
+    error_stack: ['text', ({ stack }) => stack],
+    cause_key: ['uuid', ({ message }) => causeKey('attempts_exhausted', 'transient', message)],
+    not_retried: ['text', ({ notRetried }) => notRetried],
+    died_at: ['timestamptz', ({ diedAt }) => diedAt],
+  },
+  where: `m.revision = i.revision and m.reason = 'attempts_exhausted'`,
+  set: {
+    error_message: 'i.error_message',
+    error_stack: 'coalesce(i.error_stack, m.error_stack)',
+    cause_key: 'i.cause_key',
+    not_retried: 'i.not_retried',
+    died_at: 'coalesce(i.died_at, m.died_at)',
+  },
+  notifies: false,
+};
+
+/** Completes a letter that an older release has stored. */
+export const noteDeath: Transition<Pick<Message, 'messageId'> & Pick<Dead, 'foreign'>> = {
+  from: ['dead', 'discarded'],
+  input: DIED,
+  where: 'm.died_in is null',
+  set: copied(DIED),
+  notifies: false,
+};
