@@ -36,12 +36,13 @@ async function filesOf(page: string) {
     const [prefix = '', folder = ''] = FOLDERS.find(([path]) => `/${name}`.startsWith(path)) ?? [];
     const bytes = await readFile(join(folder, name.slice(prefix.length - 1)));
     found.set(name, bytes);
-    const imports = bytes.toString().matchAll(/(?:^import |\bfrom ?|\bimport\()['"]((?:\.|lit-html)[^'"]*)['"]/gm);
+    // A browser does not request the modules that a JSDoc comment imports for their types.
+    const code = bytes.toString().replaceAll(/\/\*\*[^]*?\*\//g, '');
+    const imports = code.matchAll(/(?:^import |\bfrom ?|\bimport\()['"]((?:\.|lit-html)[^'"]*)['"]/gm);
     const named = [...imports].map(([, file = '']) =>
       addressOf(file.startsWith('.') ? posix.join('/', posix.dirname(name), file) : file),
     );
-    // `.ts` files are imported only for their types.
-    await Promise.all(named.filter((file) => !file.endsWith('.ts')).map(read));
+    await Promise.all(named.map(read));
   };
   const named = [...markup.matchAll(/(?:href|src)="\.\/([\w./-]+\.\w+)(?:#[\w-]+)?"/g)].map(([, file = '']) => file);
   await Promise.all(named.map(read));
