@@ -45,6 +45,12 @@ const selecting = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
     .option('--kind <name>', 'only this kind, including its aliases', readFilter)
     .option('--queue <name>', "only other programs' letters that died in this queue", readFilter)
+    .addOption(
+      new Option(
+        '--fate <fate>',
+        "only other programs' letters that we could not send, or whose next death we could have missed",
+      ).choices(['not_sent', 'unknown']),
+    )
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
     .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
@@ -105,7 +111,7 @@ changing('redrive', 'runs dead letters again, each with a new set of attempts')
   .addOption(
     new Option(
       '--canary [share]',
-      'sends 1, then 10, then 100, and stops if more than this share dies again, such as 10%',
+      'sends 1, then 10, then 100, and stops if more than this share is dead again, such as 10%',
     )
       .preset('0')
       .argParser(readShare),
@@ -113,7 +119,7 @@ changing('redrive', 'runs dead letters again, each with a new set of attempts')
   .option('--rate <count>', 'redrives at most this many per second', readCount)
   .option(
     '--again',
-    'selects the dead letters that were sent back to another program, and sends them once more. --since and --until then refer to when they were stored',
+    'selects the dead letters that were sent back to another program, and sends them once more. --since and --until then refer to the end of their watch',
   );
 changing(
   'discard',

@@ -37,3 +37,14 @@ export const SEND_STATES = {
   taken_back: 'it was given back, and we have read it again',
 } as const;
 export type SendState = keyof typeof SEND_STATES;
+
+export const isOpenSend = (state: SendState): boolean => ['sending', 'queued', 'delivered', 'watching'].includes(state);
+
+/** Finds the send that a waiting letter is in the middle of. The letter then waits for evidence, and not for its next attempt. */
+export const openSendOf = <Send extends { cycle: number; origin: SendOrigin; state: SendState }>(
+  letter: { state: string; cycle: number | undefined } | undefined,
+  sends: readonly Send[] = [],
+): Send | undefined =>
+  letter?.state === 'waiting'
+    ? sends.find(({ cycle, origin, state }) => cycle === letter.cycle && origin !== 'return' && isOpenSend(state))
+    : undefined;

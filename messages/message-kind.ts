@@ -313,6 +313,9 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
 
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 
+/** Whether the kind with this name or alias holds the dead letters of another program. */
+export const isForeign = (kinds: Kinds, name: string): boolean => kinds.get(name)?.sendsBack !== undefined;
+
 /** Lists the names and aliases of the kinds that hold the dead letters of other programs. */
 export const namesOfForeign = (kinds: Kinds): string[] =>
   [...new Set(kinds.values())].flatMap((kind) => (kind.sendsBack ? namesOf(kind) : []));

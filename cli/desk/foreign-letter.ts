@@ -1,8 +1,10 @@
 // Shows another program's dead letter in RabbitMQ's words.
 import type { Static } from 'typebox';
+import { type DeathOrSend, deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
+import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
-import { queuePositionOf } from './messages.ts';
+import { awaitedBy, queuePositionOf } from './messages.ts';
 import { type Column, type fields, moment, section, table } from './text.ts';
 
 type LetterDetails = Static<typeof schemas.LetterDetails>;
@@ -14,6 +16,8 @@ export function foreignFields({
   state,
   title,
   line,
+  cycle,
+  sends,
 }: LetterDetails): Parameters<typeof fields>[0] {
   const property = (name: string) =>
     typeof received?.properties[name] === 'string' ? received.properties[name] : null;
@@ -29,6 +33,7 @@ export function foreignFields({
     ['ID at the desk', id],
     ['title', title],
     ['state', state === 'stored' ? 'sent back, and not seen again' : state],
+    ['waits for', awaitedBy(openSendOf({ state, cycle }, sends))],
     ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
   ];
 }
@@ -43,31 +48,35 @@ export function forecastIn({
   return `sends it to ${queue}${served}${waits.join('')}`;
 }
 
-interface Event {
-  at: string | null;
-  event: string;
-  delivery?: number | undefined;
-  error?: string | null;
-}
+export const FATE_NAMES = { not_sent: 'not sent', unknown: 'fate unknown', given_back: 'given back' };
 
-const EVENT_COLUMNS: Column<Event>[] = [
-  { title: 'time', of: ({ at }) => at && moment(at) },
-  { title: 'event', of: ({ event }) => event },
-  { title: 'delivery', of: ({ delivery }) => delivery, isOptional: true },
-  { title: 'error', of: ({ error }) => error, isText: true, isOptional: true },
+/** Our own reasons, which are separate from the service's error. */
+export const factFields = ({ not_retried: notRetried, fate }: LetterDetails): Parameters<typeof fields>[0] => [
+  ['not retried', notRetried?.why],
+  ...(fate ? [[FATE_NAMES[fate.state], fate.why ?? SEND_STATES.given_back] as const] : []),
 ];
 
-/** A letter that was not retried arrived dead, so no attempt has its first death. */
-function arrivalOf({ cycle, history: [first], ...letter }: LetterDetails): Event[] {
-  if (cycle > 0 && first?.before.cycle !== 0) return [];
-  const error = first?.before.error_message ?? letter.error_message;
-  return [{ at: cycle === 0 ? letter.died_at : letter.first_seen_at, event: 'died', error }];
-}
+const EVENT_NAMES: Record<DeathOrSend['event'], string> = {
+  ...FATE_NAMES,
+  died: 'died',
+  sent: 'sent back',
+  sending: 'being sent',
+  queued: 'in its queue',
+  delivered: 'delivered',
+  watching: 'watching',
+  not_seen_again: 'not seen again',
+  abandoned: 'no longer watched',
+  taken_back: 'taken back',
+};
 
-export function deathsAndSends(letter: LetterDetails, width: number): string[] {
-  const later = letter.timeline.flatMap(({ at, outcome, delivery, error, repeated }): Event | [] => {
-    if (error) return { at, event: 'died', delivery, error: error.message };
-    return outcome === null ? [] : { at, event: repeated ? 'sent back, possibly twice' : 'sent back', delivery };
-  });
-  return section('DEATHS AND SENDS', table(EVENT_COLUMNS, [...arrivalOf(letter), ...later], width));
-}
+const EVENT_COLUMNS: Column<DeathOrSend>[] = [
+  // The time of a watch is in the future, and the field "waits for" has it.
+  { title: 'time', of: ({ event, at }) => (event === 'watching' ? null : at && moment(at)) },
+  { title: 'event', of: ({ event, repeated }) => EVENT_NAMES[event] + (repeated ? ', possibly twice' : '') },
+  { title: 'delivery', of: ({ delivery }) => delivery, isOptional: true },
+  { title: 'why', of: ({ detail }) => detail, isText: true, isOptional: true },
+];
+
+/** A web process of release 1.7.0 sends only the attempts. */
+export const deathsAndSends = (letter: LetterDetails, width: number): string[] =>
+  section('DEATHS AND SENDS', table(EVENT_COLUMNS, letter.deaths_and_sends ?? deathsAndSendsOf(letter), width));

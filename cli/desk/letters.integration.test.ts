@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { EXIT } from './client.ts';
 import { registerCommands } from '../../apis/web/dead-letters/commands.ts';
 import { registerDeadLetters } from '../../apis/web/dead-letters/dead-letters.ts';
@@ -11,11 +11,12 @@ import {
   silent,
 } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { registerOperations } from '../../apis/web/dead-letters/operations.ts';
+import { countUnknownFates } from '../../db/destination/dead-letters/fates.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
 import { changeLetters } from './changes.ts';
-import { exportLetters, listCauses } from './letters.ts';
-import { changeOperation } from './operations.ts';
+import { exportLetters, listCauses, listLetters, showLetter } from './letters.ts';
+import { changeOperation, listOperations } from './operations.ts';
 import { runAction } from './terminal.fixture.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -38,7 +39,7 @@ async function setUp() {
   app.server.keepAliveTimeout = 0;
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
   const run = (action: (terminal: Terminal) => Promise<number>, json = false) => runAction(url, action, json);
-  return { desk, run };
+  return { desk, run, app };
 }
 
 test('a canary stops while the cause remains, and the exit code tells that from success', async () => {
@@ -98,4 +99,118 @@ test('an export has every letter once, with its exact body', async () => {
   expect(byId.get(binary)).toContain('"body_base64":"/wAb"}');
   expect(byId.get(downloaded)?.endsWith(`"body":${huge}}`)).toBe(true);
   expect((await run((terminal) => exportLetters(terminal, [binary], {}))).text).toBe(`${byId.get(binary) ?? ''}\n`);
+});
+
+describe('letters that come back without another death', () => {
+  const NO_QUEUE = 'its headers do not name its queue';
+  const WAS_DOWN = 'queue billing.dlq was down';
+
+  async function setUpRedrive(count: number) {
+    const { desk, run, app } = await setUp();
+    const ids = await desk.addLetters(count);
+    desk.start();
+    const untilTaken = (some: readonly string[]) =>
+      eventually(async () =>
+        expect(
+          await desk.query(`select from messages where state = 'waiting' and message_id = any ($1)`, [some]),
+        ).toHaveLength(some.length),
+      );
+    const redrive = (options: object) =>
+      run((terminal) => changeLetters(terminal, 'redrive', [], { all: true, wait: true, ...options }));
+    const get = async (url: string) => (await app.inject({ url })).json<Record<string, unknown>>();
+    const operation = async () => (await desk.query<{ id: string }>('select id from operations'))[0]?.id ?? '';
+    return { desk, run, ids, untilTaken, redrive, get, operation };
+  }
+
+  /** Redrives four letters. Two are not sent, one has an unknown fate, and one dies again. */
+  async function redriveFour() {
+    const system = await setUpRedrive(4);
+    const { desk, ids } = system;
+    const redriving = system.redrive({});
+    await system.untilTaken(ids);
+    await desk.failSends(ids.slice(0, 2), 'not_sent', NO_QUEUE);
+    await desk.failSends(ids.slice(2, 3), 'unknown', WAS_DOWN);
+    await desk.settle(ids.slice(3), 'dead');
+    return { ...system, result: await redriving };
+  }
+
+  test('a redrive counts them apart from those that died again, and fails', async () => {
+    const { result, run } = await redriveFour();
+    expect(result.code).toBe(EXIT.wrong);
+    expect(result.text).toContain(
+      '1 message died again, and 2 messages could not be sent, and the fate of 1 message is unknown.\n' +
+        `  2 not sent: ${NO_QUEUE}\n  1 of unknown fate: ${WAS_DOWN}\n`,
+    );
+    const { text } = await run((terminal) => listOperations(terminal, { limit: 1 }));
+    expect(text).toContain('1 dead again, 2 not sent, 1 of unknown fate');
+  });
+
+  test('dead_again includes them, because released commands would otherwise wait for them forever', async () => {
+    const { get, operation } = await redriveFour();
+    expect(await get(`/v0/operations/${await operation()}`)).toMatchObject({
+      messages: { sent: 4, stored: 0, dead_again: 4, not_sent: 2, unknown: 1 },
+    });
+  });
+
+  test("an operation's messages can be listed by their fate", async () => {
+    const { get, operation, ids } = await redriveFour();
+    const inState = async (state: string) =>
+      (await get(`/v0/operations/${await operation()}/messages?state=${state}`)).messages;
+    expect(await inState('unknown')).toMatchObject([{ message_id: ids[2], why: WAS_DOWN }]);
+    expect(await inState('not_sent')).toHaveLength(2);
+    expect(await inState('dead_again')).toMatchObject([{ message_id: ids[3] }]);
+  });
+
+  test('a canary names the outcomes of only the step that has stopped it', async () => {
+    const { desk, run, ids, untilTaken, redrive, operation } = await setUpRedrive(12);
+    const first = redrive({ canary: 0 });
+    await untilTaken(ids.slice(0, 1));
+    await desk.failSends(ids.slice(0, 1), 'not_sent', NO_QUEUE);
+    expect((await first).text).toContain(`canary: 1 of 1 message could not be sent.\n  1 not sent: ${NO_QUEUE}\nFix`);
+
+    const id = await operation();
+    const second = run((terminal) => changeOperation(terminal, 'resume', id, { wait: true }));
+    await untilTaken(ids.slice(1, 11));
+    await desk.failSends(ids.slice(1, 2), 'unknown', WAS_DOWN);
+    await desk.settle(ids.slice(2, 3), 'dead', 'no such tariff');
+    await desk.settle(ids.slice(3, 11), 'stored');
+    expect((await second).text).toContain(
+      'canary: 1 of 10 messages died again, and the fate of 1 of 10 messages is unknown.\n' +
+        `  no such tariff\n  1 of unknown fate: ${WAS_DOWN}\nTo list`,
+    );
+  });
+
+  test('list, show and export keep the error apart from our reasons', async () => {
+    const { desk, run, ids } = await redriveFour();
+    const id = ids[2] ?? '';
+    await desk.query(`update messages set not_retried = 'imported' where message_id = $1`, [id]);
+    expect((await run((terminal) => listLetters(terminal, [], { fate: 'unknown', limit: 9 }))).text).toMatch(
+      /^ID.*\n.* fate unknown .* the shop is closed +not retried: it was imported; fate unknown: queue billing.dlq was down\n$/,
+    );
+    expect((await run((terminal) => showLetter(terminal, id, {}))).text).toMatch(
+      /^error +the shop is closed\nnot retried +it was imported\nfate unknown +queue billing.dlq was down$/m,
+    );
+    expect(JSON.parse((await run((terminal) => exportLetters(terminal, [ids[0] ?? ''], {}))).text)).toMatchObject({
+      error_message: 'the shop is closed',
+      fate: { state: 'not_sent', why: NO_QUEUE },
+      times_sent: 0,
+    });
+  });
+
+  test('an operation on a fate stores IDs, because release 1.7.0 would ignore that filter', async () => {
+    const { desk, run, ids } = await redriveFour();
+    await run((terminal) => changeLetters(terminal, 'discard', [], { fate: 'unknown', comment: 'done', wait: true }));
+    expect(await desk.query(`select filter, message_ids, taken from operations where act = 'discard'`)).toEqual([
+      { filter: null, message_ids: [ids[2]], taken: 1 },
+    ]);
+  });
+
+  test('status counts a letter of unknown fate only until its next redrive', async () => {
+    const { desk, run, ids } = await redriveFour();
+    expect(await countUnknownFates(desk.pool)).toMatchObject([{ queue: 'billing', letters: 1, why: WAS_DOWN }]);
+    await run((terminal) => changeLetters(terminal, 'redrive', [], { fate: 'unknown' }));
+    await eventually(async () => expect(await countUnknownFates(desk.pool)).toEqual([]));
+    await desk.settle(ids.slice(2, 3), 'dead');
+    expect(await countUnknownFates(desk.pool)).toEqual([]);
+  });
 });

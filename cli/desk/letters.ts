@@ -9,7 +9,7 @@ import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
-import { deathsAndSends, forecastIn, foreignFields } from './foreign-letter.ts';
+import { deathsAndSends, factFields, FATE_NAMES, forecastIn, foreignFields } from './foreign-letter.ts';
 import { list, mistake, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
@@ -28,19 +28,28 @@ type Letter = Static<typeof LetterPage>['dead_letters'][number];
 export type LetterDetails = Static<typeof schemas.LetterDetails>;
 
 const LETTERS = { path: '/v0/dead-letters', field: 'dead_letters', none: 'No letter matches.' };
+function stateOf({ state, holds_wait: holds, fate }: Letter): string {
+  if (holds) return 'holds a wait';
+  if (fate && (state === 'dead' || fate.state === 'given_back')) return FATE_NAMES[fate.state];
+  return state === 'dead' ? '' : state;
+}
+
+/** A narrow table prints its texts below the row and without their titles, so each of our reasons has a label. */
+const noteOn = ({ not_retried: notRetried, fate }: Letter): string =>
+  [notRetried && `not retried: ${notRetried.why}`, fate?.why && `${FATE_NAMES[fate.state]}: ${fate.why}`]
+    .filter(Boolean)
+    .join('; ');
+
 const COLUMNS: Column<Letter>[] = [
   { title: 'ID', of: ({ message_id: id }) => id },
   { title: 'died', of: ({ died_at: at }) => ago(at), isRight: true },
   { title: 'kind', of: ({ kind, queue }) => (queue ? '' : kind), isOptional: true },
   { title: 'queue', of: ({ queue }) => queue, isOptional: true },
-  {
-    title: 'state',
-    of: ({ state, holds_wait: holds }) => (holds ? 'holds a wait' : state === 'dead' ? '' : state),
-    isOptional: true,
-  },
+  { title: 'state', of: stateOf, isOptional: true },
   { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
   { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
   { title: 'error', of: ({ error_message: error }) => error, isText: true },
+  { title: 'note', of: noteOn, isText: true, isOptional: true },
 ];
 
 const notALetter = (id: string) =>
@@ -102,6 +111,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
         ['reason', reasonOf(letter)],
         ['cause', cause && shortId(cause)],
         ['error', letter.error_message],
+        ...factFields(letter),
         ['cycle', String(letter.cycle)],
         ['redrive', letter.sends_back && letter.state === 'dead' ? forecastIn(letter) : null],
       ],

@@ -37,9 +37,38 @@ function exitCodeOf(operation: Operation): number {
   return operation.state === 'done' && operation.messages.dead_again === 0 ? EXIT.ok : EXIT.wrong;
 }
 
+type Outcomes = Pick<Operation['messages'], 'dead_again' | 'not_sent' | 'unknown'>;
+
+const diedIn = ({ dead_again: dead, not_sent: notSent = 0, unknown = 0 }: Outcomes): number => dead - notSent - unknown;
+
+/** Says why messages are dead letters again. `name` words a count, such as "1 of 10 messages". */
+function outcomesIn(outcomes: Outcomes, name: (count: number) => string): string {
+  const { not_sent: notSent = 0, unknown = 0 } = outcomes;
+  const died = diedIn(outcomes);
+  return [
+    died > 0 && `${name(died)} died again`,
+    notSent > 0 && `${name(notSent)} could not be sent`,
+    unknown > 0 && `the fate of ${name(unknown)} is unknown`,
+  ]
+    .filter(Boolean)
+    .join(', and ');
+}
+
+const reasonLines = (reasons: Operation['reasons'] = [], width: number): string[] =>
+  reasons.flatMap(({ fate, count, why }) =>
+    wrap(`${number(count)} ${fate === 'unknown' ? 'of unknown fate' : 'not sent'}: ${why}`, width, '  '),
+  );
+
 function countsOf(operation: Operation): string {
-  const { total, waiting, sent, stored, dead_again: dead, skipped } = operation.messages;
-  const others = { 'dead again': dead, 'in flight': pendingIn(operation), 'not started': waiting, skipped };
+  const { total, waiting, sent, stored, not_sent: notSent = 0, unknown = 0, skipped } = operation.messages;
+  const others = {
+    'dead again': diedIn(operation.messages),
+    'not sent': notSent,
+    'of unknown fate': unknown,
+    'in flight': pendingIn(operation),
+    'not started': waiting,
+    skipped,
+  };
   return [
     hasOutcomes(operation)
       ? `${number(stored)} of ${number(total)} ${operation.sends_back ? 'sent back and not seen again' : 'stored'}`
@@ -120,26 +149,40 @@ const describeFilter = (filter: NonNullable<Operation['filter']>): string =>
     .join(' ');
 
 function verdictOf(operation: Operation, { command, width }: Terminal): string[] {
-  const { id, kind, state, stopped_by: stop, messages } = operation;
+  const { id, kind, state, stopped_by: stop, messages, reasons } = operation;
   const say = (text: string, words?: string) => [...wrap(text, width), ...(words ? [`  ${command(words)}`] : [])];
+  const ofUnknown = messages.unknown
+    ? say('To list the letters of unknown fate:', 'dead-letters list --fate unknown')
+    : [];
   if (isWorking(operation)) return say(`The ${kind} is running. To follow it:`, `operations show ${id} --wait`);
   if (stop)
     return [
-      ...say(`STOPPED by the canary: ${number(stop.dead_again)} of ${counted(stop.sent, 'message')} died again.`),
+      ...say(
+        `STOPPED by the canary: ${outcomesIn(stop, (count) => `${number(count)} of ${counted(stop.sent, 'message')}`)}.`,
+      ),
       ...(stop.error === null ? [] : wrap(stop.error, width, '  ')),
+      ...reasonLines(stop.reasons, width),
+      ...ofUnknown,
       ...say('Fix the cause. Then cancel this operation, and start another redrive:', `operations cancel ${id}`),
-      ...say('Or continue without the messages that died again:', `operations resume ${id} --wait`),
+      ...say('Or continue without the messages that are dead again:', `operations resume ${id} --wait`),
     ];
   if (state === 'paused') return say(`The ${kind} is paused. To continue:`, `operations resume ${id} --wait`);
   if (state === 'cancelled' && operation.waits_for !== null)
     return say(`The ${kind} was canceled. The letters that wait for their queue will be dead again within a minute.`);
   if (state === 'cancelled')
     return say(`The ${kind} was canceled. It left ${counted(messages.waiting, 'letter')} unchanged.`);
-  if (messages.dead_again > 0)
-    return say(
-      `${operation.sends_back ? 'NOT ALL SUCCEEDED' : 'NOT ALL STORED'}: ${counted(messages.dead_again, 'message')} died again. To see why:`,
-      `dead-letters causes --since ${operation.started_at}`,
-    );
+  if (messages.dead_again > 0) {
+    const headline = `${operation.sends_back ? 'BACK AT THE DESK' : 'NOT ALL STORED'}: ${outcomesIn(messages, (count) => counted(count, 'message'))}.`;
+    const ofDeaths = `dead-letters causes --since ${operation.started_at}`;
+    if (!reasons) return say(`${headline} To see why:`, ofDeaths);
+    return [
+      ...say(headline),
+      ...reasonLines(reasons, width),
+      ...(diedIn(messages) > 0 ? say('To see why messages died again:', ofDeaths) : []),
+      ...(messages.not_sent ? say('To list the letters that were not sent:', 'dead-letters list --fate not_sent') : []),
+      ...ofUnknown,
+    ];
+  }
   return say(messages.skipped > 0 ? 'Done. The skipped letters had been changed in the meantime.' : 'Done.');
 }
 

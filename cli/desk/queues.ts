@@ -12,7 +12,7 @@ export const QUEUE_COLUMNS: Column<Queue>[] = [
   { title: 'since', of: ({ first_died_at: at }) => at && ago(at), isRight: true, isOptional: true },
   { title: 'retrying', of: ({ retrying }) => retrying },
   {
-    title: 'retries succeed',
+    title: 'retries not seen again',
     of: ({ retries: { succeeded, failed } }) =>
       succeeded + failed > 0 ? `${number(succeeded)} of ${number(succeeded + failed)}` : '',
     isRight: true,
@@ -21,9 +21,10 @@ export const QUEUE_COLUMNS: Column<Queue>[] = [
   { title: 'consumers', of: ({ consumers }) => consumers, isRight: true },
   {
     title: 'why',
-    of: ({ deaths, hazards }) =>
+    of: ({ deaths, unknown_fates: unknown, hazards }) =>
       [
         ...deaths.map(({ death, count }) => `${DEATHS[death]} ${number(count)}`),
+        ...(unknown ? [`fate unknown ${number(unknown)}`] : []),
         ...hazards.flatMap(({ verdict, text }) => (verdict === 'go on' ? [] : text)),
       ].join(', '),
     isText: true,

@@ -11,6 +11,7 @@ import { ago, type Column, table } from './text.ts';
 export interface FilterOptions {
   kind?: string;
   queue?: string;
+  fate?: string;
   cause?: string;
   source?: string;
   reason?: string;
@@ -49,6 +50,7 @@ export const readCauses = (terminal: Terminal, query: Filter, limit: number): Pr
 export const hasFilter = ({
   kind,
   queue,
+  fate,
   cause,
   source,
   reason,
@@ -57,7 +59,7 @@ export const hasFilter = ({
   since,
   until,
 }: FilterOptions): boolean =>
-  [kind, queue, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
+  [kind, queue, fate, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
 
 /** Validates and deduplicates the IDs. Throws if filters are also given, because the selection would be ambiguous. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
@@ -67,13 +69,14 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
-  const { kind, queue, cause, source, reason, title, search, since, until, discarded } = options;
+  const { kind, queue, fate, cause, source, reason, title, search, since, until, discarded } = options;
   if (queue !== undefined && !discarded && !('again' in options)) await checkQueue(terminal, queue);
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
     kind,
     queue,
+    fate,
     source: source && sourceOfTitle(source),
     reason,
     title,

@@ -3,6 +3,7 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import type { MessageState } from '../../messages/message.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
+import { DEAD_OF_UNKNOWN_FATE } from './dead-letters/fates.ts';
 
 /** @internal */
 declare module '../../messages/plugin.ts' {
@@ -63,6 +64,7 @@ export type ReceivedBook = {
   source: string;
   replaced?: number;
   repeated?: number;
+  unknownFates?: number;
   ignoredTypes?: Record<string, number> | null;
 } & Record<'received' | 'duplicates' | 'ignored' | 'waiting' | 'stored' | 'dead' | 'discarded', number>;
 
@@ -89,6 +91,7 @@ export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Pro
              ${topTypesOf('select e.* from ingestion.received_totals s, jsonb_each_text(s.ignored_types) e where s.source = r.source')} as "ignoredTypes",
              (select count(*)::float8 from ingestion.sent_letters s, unnest(s.repeated)
                where s.repeated is not null and (select source from ingestion.messages where message_id = s.message_id) = r.source) as repeated,
+             (select count(*)::float8 from ${DEAD_OF_UNKNOWN_FATE} where m.source = r.source) as "unknownFates",
              coalesce(sum(t.messages) filter (where t.state = 'waiting'), 0)::float8 as waiting,
              coalesce(sum(t.messages) filter (where t.state = 'stored'), 0)::float8 as stored,
              coalesce(sum(t.messages) filter (where t.state = 'dead'), 0)::float8 as dead,

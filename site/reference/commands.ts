@@ -91,7 +91,7 @@ function onCall(): string[] {
       ],
       [
         '1',
-        'Something is wrong. `status` lists a problem or a warning, a canary has stopped, a job died again, or the operation was canceled or left out some of the given IDs.',
+        'Something is wrong. `status` lists a problem or a warning, a canary has stopped, a job is dead again, or the operation was canceled or left out some of the given IDs.',
       ],
       [
         '2',

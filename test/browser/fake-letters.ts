@@ -10,6 +10,7 @@ import {
   LetterSummary,
   type LetterGroup,
 } from '../../apis/web/dead-letters/dead-letters.ts';
+import { deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import { MessageDetails, type TimelineAttempt } from '../../apis/web/messages/details.ts';
@@ -97,7 +98,7 @@ export function fakeLetter(of: Partial<ListedLetter> & { minutesAgo?: number; pr
     history: [],
     log: 'complete',
     timeline,
-    fate: 'dead',
+    ifRedriven: 'dead',
     ...given,
   };
 }
@@ -249,6 +250,6 @@ export function registerMadeUpLetters(app: HttpServer, state: MadeUpDesk): void 
       return { ...before, history: letter.history };
     }
     told.set(id, structuredClone(letter));
-    return letter;
+    return letter.sends_back ? { ...letter, deaths_and_sends: deathsAndSendsOf(letter) } : letter;
   });
 }

@@ -9,6 +9,7 @@ import {
   RedriveCommand,
   RestoreCommand,
 } from '../../apis/web/dead-letters/commands.ts';
+import { NO_FATES } from '../../db/destination/dead-letters/fates.ts';
 import { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import {
   Operation,
@@ -116,7 +117,7 @@ function actOn(operation: MadeUpOperation, letter: MadeUpLetter, desk: MadeUpDes
   if (edited) {
     const { text, source, product } = edited;
     const body = { encoding: 'utf8', text, bytes: Buffer.byteLength(text), cut: false };
-    Object.assign(letter, { body, source, title: product, product, fate: 'stored' });
+    Object.assign(letter, { body, source, title: product, product, ifRedriven: 'stored' });
   }
 }
 
@@ -125,7 +126,7 @@ function settle(letter: MadeUpLetter): void {
   const at = new Date().toISOString();
   const { cycle, history } = letter;
   const before = history.at(-1)?.before;
-  if (letter.fate === 'stored' || before === undefined) {
+  if (letter.ifRedriven === 'stored' || before === undefined) {
     Object.assign(letter, { state: 'stored', attempt: 1 });
     letter.timeline.push(attemptOf(cycle, 1, 'succeeded', at));
     return;
@@ -249,11 +250,10 @@ export function registerMadeUpOperations(app: HttpServer, desk: MadeUpDesk, logi
 
 /** Converts an operation with the real code. */
 const shown = (operation: MadeUpOperation) =>
-  shownOperation(
-    operation,
-    config.kinds,
-    operation.acted.findLast(({ message }) => message.state === 'dead_again')?.message.error_message,
-  );
+  shownOperation(operation, config.kinds, NO_FATES, {
+    ...NO_FATES,
+    error: operation.acted.findLast(({ message }) => message.state === 'dead_again')?.message.error_message,
+  });
 
 const dryRunOf = (fit: ReturnType<typeof listed>): Static<typeof DryRunAnswer> => ({
   count: fit.length,

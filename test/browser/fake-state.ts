@@ -47,9 +47,9 @@ export interface MadeUpDesk {
   audit: (actor: string, action: string, detail?: Record<string, unknown>) => void;
 }
 
-/** A message that is or was a dead letter. `fate` is the outcome if it is redriven unchanged. */
+/** A message that is or was a dead letter. `ifRedriven` is the outcome if it is redriven unchanged. */
 export interface MadeUpLetter extends Static<typeof LetterDetails> {
-  fate: 'stored' | 'dead';
+  ifRedriven: 'stored' | 'dead';
 }
 
 /** An operation of a fake desk. It advances by one step with each request for it. */

@@ -143,6 +143,12 @@ describe('why an operation is waiting or stopped', () => {
     );
     expect(why('en', {})).toBe('');
   });
+
+  test('does not say that letters died again if they were not sent, or their fate is unknown', () => {
+    expect(why('en', { stopped_by: { sent: 10, dead_again: 3, not_sent: 2, unknown: 1, error: null } })).toBe(
+      '3 of 10 messages in this batch came back to the desk (30%, limit 0.5%); not sent: 2; fate unknown: 1',
+    );
+  });
 });
 
 describe('the difference of two texts', () => {

@@ -116,6 +116,16 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { retries: undefined },
   ],
   retries_endless: ['warning', 'retries_endless:mail', retried({ isEndless: true }), { retries: undefined }],
+  fate_unknown: [
+    'problem',
+    'fate_unknown:mail',
+    {
+      unknownFates: [
+        { queue: 'mail', kinds: ['people'], letters: 20, since: new Date(EARLIER), why: `queue ${DETAIL} was down` },
+      ],
+    },
+    { unknownFates: undefined },
+  ],
   harmful_policy: ['problem', 'harmful_policy', { policyLosses: [DETAIL] }, { policyLosses: undefined }],
   unbalanced: [
     'problem',
@@ -252,7 +262,7 @@ test.each([
 });
 
 test('one bad message of a service causes no warning, because we do not see its successes', () => {
-  expect(overviewOf(factsWith({ ...CASES.failing[2], retrying: ['people'] })).verdict).toBe('ok');
+  expect(overviewOf(factsWith({ ...CASES.failing[2], sendingBack: ['people'] })).verdict).toBe('ok');
 });
 
 test('a held group does not silence late messages, which may belong to other groups', () => {

@@ -267,3 +267,12 @@ test('a queue that is a stream is a fault with a remedy, and no reason to try ag
   const { code, text } = verdictOf(balanceOf(quietBooks({ received }), moving, NOW));
   expect([code, text]).toEqual([EXIT.wrong, expect.stringMatching(/log is a stream.*classic or quorum/)]);
 });
+
+test('the balance does not say that every letter is accounted for while a fate is unknown', () => {
+  const counts = { received: 20, duplicates: 0, ignored: 0, waiting: 0, stored: 0, dead: 20, discarded: 0 };
+  const received = [{ source: 'queue:billing.dlq', ...counts, unknownFates: 20, queues: [] }];
+  const reads = { totals: [], received, queues: { ready: 0, inHand: 0, deadLetters: 0 }, sources: new Map() };
+  expect(verdictOf(balanceOf(reads, () => true, NOW)).text).toMatch(
+    /^The counts add up, but not every outcome is known.\nThe fate of 20 letters is unknown/,
+  );
+});

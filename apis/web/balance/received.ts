@@ -41,6 +41,12 @@ export const ReceivedBalance = named('ReceivedBalance', {
         "Sends of other programs' letters that a crash or an outage may have repeated. Missing if there are none.",
     }),
   ),
+  unknown_fates: Type.Optional(
+    Type.Integer({
+      description:
+        'Dead letters that we have sent back, and whose next death we could have missed. Missing if there are none.',
+    }),
+  ),
   ignored: Type.Integer({ description: 'Events of a type without a handler.' }),
   ignored_types: Type.Optional(
     Type.Array(Type.Object({ type: Type.String(), events: Type.Integer() }), {
@@ -68,6 +74,7 @@ export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
     ignored_types,
     queues,
     ...(repeated ? { repeated } : {}),
+    ...(source.unknownFates ? { unknown_fates: source.unknownFates } : {}),
   };
 };
 

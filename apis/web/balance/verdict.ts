@@ -33,17 +33,32 @@ export function judgeSource(source: Source): NonNullable<Source['verdict']> {
   return source.changed ? 'changed' : 'balanced';
 }
 
-export function judgeBalance({ balanced, quiet, sources, queues }: Balance): NonNullable<Balance['verdict']> {
+type Verdict = NonNullable<Balance['verdict']>;
+
+const countUnknownFates = (sources: readonly Source[]): number =>
+  sources.reduce((sum, { received }) => sum + (received?.unknown_fates ?? 0), 0);
+
+/** A letter of unknown fate counts as dead, so it changes the text, but not the state. */
+export function judgeBalance(balance: Balance): Verdict {
+  const { state, text } = judgeCounts(balance);
+  const letters = countUnknownFates(balance.sources);
+  if (letters === 0) return { state, text };
+  const warning = `The fate of ${counted(letters, 'letter')} is unknown, because we could have missed another death. Such letters count as dead. order-ingestion status says what to do.`;
+  return { state, text: `${text}\n${warning}` };
+}
+
+function judgeCounts({ balanced, quiet, sources, queues }: Balance): Verdict {
   const inWaits = sources.reduce((sum, source) => sum + (source.in_waits ?? 0), 0);
   const ofWaits = inWaits > 0 ? `\nScheduled includes ${counted(inWaits, 'message')} in or behind a waiting step.` : '';
   if (balanced === true) {
     const blocked = sources.reduce((sum, source) => sum + (source.blocked ?? 0), 0);
     const note = `\n${blocked} messages wait behind dead letters. Redrive or discard those at the desk, which lists the blocked groups.`;
     const isForeign = sources.length > 0 && sources.every(sendsBack);
-    return {
-      state: 'ok',
-      text: `Balanced: every ${isForeign ? 'letter' : 'row'} is accounted for.${blocked > 0 ? note : ''}${ofWaits}`,
-    };
+    const summary =
+      countUnknownFates(sources) > 0
+        ? 'The counts add up, but not every outcome is known.'
+        : `Balanced: every ${isForeign ? 'letter' : 'row'} is accounted for.`;
+    return { state: 'ok', text: `${summary}${blocked > 0 ? note : ''}${ofWaits}` };
   }
   const repair = 'order-ingestion verify lists the rows, and --repair corrects them.';
   const faults = sources.flatMap((one) =>

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { order as orderKind } from '../../../plugins/orders/kind.ts';
+import { deadLettersOf } from '../../../plugins/queues/dead-letters/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
@@ -217,4 +218,15 @@ test('causes and counts name their kinds, and letters under an alias belong to t
     kinds: [{ kind: 'order', dead: 4, discarded: 0 }],
     reasons: [{ reason: 'attempts_exhausted', dead: 4 }],
   });
+});
+
+test("the queues of a letter's sends are decoded, and do not reveal hidden values", async () => {
+  const { desk, details } = await setUp(kindsOf(deadLettersOf('dlq', { name: 'order', hide: ['tenant'] })));
+  const [id = ''] = await desk.addLetters(1, { body: () => Buffer.from('{"data":{"tenant":"açaí-shop"}}') });
+  await desk.query(
+    `insert into letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
+     values ($1, 0, 0, 'redrive', 'died_again', 'order', $2, '')`,
+    [id, encodeURIComponent('billing açaí-shop')],
+  );
+  expect((await details(id)).sends).toMatchObject([{ queue: 'billing [hidden]', dead_letter_queue: null }]);
 });

@@ -19,6 +19,7 @@ import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uui
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
 import { filterFields, ForeignFields, resolveLetterFilter } from './filter.ts';
+import { shownFacts } from './letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
 const tags = ['desk'];
@@ -113,8 +114,9 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   async function shownLetters(rows: DeadLetterRow[]): Promise<Static<typeof ListedLetter>[]> {
     const ids = rows.map(({ messageId }) => messageId);
     const holding = await onDestination(() => findHolding(pool, ids));
-    return rows.map((row) => ({
+    return rows.map(({ facts, ...row }) => ({
       ...shown(row),
+      ...shownFacts(facts),
       ...titled(row.title),
       ...(holding.has(row.messageId) && { holds_wait: true }),
     }));

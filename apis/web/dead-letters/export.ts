@@ -8,6 +8,7 @@ import { titled } from '../released/fields.ts';
 import { onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
 import { filterFields, resolveLetterFilter } from './filter.ts';
+import { shownFacts } from './letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
 /** Page limits: the maximum number of dead letters and their maximum total body size. */
@@ -55,7 +56,9 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
       const letter = found[index];
       if (!letter) return [];
       const content = body && encoded(withoutHidden(kinds, letter, body));
-      return [{ ...shown({ ...letter, ...stored }), ...titled(letter.title), body: content }];
+      return [
+        { ...shown({ ...letter, ...stored }), ...shownFacts(letter.facts), ...titled(letter.title), body: content },
+      ];
     });
     // Concurrent redrives can shorten a page, so only an empty page marks the end.
     const last = id === undefined ? found[bodies.length - 1] : undefined;

@@ -12,6 +12,7 @@ import { KindAsked, namesAsked } from '../by-kind.ts';
 import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
+import { FateName } from './letter-facts.ts';
 import { wantedOf } from '../../../messages/shown-data.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
@@ -43,6 +44,7 @@ export const filterFields = {
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
   kind: KindAsked,
   queue: Type.Optional(QueueName),
+  fate: Type.Optional(FateName),
   reason: Type.Optional(Reason),
   cause_key: Type.Optional(Uuid('The `cause_key` of a group.')),
   title: Type.Optional(

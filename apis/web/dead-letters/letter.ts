@@ -7,7 +7,8 @@ import {
 import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { fieldsOf, MAX_BODY_BYTES } from '../../../messages/body.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { SEND_STATES } from '../../../messages/letter-facts.ts';
+import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -28,13 +29,16 @@ import {
 } from '../messages/content.ts';
 import { messageDetails, readHistory, TimelineAttempt } from '../messages/details.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
+import { meaningsOf, readShownSends, Sends } from '../messages/sends.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
+import { deathsAndSendsOf } from './deaths-and-sends.ts';
 import { ForeignFields, LetterState } from './filter.ts';
 import { createForecaster, Forecast } from './forecast.ts';
+import { FactFields, shownFacts } from './letter-facts.ts';
 
 const tags = ['desk'];
 /** A letter is shown without its target if its broker takes longer than this many milliseconds. */
@@ -54,6 +58,7 @@ export const Letter = named('Letter', {
   kind: Type.String({ description: 'The kind of message.' }),
   ...Type.Partial(Type.Object(ForeignFields)).properties,
   ...Death,
+  ...FactFields.properties,
   cause_key: Type.String(),
   title: nullable(Type.String(), 'Null if the body has none.'),
   ...RELEASED.titled,
@@ -75,11 +80,28 @@ export const LetterEvent = named('LetterEvent', {
   body_before: nullable(Type.String(), 'The body before an edit or update, as text. At most its first megabyte.'),
   body_after: nullable(Type.String(), 'The body after an edit or update, as text. At most its first megabyte.'),
 });
+const EVENTS = {
+  died: 'it was dead-lettered',
+  sent: 'we sent it back',
+  ...(Object.fromEntries(Object.entries(SEND_STATES).filter(([state]) => state !== 'died_again')) as Omit<
+    typeof SEND_STATES,
+    'died_again'
+  >),
+};
+const DeathOrSend = named('DeathOrSend', {
+  event: Type.Enum(Object.keys(EVENTS) as (keyof typeof EVENTS)[], { description: meaningsOf(EVENTS) }),
+  at: nullable(Time('When it happened. For `watching`, when the watch ends at the earliest'), 'Null if unknown.'),
+  delivery: TimelineAttempt.properties.delivery,
+  detail: Type.Optional(
+    Type.String({ description: 'The error of a death, why the letter was not sent, or why its fate is unknown.' }),
+  ),
+  repeated: TimelineAttempt.properties.repeated,
+});
 export const LetterDetails = named('LetterDetails', {
   ...Letter.properties,
   state: Type.Enum(['dead', 'discarded', 'waiting', 'stored', 'deleted'], {
     description:
-      'dead and discarded as in the list. waiting: redriven or updated. stored: succeeded after that. deleted: its row was deleted at the source.',
+      "dead and discarded as in the list. waiting: redriven or updated. stored: succeeded after that, or another program's letter was sent back and not seen again. deleted: its row was deleted at the source.",
   }),
   reason: nullable(
     Type.String(),
@@ -110,6 +132,12 @@ export const LetterDetails = named('LetterDetails', {
     description: 'Same as `history` in GET /v0/messages/{message_id}.',
   }),
   timeline: Type.Array(TimelineAttempt),
+  sends: Sends,
+  deaths_and_sends: Type.Optional(
+    Type.Array(DeathOrSend, {
+      description: "For another program's letter, `timeline` and `sends` as one list of events. Oldest first.",
+    }),
+  ),
   ...Relatives.properties,
 });
 const detailsSchema = {
@@ -182,17 +210,19 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       readHistory(attemptLog, messageId, logger),
     ]);
     const trail = await onDestination(() => readTrail(pool, messageId));
-    const known = { kinds, messageId, message: letter, trail, records, maxAttempts, ttl, now: new Date() };
+    const sends = await onDestination(() => readShownSends(services, letter));
+    const known = { kinds, messageId, message: letter, trail, sends, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
+    const summary = { ...shownDetails(letter, kinds), timeline: details?.timeline ?? [] };
     return {
-      ...shownDetails(letter, kinds),
+      ...summary,
+      ...(sends && { sends, deaths_and_sends: deathsAndSendsOf({ ...summary, sends }) }),
       ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownQueuePosition(letter, request, services)),
-      sends_back: kinds.get(letter.kind)?.sendsBack !== undefined,
+      sends_back: isForeign(kinds, letter.kind),
       ...(await readForecast(letter)),
       log: details?.history ?? 'unavailable',
-      timeline: details?.timeline ?? [],
       ...(await onDestination(() => readRelatives(pool, letter))),
     };
   });
@@ -259,6 +289,7 @@ function shownDetails(
   return {
     ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: null, events: [] }),
     ...letter.foreign,
+    ...shownFacts(letter.facts),
     error_kind: error?.kind ?? null,
     error_message: error?.message ?? null,
     ...titled(letter.title),

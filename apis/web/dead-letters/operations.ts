@@ -1,6 +1,13 @@
 import Type, { type Static } from 'typebox';
 import { askedFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import {
+  countFates,
+  FATES,
+  type FateCounts,
+  NO_FATES,
+  readLastStep,
+} from '../../../db/destination/dead-letters/fates.ts';
+import {
   changeOperation,
   readActed,
   readOperation,
@@ -9,13 +16,14 @@ import {
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/dead-letters/operations.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import { LetterFilter } from './filter.ts';
+import { FateName } from './letter-facts.ts';
 import { Death } from './letter.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
@@ -24,6 +32,24 @@ import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '
 const tags = ['desk'];
 const params = Type.Object({ id: Uuid('ID of the operation.') });
 const UNKNOWN = { 404: 'There is no such operation.' };
+
+const fateFields = {
+  not_sent: Type.Optional(
+    Type.Integer({ description: 'The part of `dead_again` that we could not send. Missing if 0.' }),
+  ),
+  unknown: Type.Optional(
+    Type.Integer({
+      description: 'The part of `dead_again` that we sent, and whose next death we could have missed. Missing if 0.',
+    }),
+  ),
+};
+const Reasons = Type.Optional(
+  Type.Array(Type.Object({ fate: FateName, why: Type.String(), count: Type.Integer() }), {
+    description:
+      'The three most frequent reasons for `not_sent`, and for `unknown`, largest first. Missing if there are none.',
+  }),
+);
+const DEAD_AGAIN = 'Those that are not in `not_sent` or `unknown` have died again.';
 
 export const Operation = named('Operation', {
   id: Type.String({ description: 'UUID.' }),
@@ -34,14 +60,18 @@ export const Operation = named('Operation', {
   }),
   waits_for: nullable(
     Type.String(),
-    "Why the operation waits: the broker's error, or a hazard of another program's queue.",
+    "Why the operation waits: the broker's error, a hazard of another program's queue, or the evidence that its letters lack.",
   ),
-  waits_for_queue: Type.Optional(Type.String({ description: 'The queue, if `waits_for` is such a hazard.' })),
+  waits_for_queue: Type.Optional(
+    Type.String({ description: 'The queue, if `waits_for` is about a queue of another program.' }),
+  ),
   stopped_by: nullable(
     Type.Object({
       sent: Type.Integer({ description: 'Messages in the last step.' }),
-      dead_again: Type.Integer({ description: 'How many of them failed again.' }),
-      error: nullable(Type.String(), 'The most frequent error.'),
+      dead_again: Type.Integer({ description: `How many of them are dead letters again. ${DEAD_AGAIN}` }),
+      ...fateFields,
+      error: nullable(Type.String(), 'The most frequent error of those that died again.'),
+      reasons: Reasons,
     }),
     'Why the canary stopped it.',
   ),
@@ -53,7 +83,7 @@ export const Operation = named('Operation', {
   sends_back: Type.Optional(
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
   ),
-  filter: nullable(LetterFilter, 'Null if messages were selected by ID.'),
+  filter: nullable(LetterFilter, 'Null if messages were selected by ID, or with `q`, `fate` or `again`.'),
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
     Type.Object({
@@ -69,13 +99,18 @@ export const Operation = named('Operation', {
     {
       total: Type.Integer({ description: 'Messages that were selected at the start.' }),
       waiting: Type.Integer({ description: 'Messages that are not sent yet.' }),
-      sent: Type.Integer({ description: 'Messages that are sent or marked, including finished ones.' }),
-      stored: Type.Integer({ description: 'Sent messages that are stored now.' }),
-      dead_again: Type.Integer({ description: 'Sent messages that failed again.' }),
+      sent: Type.Integer({ description: 'Messages that the operation has redriven or marked, with any outcome.' }),
+      stored: Type.Integer({
+        description:
+          "Sent messages that are stored now. Another program's letter counts as stored if it was not seen again.",
+      }),
+      dead_again: Type.Integer({ description: `Messages that are dead letters again. ${DEAD_AGAIN}` }),
+      ...fateFields,
       skipped: Type.Integer({ description: 'Messages that were skipped, because they had changed since the start.' }),
     },
     { description: 'A cancelled operation does not touch its waiting messages.' },
   ),
+  reasons: Reasons,
 });
 const operationSchema = {
   tags,
@@ -100,8 +135,10 @@ const operationsSchema = {
   response: { 200: OperationPage },
 };
 
-const OperationMessageState = Type.Enum(['sent', 'marked', 'stored', 'dead_again'], {
-  description: 'sent: the outcome is not known yet. marked: discarded or restored. dead_again: it failed again.',
+const OperationMessageState = Type.Enum(['sent', 'marked', 'stored', 'dead_again', ...FATES], {
+  description:
+    "sent: the outcome is not known yet. marked: discarded or restored. stored: it succeeded, or another program's letter was not seen again. " +
+    'dead_again: it failed again. not_sent: we could not send it. unknown: we sent it, and could have missed its next death.',
 });
 export const OperationMessageQuery = strict('OperationMessageQuery', {
   state: Type.Optional(OperationMessageState),
@@ -111,6 +148,7 @@ export const OperationMessageQuery = strict('OperationMessageQuery', {
 const OperationMessage = named('OperationMessage', {
   message_id: Type.String(),
   state: OperationMessageState,
+  why: Type.Optional(Type.String({ description: 'Why it was not sent, or why its fate is unknown.' })),
   ...Death,
   cycle: Type.Integer({
     description: 'The cycle before the operation. `attempt` to `error_message` also describe that failure.',
@@ -140,10 +178,22 @@ export function registerOperations(
   app: HttpServer,
   { pool, guard, kinds }: Pick<Services, 'pool' | 'guard' | 'kinds'>,
 ): void {
-  const withError = async (operation: KnownOperation) => {
-    const worstError = operation.state === 'stopped' ? await readWorstError(pool, operation.id) : undefined;
-    return shownOperation(operation, kinds, worstError);
-  };
+  const readFates = (operations: readonly KnownOperation[]) =>
+    countFates(
+      pool,
+      operations.flatMap(({ id, deadAgain }) => (deadAgain > 0 ? id : [])),
+    );
+
+  async function explainStop({ id, state, taken, canaryTaken }: KnownOperation, fates?: FateCounts): Promise<Step> {
+    if (state !== 'stopped') return NO_FATES;
+    if (fates) return readLastStep(pool, id, taken - canaryTaken);
+    return { ...NO_FATES, error: await readWorstError(pool, id) };
+  }
+
+  async function withError(operation: KnownOperation, known?: ReadonlyMap<string, FateCounts>) {
+    const fates = (known ?? (await readFates([operation]))).get(operation.id);
+    return shownOperation(operation, kinds, fates, await explainStop(operation, fates));
+  }
   const onRequest = guard.reading;
 
   app.get('/v0/operations', { onRequest, schema: operationsSchema }, async ({ query: { kind, limit, after } }) => {
@@ -151,7 +201,8 @@ export function registerOperations(
     return onDestination(async () => {
       const rows = await readOperations(pool, limit + 1, place, namesAsked(kind, kinds));
       const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.place, last.id));
-      return { operations: await Promise.all(page.map(withError)), next };
+      const fates = await readFates(page);
+      return { operations: await Promise.all(page.map((one) => withError(one, fates))), next };
     });
   });
 
@@ -172,7 +223,14 @@ export function registerOperations(
       return found;
     });
     const { page, next } = pageOf(rows, limit, ({ messageId }) => messageId);
-    return { messages: page.map((row) => ({ ...shown(row), acted_at: row.at.toISOString() })), next };
+    return {
+      messages: page.map(({ why, ...row }) => ({
+        ...shown(row),
+        ...(why !== null && { why }),
+        acted_at: row.at.toISOString(),
+      })),
+      next,
+    };
   });
 
   for (const change of ['pause', 'resume', 'cancel'] as const) {
@@ -201,23 +259,43 @@ const unknown = (id: string, kinds: Kinds) =>
     `There is no operation ${id}. GET /v0/operations lists all of them.${retentionHint(kinds)}`,
   );
 
-/** `worstError` is the most common error among the messages that failed again. */
-export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {
+/** The last step of a canary. `error` is the most common one among the messages that died again. */
+type Step = FateCounts & { error?: string | undefined };
+
+/** The fates are counted a moment after `deadAgain`, so they can be ahead of it. */
+function partsOf(deadAgain: number, fates: FateCounts) {
+  const notSent = Math.min(deadAgain, fates.not_sent);
+  const unknown = Math.min(deadAgain - notSent, fates.unknown);
+  return { dead_again: deadAgain, ...(notSent > 0 && { not_sent: notSent }), ...(unknown > 0 && { unknown }) };
+}
+const reasonsOf = ({ reasons }: FateCounts) => reasons.length > 0 && { reasons };
+
+export function shownOperation(
+  operation: KnownOperation,
+  kinds: Kinds,
+  fates = NO_FATES,
+  step: Step = NO_FATES,
+): Static<typeof Operation> {
   const { waitsForQueue, ...rest } = operation;
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
-  const isForeign = operation.kinds.length > 0 && operation.kinds.every((name) => kinds.get(name)?.sendsBack);
+  const hasOnlyLetters = operation.kinds.length > 0 && operation.kinds.every((name) => isForeign(kinds, name));
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
   return {
     ...shown({ ...rest, messageIds: null, body: null }),
     ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
-    ...(isForeign && { sends_back: true }),
+    ...(hasOnlyLetters && { sends_back: true }),
     filter: filter && { ...askedFilter(filter), ...(filter.product !== undefined && titled(filter.product)) },
     started_at: operation.orderedAt.toISOString(),
     stopped_by:
       state === 'stopped'
-        ? { sent: taken - canaryTaken, dead_again: deadAgain - canaryDead, error: worstError ?? null }
+        ? {
+            sent: taken - canaryTaken,
+            ...partsOf(deadAgain - canaryDead, step),
+            error: step.error ?? null,
+            ...reasonsOf(step),
+          }
         : null,
     canary: maxDeadShare === null ? null : { max_dead_share: maxDeadShare, step: operation.canaryStep ?? 1 },
     messages: {
@@ -225,8 +303,9 @@ export function shownOperation(operation: KnownOperation, kinds: Kinds, worstErr
       waiting,
       sent: taken,
       stored: operation.stored,
-      dead_again: deadAgain,
+      ...partsOf(deadAgain, fates),
       skipped: Math.max(0, total - taken - waiting),
     },
+    ...reasonsOf(fates),
   };
 }

@@ -22,6 +22,9 @@ const Queue = named('Queue', {
   queue: Type.String(),
   dead_letter_queues: Type.Array(Type.String(), { description: 'Where it dead-letters to. Empty if unknown.' }),
   dead: Type.Integer(),
+  unknown_fates: Type.Optional(
+    Type.Integer({ description: 'The part of `dead` whose next death we could have missed. Missing if 0.' }),
+  ),
   deaths: Type.Array(Type.Object({ death: ForeignFields.death, count: Type.Integer() }), {
     description: 'How they died, most frequent first.',
   }),
@@ -30,10 +33,15 @@ const Queue = named('Queue', {
   retrying: Type.Integer({ description: 'Letters that wait for an automatic retry, or for its outcome.' }),
   retries: Type.Object(
     {
-      succeeded: Type.Integer({ description: 'They were sent back, and not seen again.' }),
-      failed: Type.Integer({ description: 'They stayed dead.' }),
+      succeeded: Type.Integer({
+        description: 'They were sent back, and not seen again. We cannot see whether their service has processed them.',
+      }),
+      failed: Type.Integer({ description: 'Their last retry died again.' }),
     },
-    { description: 'The letters whose automatic retries have ended in the last 24 hours.' },
+    {
+      description:
+        'The letters whose automatic retries have ended in the last 24 hours, except those whose last retry was not sent or has an unknown fate.',
+    },
   ),
   consumers: nullable(Type.Integer(), 'A program that polls counts as one. Null if the management API does not say.'),
   backlog: nullable(Type.Integer(), 'Its ready messages. Null if the management API does not say.'),
@@ -97,7 +105,7 @@ export function registerQueues(
   const describe = env && parts.map((part) => part.describeQueues?.(kinds, env)).find(Boolean);
 
   async function read(): Promise<Static<typeof QueueList>> {
-    const [dead, retries, { balance }] = await Promise.all([
+    const [dead, retries, { balance, unknownFates = [] }] = await Promise.all([
       countDeadByQueue(pool),
       countRetriesByQueue(pool, names, RETRY_WINDOW),
       readFacts(),
@@ -117,10 +125,12 @@ export function registerQueues(
       const { retrying = 0, succeeded = 0, failed = 0 } = retriesIn.get(queue) ?? {};
       const deaths = (deadIn.get(queue) ?? []).toSorted((a, b) => b.letters - a.letters);
       const times = deaths.flatMap((one) => [one.firstDiedAt.toISOString(), one.lastDiedAt.toISOString()]).sort();
+      const unknown = unknownFates.find((one) => one.queue === queue);
       const all = [...[queue, ...deadLetterQueues].flatMap((name) => reading.get(name) ?? []), ...hazards];
       return {
         ...{ queue, dead_letter_queues: deadLetterQueues, consumers, backlog, retrying },
         dead: sumOf(deaths, 'letters'),
+        ...(unknown && { unknown_fates: unknown.letters }),
         deaths: deaths.map(({ death, letters }) => ({ death, count: letters })),
         first_died_at: times[0] ?? null,
         last_died_at: times.at(-1) ?? null,

@@ -14,6 +14,7 @@ import {
 } from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { diedReading, ownAttemptsOf, titleOf } from '../../../messages/content.ts';
+import { openSendOf } from '../../../messages/letter-facts.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
@@ -31,6 +32,7 @@ import { createContentReader, ReceivedField, sizedOf } from './content.ts';
 import { withDeliveries } from './deliveries.ts';
 import { actionsOf, JobDetails, jobOf, readJobContents } from './job.ts';
 import { readRelatives, Relatives } from './relatives.ts';
+import { type LetterSend, readShownSends, Sends } from './sends.ts';
 import { OpenWait, readShownWait } from './wait.ts';
 
 export const TimelineAttempt = named('TimelineAttempt', {
@@ -79,14 +81,17 @@ export const MessageDetails = named('MessageDetails', {
   message_id: Type.String(),
   state: Type.Enum(['stored', 'waiting', 'dead', 'discarded', 'deleted', 'unsettled'], {
     description:
-      'deleted: its row was deleted at the source, or a newer message has replaced it. unsettled: its first attempt is running, or the log has attempts of it, but the destination has no row.',
+      "stored: it succeeded, or another program's letter was sent back and not seen again. deleted: its row was deleted at the source, or a newer message has replaced it. unsettled: its first attempt is running, or the log has attempts of it, but the destination has no row.",
   }),
   source: nullable(Type.String(), 'Null if the message could not be parsed.'),
   kind: nullable(Type.String(), 'The kind of message. Null if only the log knows it.'),
   title: nullable(Type.String(), 'The display name of the message. Null if it could not be parsed.'),
   position: nullable(Position, 'The last settled attempt.'),
   settled_at: nullable(Type.String(), 'When that attempt was settled; ISO 8601, UTC.'),
-  next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
+  next_attempt_at: nullable(
+    Type.String(),
+    'When the next attempt is due. Only set in state waiting, and not while we watch a letter that we have sent back.',
+  ),
   reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`, `erased` or `replaced`.'),
   error: nullable(Failure, 'The last error, unless the message is stored.'),
   stack: Type.Optional(
@@ -102,6 +107,7 @@ export const MessageDetails = named('MessageDetails', {
       'State and position are exact in any case.',
   }),
   timeline: Type.Array(TimelineAttempt, { description: 'Sorted by cycle and attempt.' }),
+  sends: Sends,
   ...Relatives.properties,
 });
 export type MessageDetails = Static<typeof MessageDetails> & Static<typeof JobDetails> & { wait?: OpenWait };
@@ -159,13 +165,15 @@ export function registerMessageDetails(
     const message = messages.get(messageId);
     // Dead letters require read access. Only a message stored in its first cycle is certain not to involve one, so only such messages are public.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
-    const known = { kinds, messageId, message, found, trail, records, maxAttempts, ttl, now: new Date() };
+    const sends = await onDestination(() => readShownSends(services, message));
+    const known = { kinds, messageId, message, found, trail, sends, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     if (details !== undefined) {
       // Require read access for related messages. Knowing one ID must not reveal other IDs, which may belong to someone else.
       if (message && (await guard.mayRead(request)))
         Object.assign(details, await onDestination(() => readRelatives(pool, message)));
-      Object.assign(details, await readShownQueuePosition(message, request, services));
+      // The scheduler only has a fallback for a letter that we are watching.
+      if (!openSendOf(message, sends)) Object.assign(details, await readShownQueuePosition(message, request, services));
       for (const addition of additions) Object.assign(details, await onDestination(() => addition.read(known, pool)));
       return { known, details };
     }
@@ -204,7 +212,7 @@ export function registerMessageDetails(
     return onDestination(async () => ({
       ...details,
       ...(found && { job: jobOf(found) }),
-      actions: actionsOf(message, found),
+      actions: actionsOf(message, found).filter((action) => action !== 'run' || !openSendOf(message, known.sends)),
       ...(await readShownWait(services, message, () => guard.isViewer(request))),
       ...(received && message && { received: (await readContent(sizedOf(message))).received }),
       ...(content && (await readJobContents(pool, kinds, message))),
@@ -233,6 +241,8 @@ export interface KnownMessage {
   /** Its row in the view, which a running first attempt already has. */
   found?: Found | undefined;
   trail?: Trail;
+  /** Undefined unless the message is another program's letter. */
+  sends?: LetterSend[] | undefined;
   records: readonly AttemptRecord[] | undefined;
   maxAttempts: number;
   /** The attempt log's TTL, in milliseconds. */
@@ -242,12 +252,11 @@ export interface KnownMessage {
 
 /** A pure function that merges a message's row with its log records. Returns undefined if neither exists. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
-  const { messageId, message, found, records } = known;
+  const { messageId, message, found, records, sends } = known;
   // Log records can outlive a message that retention has deleted. If there is no row and only old records, treat the message as unknown.
   const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
   if (!message && !found && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
-  const sendsBack = message && known.kinds.get(message.kind)?.sendsBack;
-  const timeline = sendsBack ? withDeliveries(timelineOf(known), known.trail?.repeated) : timelineOf(known);
+  const timeline = sends ? withDeliveries(timelineOf(known), known.trail?.repeated) : timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
   // A stored message's body and records are eventually pruned, and its title may be lost with them. We then show the kind's name instead.
@@ -260,7 +269,7 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     title: title ?? found?.title ?? titleOfKey(known) ?? (isPruned ? message.kind : null),
     position: message ? { cycle: message.cycle, attempt: message.attempt } : null,
     settled_at: message?.settledAt.toISOString() ?? null,
-    next_attempt_at: message?.dueAt?.toISOString() ?? null,
+    next_attempt_at: openSendOf(message, sends) ? null : (message?.dueAt?.toISOString() ?? null),
     reason: message?.reason ?? null,
     error: message?.error ?? null,
     ...(stack !== undefined && { stack }),
@@ -268,6 +277,7 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     max_attempts: limitOf(known, record),
     history: historyOf(known, timeline),
     timeline,
+    ...(sends && { sends }),
   };
 }
 
@@ -303,7 +313,9 @@ export function contentOf({ kinds, message, trail, records }: KnownMessage) {
 /** How far out of order records can arrive, in milliseconds, since several recorders write concurrently. */
 const MAX_RECORD_DELAY = 60_000;
 
-function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage): TimelineAttempt[] {
+const ENDS_WITHOUT_ATTEMPT: LetterSend['state'][] = ['not_sent', 'unknown', 'not_seen_again'];
+
+function timelineOf({ kinds, message, trail, sends, records, ttl, now }: KnownMessage): TimelineAttempt[] {
   const timeline = (records ?? []).map(recorded);
   if (!message) return timeline;
   const logged = new Set(timeline.map(({ cycle, attempt }) => `${cycle} ${attempt}`));
@@ -311,6 +323,8 @@ function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage):
     if (!logged.has(`${failure.cycle} ${failure.attempt}`)) timeline.push(kept(failure, message));
   const inCycle = timeline.filter(({ cycle }) => cycle === message.cycle);
   const ends = new Map(inCycle.map(({ attempt, at }) => [attempt, Date.parse(at ?? '')]));
+  // These sends end a letter without an attempt, so its row does not describe its last attempt.
+  const send = sends?.find(({ cycle, state }) => cycle === message.cycle && ENDS_WITHOUT_ATTEMPT.includes(state));
   let endedBefore = message.settledAt.getTime();
   let timeout = ttl;
   for (let attempt = message.attempt; attempt >= 1; attempt -= 1) {
@@ -322,7 +336,8 @@ function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage):
     }
     const isExpired = endedBefore < now.getTime() - timeout;
     const record = records === undefined ? 'unavailable' : isExpired ? 'expired' : 'not_yet';
-    timeline.push(missing(message, attempt, isRecorded(message, kinds) ? record : 'omitted', kinds));
+    const guessed = missing(message, attempt, isRecorded(message, kinds) ? record : 'omitted', kinds);
+    timeline.push(send ? { ...guessed, outcome: null, at: null, error: null } : guessed);
   }
   return timeline.sort((a, b) => a.cycle - b.cycle || a.attempt - b.attempt);
 }
@@ -382,7 +397,7 @@ function missing(message: KeptMessage, attempt: number, record: TimelineAttempt[
 }
 
 function historyOf(
-  { kinds, records, message }: KnownMessage,
+  { kinds, records, message, sends }: KnownMessage,
   timeline: readonly TimelineAttempt[],
 ): MessageDetails['history'] {
   if (records === undefined) return 'unavailable';
@@ -390,7 +405,9 @@ function historyOf(
   // Check that no earlier cycle has lost log records. Records expire oldest first, so a cycle is complete if its first attempt is still there.
   const cycle = message?.cycle ?? 0;
   const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
-  // A retried letter begins in the cycle of its first retry.
-  const expected = cycle - (timeline[0]?.delivery ?? 0);
+  // A redrive that was refused has made no attempt in its cycle.
+  for (const send of sends ?? []) if (send.cycle < cycle && send.state === 'not_sent') earlier.add(send.cycle);
+  // A retried letter begins in the cycle of its first retry. Any other letter has arrived dead, so its first cycle has no attempt.
+  const expected = cycle - (timeline[0]?.delivery ?? (sends && !earlier.has(0) ? 1 : 0));
   return earlier.size < expected || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';
 }

@@ -53,6 +53,10 @@ export function reportOf(notification: Notification, details: Details, context: 
   const { type, status, troubles, more } = notification;
   const linkTo = (query: string, section = RULES[type].section) =>
     context.deskUrl === undefined ? null : `${context.deskUrl}/${section ? `desk${query}#${section}` : ''}`;
+  const queryOf = (problem: StoredProblem) => {
+    if (problem.type === 'fate_unknown') return `?fate=unknown&queue=${encodeURIComponent(problem.queue ?? '')}`;
+    return problem.type === 'dead_letters' && problem.cause_key !== null ? `?cause_key=${problem.cause_key}` : '';
+  };
   const items = troubles.map((problem): Item => {
     const { example, detail: stored } = details.get(problem.key) ?? {};
     const detail = problem.type === 'failing' && stored ? cleanDescription(stored) : stored;
@@ -63,7 +67,7 @@ export function reportOf(notification: Notification, details: Details, context: 
     return {
       summary: summaryOf(problem, isOpen, context),
       facts: isOpen ? factsOf(problem, shown, detail, context) : [],
-      url: linkTo(causeKey === null ? '' : `?cause_key=${causeKey}`, opened),
+      url: linkTo(queryOf(problem), opened),
       command: isOpen ? `npx order-ingestion ${commandOf(problem)}` : null,
       fields: isOpen
         ? { ...problem, ...(causeKey === null ? { detail: detail === undefined ? null : shorten(detail) } : shown) }
@@ -165,6 +169,7 @@ function factsOf(
 
 function commandOf(problem: StoredProblem): string {
   if (problem.type === 'dead_letters') return `dead-letters list --cause ${problem.cause_key ?? ''}`;
+  if (problem.type === 'fate_unknown') return 'dead-letters list --fate unknown';
   if (problem.message_id) return `messages show ${problem.message_id}`;
   return problem.type === 'differences' ? 'verify' : 'status';
 }

@@ -71,6 +71,7 @@ export function factsWith(changes: Changes = {}): Facts {
     policyLosses: [],
     queueNotices: [],
     floods: [],
+    unknownFates: [],
     losses: [],
     retries: { queues: [], waiting: [] },
     failures: [],

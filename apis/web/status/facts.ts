@@ -1,6 +1,7 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
 import { readFloods } from '../../../db/destination/dead-letters/floods.ts';
+import { countUnknownFates, type UnknownFates } from '../../../db/destination/dead-letters/fates.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
@@ -35,8 +36,6 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   losses: readonly Loss[];
   /** The kinds that send dead letters back to other programs. */
   sendingBack?: readonly string[];
-  /** Those of them that have `retries`. */
-  retrying?: readonly string[];
   waitingRedrives?: readonly WaitingRedrive[];
   /** Undefined if the read failed, or if no kind sends letters back. */
   retries?: RetryFacts | undefined;
@@ -44,6 +43,8 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   queueNotices?: readonly QueueNotice[] | undefined;
   /** The sources from which we hold too many letters to read more. Undefined if the read failed. */
   floods?: readonly { kind: string; source: string; letters: number }[] | undefined;
+  /** Undefined if the read failed. */
+  unknownFates?: readonly UnknownFates[] | undefined;
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -116,6 +117,11 @@ export async function createHealth(
         floods.push({ kind: kind.name, source, letters });
     return floods;
   }
+  const readUnknownFates = async () =>
+    (await countUnknownFates(services.deskPool)).map((one) => ({
+      ...one,
+      kinds: [...new Set(one.kinds.map((kind) => currentName(kind, kinds)))],
+    }));
   const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
 
   /** Makes a read best-effort, so that the other facts are still reported if it is slow or fails. */
@@ -136,6 +142,7 @@ export async function createHealth(
     ),
     queueNotices: optional('queues of the patterns', readQueueNotices),
     floods: optional('floods', shareReading(readAllFloods, sharedFor(20, 0, 30_000))),
+    unknownFates: optional('letters of unknown fate', shareReading(readUnknownFates, sharedFor(20, 0, 30_000))),
     drift: optional('drift', readDrifts),
     streaks: optional(
       'failures',
@@ -167,11 +174,11 @@ export async function createHealth(
     const failures = streaks && (await withErrors(streaks, services));
     const losses = await readLosses(pool);
     const sendingBack = [...kinds.values()].flatMap(({ name, sendsBack }) => (sendsBack ? name : []));
-    const retrying = sendingBack.filter((name) => kinds.get(name)?.sendsBack?.retries);
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];
     const retries = sendingBack.length > 0 ? await parts.retries() : undefined;
     const queueNotices = sendingBack.length > 0 ? await parts.queueNotices() : [];
     const floods = await parts.floods();
+    const unknownFates = sendingBack.length > 0 ? await parts.unknownFates() : [];
     const schedules = await showSchedules(services);
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
@@ -181,7 +188,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    const ofLetters = { sendingBack, retrying, waitingRedrives, retries, queueNotices, floods };
+    const ofLetters = { sendingBack, waitingRedrives, retries, queueNotices, floods, unknownFates };
     const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }

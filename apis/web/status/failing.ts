@@ -9,8 +9,8 @@ export const failing = rule<{ kinds: string[]; kind: string; count: number; deta
   severity: 'warning',
   find: (facts) =>
     eachKind(facts, ({ kind, retrying, running, last_minute: last }) => {
-      // We see none of a service's successes at the first delivery, so a single bad message would look like an outage.
-      if (last?.succeeded || facts.retrying?.includes(kind)) return false;
+      // We never see another program succeed, so a few bad messages would look like an outage.
+      if (last?.succeeded || facts.sendingBack?.includes(kind)) return false;
       const streak = retrying + running > 0 ? facts.failures?.find((one) => one.kind === kind) : undefined;
       const count = Math.max(streak?.count ?? 0, last ? last.retrying + last.dead : 0);
       const isLasting = streak && facts.now.getTime() - streak.since.getTime() >= LASTING;

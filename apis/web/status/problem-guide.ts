@@ -250,6 +250,14 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     action: 'Start the service, or let it catch up. After a day, the messages become dead letters.',
     fields: ['`queue`', '`since`, and the [hazard](../rabbitmq/hazards.md) in `detail`'],
   },
+  fate_unknown: {
+    topic: RABBITMQ,
+    meaning:
+      'We sent letters back, and could have missed their next death, for example because their dead-letter queue was down. They are dead letters again, although their service may have processed them.',
+    action:
+      'Run `dead-letters list --fate unknown`, and check at the service which of them it has processed. Discard those, and redrive the others.',
+    fields: ['`queue`', '`count`, `since`, and the most frequent reason in `detail`'],
+  },
   retries_endless: {
     topic: RABBITMQ,
     meaning:

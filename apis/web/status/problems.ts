@@ -28,6 +28,7 @@ import {
 import { retriesEndless, retriesWaiting, serviceFailing } from './retries.ts';
 import { scheduleOverdue } from './schedules.ts';
 import { stalled } from './stalled.ts';
+import { fateUnknown } from './unknown-fates.ts';
 import { unknownSteps } from './unknown-steps.ts';
 import { waitsBlocked } from './waits-blocked.ts';
 
@@ -162,6 +163,7 @@ export const RULES: Record<ProblemType, Rule> = {
   queue_left_alone: queueLeftAlone,
   queue_flooded: queueFlooded,
   never_died: neverDied,
+  fate_unknown: fateUnknown,
   redrive_waiting: redriveWaiting,
   service_failing: serviceFailing,
   retries_waiting: retriesWaiting,

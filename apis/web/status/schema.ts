@@ -52,6 +52,7 @@ export const Problem = named('Problem', {
     'retries_waiting',
     'retries_endless',
     'never_died',
+    'fate_unknown',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),

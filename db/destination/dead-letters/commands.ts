@@ -32,16 +32,21 @@ const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
 /** If no dead letters match, starts nothing and resolves with undefined. The pool's timeout must be long enough to count the dead letters. */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
-    if (!command.again) return insertOperation(client, command);
-    // This command resends dead letters that were already sent back once. Store their IDs instead of the filter, because a web process that
-    // still runs release 1.3.0 would apply the filter to the messages that are currently dead.
+    if (!command.again && command.selection.filter?.fate === undefined) return insertOperation(client, command);
+    // Store the IDs instead of the filter, because an older web process would select other letters. Release 1.3.0 would apply the filter
+    // of `again` to the messages that are currently dead, and releases up to 1.7.0 would ignore `fate`.
     const { sql, values } = conditionFor(command.act, command.selection);
     const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
     const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
-    return insertOperation(client, { ...command, selection: { messageIds } });
+    return insertOperation(client, { ...command, selection: { messageIds } }, command.selection.filter);
   });
 
-async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
+/** `asked` is the filter for the audit log. */
+async function insertOperation(
+  client: PoolClient,
+  command: Command,
+  asked = command.selection.filter,
+): Promise<Operation | undefined> {
   const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false } = command;
   const { filter = null, messageIds = null } = selection;
   const { sql, values } = conditionFor(act, selection);
@@ -79,7 +84,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   );
   const given = Object.entries({
     comment,
-    filter: filter && askedFilter(filter),
+    filter: asked ? askedFilter(asked) : null,
     rate,
     max_dead_share: maxDeadShare,
     again: again || null,

@@ -4,6 +4,7 @@ import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts
 import { type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
+import { type Fate, fateOf, LETTER_FACTS, type LetterFacts } from './fates.ts';
 
 export type LetterState = 'dead' | 'discarded';
 
@@ -15,6 +16,8 @@ export interface DeadLetterFilter {
   kinds?: readonly string[];
   /** The queue in which another program's letter died. */
   queue?: string;
+  /** How the letter's last send has ended. An operation never stores this field: see `startOperation`. */
+  fate?: Fate;
   reason?: DeadLetterReason;
   cause_key?: string;
   /** Word prefixes to match in the title. Named `product` because filters are persisted, and older workers only recognize that name. */
@@ -35,6 +38,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   queue: (value) => `m.died_in = ${value}`,
+  fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: hasTitle,
@@ -99,7 +103,7 @@ export interface Death {
   errorMessage: string;
 }
 
-export interface DeadLetterRow extends Death, Partial<ForeignDeath> {
+export interface DeadLetterRow extends Death, Partial<Pick<ForeignDeath, 'queue' | 'death'>> {
   messageId: string;
   state: LetterState;
   source: string;
@@ -109,6 +113,7 @@ export interface DeadLetterRow extends Death, Partial<ForeignDeath> {
   firstSeenAt: Date;
   diedAt: Date;
   died: string;
+  facts: LetterFacts | null;
 }
 
 /** A pagination cursor. Its timestamp is a string of epoch microseconds, because a `Date` would lose precision. */
@@ -119,7 +124,8 @@ export interface LetterPlace {
 
 const COLUMNS = `m.message_id as "messageId", m.state, m.source, m.kind, m.reason, m.error_kind as "errorKind",
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
-  m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died`;
+  m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died,
+  ${LETTER_FACTS} as facts`;
 
 /** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
 const readRows = async <Row extends DeadLetterRow>(pool: Pool, text: string, values: unknown[]): Promise<Row[]> =>
@@ -202,16 +208,21 @@ interface GroupPlace {
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a queue, a time range or a search. */
+/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a queue, a fate, a time range or a search. */
 export async function readLetterGroups(
   pool: Pool,
   filter: Condition,
   limit: number,
   after: GroupPlace | undefined,
 ): Promise<LetterGroup[]> {
-  const isTotal = [filter.queue, filter.product, filter.died_from, filter.died_before, filter.message_ids].every(
-    (field) => field === undefined,
-  );
+  const isTotal = [
+    filter.queue,
+    filter.fate,
+    filter.product,
+    filter.died_from,
+    filter.died_before,
+    filter.message_ids,
+  ].every((field) => field === undefined);
   const { sql, values } = conditionOf(filter, 4);
   const counted = isTotal
     ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
@@ -289,6 +300,7 @@ export const MAX_SHOWN_BYTES = 1_048_576;
 export type LetterDetails = KeptMessage & {
   title: string | null;
   foreign: ForeignDeath | null;
+  facts: LetterFacts | null;
   causeKey: string | null;
   errorStack: string | null;
   firstSeenAt: Date;
@@ -303,6 +315,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   type Columns = [
     title: string | null,
     foreign: ForeignDeath | null,
+    facts: LetterFacts | null,
     causeKey: string | null,
     errorStack: string | null,
     firstSeenAt: Date,
@@ -314,7 +327,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       rowMode: 'array',
       text: `
         select m.title, case when m.died_in is not null then json_build_object('queue', m.died_in, 'death', m.died_of) end,
-               m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
+               ${LETTER_FACTS}, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
           from ingestion.messages m left join lateral (
                  select traceparent, progress, life, substring(body from 1 for ${MAX_SHOWN_BYTES}) as body, octet_length(body) as size
                    from ingestion.message_bodies where message_id = m.message_id) b on true
@@ -333,7 +346,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     }),
   ]);
   if (row === undefined) return undefined;
-  const [title, foreign, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
+  const [title, foreign, facts, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (!foreign && events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
   // An `update` event records only the old body. Its new body is the old body of the next event that has one, or else the message's current body.
@@ -342,7 +355,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     if (event.act === 'update') event.bodyAfter = bodyAfter;
     bodyAfter = event.bodyBefore ?? bodyAfter;
   }
-  return { ...message, title, foreign, causeKey, errorStack, firstSeenAt, bodyBytes, events };
+  return { ...message, title, foreign, facts, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
 /** SQL that checks if message `m` still has an edited body. It does if only redrives followed the edit, since a new version replaces the body. */

@@ -1,5 +1,6 @@
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { conditionOf, type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
+import { type Fate, HAS_FATE } from './fates.ts';
 import { IS_GIVEN_BACK } from './sent-back.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
@@ -58,7 +59,7 @@ export interface Operation {
   /** A canary redrive sends ever larger batches, and stops if more than this fraction of a batch is dead-lettered again. Null for other operations. */
   maxDeadShare: number | null;
   canaryStep: number | null;
-  /** The next two fields are the baseline for the current canary step: how many messages had been processed, and had died again, when it began. */
+  /** The next two fields are the baseline for the current canary step: how many messages had been processed, and were dead again, when it began. */
   canaryTaken: number;
   canaryDead: number;
   orderedAt: Date;
@@ -69,10 +70,11 @@ export interface Operation {
   /** This field and the next two count the resent messages by outcome. */
   stored: number;
   underWay: number;
+  /** Includes the letters that were not sent, and those of unknown fate. */
   deadAgain: number;
 }
 
-/** Selects operations with their progress. Any redriven message that is neither stored nor waiting is counted as having died again. */
+/** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
 const SELECT = `
   select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
@@ -165,12 +167,14 @@ export function changeOperation(
   });
 }
 
-type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked';
+type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked' | Fate;
 
 /** A message changed by an operation, along with its preceding failure. */
 interface ActedMessage extends Death {
   messageId: string;
   state: ActedState;
+  /** Why it was not sent, or why its fate is unknown. */
+  why: string | null;
   at: Date;
 }
 
@@ -184,12 +188,13 @@ export const readActed = (
     pool,
     `select * from (
        select a.message_id as "messageId", a.cycle, a.attempt, a.reason, a.error_kind as "errorKind",
-              a.error_message as "errorMessage", a.at,
+              a.error_message as "errorMessage", a.at, s.why,
               case when o.act in ('discard', 'restore') then 'marked'
                    when m.operation = o.id and m.state = 'stored' then 'stored'
                    when m.operation = o.id and m.state = 'waiting' then 'sent'
-                   else 'dead_again' end as state
+                   else coalesce(s.state, 'dead_again') end as state
          from ingestion.operations o join ingestion.acts a on a.operation = o.id left join ingestion.messages m using (message_id)
+              left join ingestion.letter_sends s on s.message_id = a.message_id and s.operation = o.id and ${HAS_FATE}
         where o.id = $1 and a.message_id > coalesce($2::uuid, '00000000-0000-0000-0000-000000000000')
      ) acted
       where $3::text is null or state = $3 order by "messageId" limit $4`,
@@ -256,7 +261,7 @@ export const countBlockedInStep = async (
 
 /**
  * A canary redrives messages in growing steps. Once every message in a step has an outcome, this starts the next step, or stops the
- * operation if too many died again. Messages blocked behind another dead letter are not counted, and a step is repeated if all its messages
+ * operation if too many are dead again. Messages blocked behind another dead letter are not counted, and a step is repeated if all its messages
  * are blocked. Resolves with false while outcomes are still pending.
  */
 export async function judgeCanary(client: PoolClient, operation: Operation): Promise<boolean> {

@@ -1,6 +1,7 @@
 // Counts the letters of other programs by the queue in which they died.
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
+import { fateOf } from './fates.ts';
 import { IS_GIVEN_BACK } from './sent-back.ts';
 
 export interface DeadInQueue extends ForeignDeath {
@@ -39,7 +40,10 @@ const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is nu
 
 export type RetriesInQueue = { queue: string } & Record<'retrying' | 'succeeded' | 'failed', number>;
 
-/** Counts the letters that are being retried, and those whose retries have ended within `window` milliseconds. */
+/**
+ * Counts the letters that are being retried, and those whose retries have ended within `window` milliseconds. A last retry that was not
+ * sent, or whose fate is unknown, has neither succeeded nor failed.
+ */
 export const countRetriesByQueue = (pool: Pool, kinds: readonly string[], window: number): Promise<RetriesInQueue[]> =>
   rowsOf(
     pool,
@@ -51,6 +55,7 @@ export const countRetriesByQueue = (pool: Pool, kinds: readonly string[], window
                       select cycle, died_at, 'dead' as outcome from ingestion.acts
                        where message_id = m.message_id and m.operation is not null order by at limit 1) first on true
               where ${inPhases('retrying', 'new', 'begun', 'stored', 'dead', 'discarded')} and m.cycle > 0
+                and not exists (${fateOf('', 'coalesce(first.cycle, m.cycle)')})
                 and coalesce(m.due_at, m.changed_at) > now() - $2::float8 * interval '1 ms'
                 and case when m.operation is null then m.state <> 'waiting'
                          else first.cycle > 0 and first.died_at > now() - $2::float8 * interval '1 ms' end) letters

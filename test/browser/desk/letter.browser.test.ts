@@ -13,7 +13,7 @@ describeDesk((desk) => {
     const original = { encoding: 'base64', text: '/wCA', bytes: 3, cut: false } as const;
     const received = { original_routing_key: 'invoice.eu', headers: { tenant: 'acme' }, properties: {}, original };
     const redrive = { queue: 'billing', consumers: 3 };
-    desk.state.letters = [fakeLetter({ message_id: ID, fate: 'stored', received, sends_back: true, redrive })];
+    desk.state.letters = [fakeLetter({ message_id: ID, ifRedriven: 'stored', received, sends_back: true, redrive })];
     desk.state.tornReads = 1;
     const { page, errors } = await desk.open({}, `/desk#letter=${ID}`);
     const letter = page.getByRole('dialog', { name: 'Dead letter' });

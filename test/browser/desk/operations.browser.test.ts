@@ -56,7 +56,7 @@ describeDesk((desk) => {
 
   test('shows, pauses and resumes a redrive without a canary, and keeps the balance exact', async () => {
     Object.assign(desk.state, { atOnce: 5, holdsOutcomes: true });
-    for (const letter of desk.state.letters) if (letter.reason === 'invalid_message') letter.fate = 'stored';
+    for (const letter of desk.state.letters) if (letter.reason === 'invalid_message') letter.ifRedriven = 'stored';
     const { page, allErrors } = await desk.open();
     await loggedIn(page);
     await book(page, 'system_1').getByText('Balanced').waitFor();
@@ -128,7 +128,7 @@ describeDesk((desk) => {
     for (const redrive of desk.state.operations) redrive.waitsFor = null;
     await away.waitFor({ state: 'detached' });
     for (const letter of desk.state.letters) {
-      letter.fate = 'stored';
+      letter.ifRedriven = 'stored';
       if (letter.state === 'dead' && letter.reason !== 'attempts_exhausted') letter.state = 'discarded';
     }
     desk.state.holdsOutcomes = false;

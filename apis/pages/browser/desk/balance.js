@@ -136,10 +136,11 @@ export function startBalance(page) {
   }
 
   /** @param {Received} received @param {Verdict} verdict */
-  function saidOfReceived({ unaccounted }, verdict) {
+  function saidOfReceived({ unaccounted, unknown_fates: unknown }, verdict) {
     if (verdict === 'unaccounted')
       return unaccounted > 0 ? count('received.missing', unaccounted) : count('received.too-many', -unaccounted);
     if (verdict === 'stopped' || verdict === 'away') return text(`received.${verdict}`);
+    if (unknown) return count('received.unknown-fates', unknown);
     return text(verdict === 'moving' ? 'balance.moving' : 'balance.balanced');
   }
 
@@ -215,15 +216,17 @@ export function startBalance(page) {
     const { verdict = 'moving' } = source;
     const isOff = ['unaccounted', 'stopped', 'different'].includes(verdict);
     const { received, rows } = source;
+    const isInDoubt = !isOff && received?.unknown_fates !== undefined;
     const parts = received ? receivedPartsOf(source, received) : partsOf(source);
     const size = rows === null ? text('balance.rows.unknown') : count('balance.rows', rows);
     return html`
-      <li class="book surface entry" data-verdict=${verdict}>
+      <li class="book surface entry" data-verdict=${verdict} data-tone=${isInDoubt ? 'warn' : nothing}>
         <div class="headline">
           <h3>${foreignText(page.text.source(source.source))}</h3>
           <p class="quiet">${received ? count('received.messages', received.messages) : size}</p>
           <p class="${isOff ? 'pill' : 'line small toned firm'} to-end">
-            ${icon(ICONS[verdict])} ${received ? saidOfReceived(received, verdict) : said(source, verdict)}
+            ${icon(isInDoubt ? 'alert' : ICONS[verdict])}
+            ${received ? saidOfReceived(received, verdict) : said(source, verdict)}
           </p>
         </div>
         ${source.stopped?.map(stoppedNote)}

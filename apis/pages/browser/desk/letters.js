@@ -78,7 +78,7 @@ export function createLetters(page, filter, sum) {
   }
 
   /** @param {Letter} letter */
-  function row({ message_id: id, title, died_at: died, cycle, reason, ...letter }) {
+  function row({ message_id: id, title, died_at: died, cycle, times_sent: sends = cycle, reason, ...letter }) {
     const [symbol, outcome] = LOOKS[letter.state];
     const name = title ?? text('messages.unread');
     const turn = () => choose(new Set(isChosen(id) ? ids().filter((other) => other !== id) : [...ids(), id]));
@@ -104,8 +104,9 @@ export function createLetters(page, filter, sum) {
             <span class="row-label toned firm">${page.text.reason({ reason, death: letter.death })}</span>
             ${foreignText(letter.queue ?? [letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · '), 'row-source')}
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
+            ${letter.fate && html`<span class="firm">${text(`send.${letter.fate.state}`)}</span>`}
             <span
-              >${cycle > 0 ? (letter.queue ? count('letters.sends', cycle) : text('messages.cycle', { cycle })) : ''}</span
+              >${sends > 0 ? (letter.queue ? count('letters.sends', sends) : text('messages.cycle', { cycle })) : ''}</span
             >
           </span>
         </button>

@@ -20,6 +20,18 @@ const MAX_AT_ONCE = 200;
 /** How long the notice about a new operation is shown, in milliseconds. */
 const NOTICE_DURATION = 12_000;
 
+/** @typedef {'dead_again' | 'not_sent' | 'unknown'} AtDesk */
+/** @param {string} name @returns {name is AtDesk} */
+const isAtDesk = (name) => ['dead_again', 'not_sent', 'unknown'].includes(name);
+
+/** The API's `dead_again` includes the other two counts. @param {Pick<Operation['messages'], AtDesk>} counts */
+const partsAtDesk = ({ dead_again, not_sent = 0, unknown = 0 }) =>
+  /** @type {const} */ ([
+    { name: 'dead_again', count: dead_again - not_sent - unknown },
+    { name: 'not_sent', count: not_sent },
+    { name: 'unknown', count: unknown },
+  ]);
+
 /** Returns the controls available in the operation's current state. @param {Operation} operation @returns {Control[]} */
 export function controlsOf({ state, waits_for: waitsFor }) {
   // Its letters have been handed to the consumers, but still wait for another program's queue.
@@ -38,7 +50,7 @@ export function progressOf(operation) {
   const isSent = operation.kind === 'redrive' || operation.kind === 'edit';
   const parts = /** @type {const} */ ([
     { name: 'stored', count: stored },
-    { name: 'dead_again', count: dead_again },
+    ...partsAtDesk(operation.messages),
     { name: 'on_the_way', count: isSent ? Math.max(0, sent - stored - dead_again) : 0 },
     { name: 'marked', count: isSent ? 0 : sent },
     { name: 'skipped', count: skipped },
@@ -55,14 +67,18 @@ export function whyItStands({ text: { text, count }, formats }, operation) {
   const { waits_for: why, stopped_by: stopped, canary } = operation;
   if (why !== null) return text(operation.waits_for_queue ? 'operation.waits-for-queue' : 'operation.waits', { why });
   if (stopped === null) return '';
-  const { sent, dead_again: dead, error } = stopped;
-  const said = count('operation.died-again', sent, {
+  const { sent, dead_again: dead, not_sent = 0, unknown = 0, error } = stopped;
+  const isMixed = not_sent + unknown > 0;
+  const said = count(isMixed ? 'operation.dead-again' : 'operation.died-again', sent, {
     dead: formats.number(dead),
     sent: formats.number(sent),
     share: formats.percent(dead / sent),
     most: formats.percent(canary?.max_dead_share ?? 0),
   });
-  return error === null ? said : `${said}; ${text('operation.most-often', { error })}`;
+  const outcomes = partsAtDesk(stopped).flatMap(({ name, count: n }) =>
+    isMixed && n > 0 ? `${text(`progress.${name}`)}: ${formats.number(n)}` : [],
+  );
+  return [said, ...outcomes, ...(error === null ? [] : [text('operation.most-often', { error })])].join('; ');
 }
 
 /** @param {Desk} page @param {FilterForm} filter has the chosen kind and the names of causes */
@@ -162,10 +178,10 @@ export function createOperations(page, filter) {
     return facts.filter((fact) => fact !== '').join(' · ');
   }
 
-  /** @param {Operation} operation @param {string} n */
-  function deadAgainLink(operation, n) {
-    const label = `${n} ${text('progress.dead_again')}: ${text('dead-again.show')}`;
-    const show = () => showDeadAgain(page, operation);
+  /** @param {Operation} operation @param {AtDesk} state @param {string} n */
+  function deadAgainLink(operation, state, n) {
+    const label = `${n} ${text(`progress.${state}`)}: ${text('dead-again.show')}`;
+    const show = () => showDeadAgain(page, operation, state);
     return html`
       <button type="button" class="link" aria-haspopup="dialog" aria-label=${label} title=${label} @click=${show}>
         ${n}
@@ -181,7 +197,7 @@ export function createOperations(page, filter) {
     /** @param {typeof parts[number]} part */
     const entry = ({ name, count: n }) => {
       const number = formats.number(n);
-      const value = name === 'dead_again' ? deadAgainLink(operation, number) : number;
+      const value = isAtDesk(name) ? deadAgainLink(operation, name, number) : number;
       return legendEntry(
         name,
         text(name === 'stored' && operation.sends_back ? 'progress.sent-back' : `progress.${name}`),
@@ -205,6 +221,7 @@ export function createOperations(page, filter) {
         <p class="note">${kindsOf(operation)}</p>
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>
+        ${operation.reasons?.map(({ fate, why, count: n }) => html`<p class="note">${text(`send.${fate}`)} (${formats.number(n)}): <span lang="en">${foreignText(why)}</span></p>`)}
         <div role="progressbar" aria-labelledby="operation-${id}" aria-valuenow=${Math.round(share * 100)}>
           ${bar(parts)}
         </div>
@@ -255,21 +272,26 @@ export function createOperations(page, filter) {
   };
 }
 
-/** @param {Desk} page @param {Operation} operation */
-function showDeadAgain(page, { id, kind }) {
+/** @param {Desk} page @param {Operation} operation @param {AtDesk} state */
+function showDeadAgain(page, { id, kind }, state) {
   const { text, count } = page.text;
   const link = (/** @type {string} */ of) => html`
     <button type="button" class="link" aria-haspopup="dialog" @click=${() => page.openLetter(of)}>
       <code>${of}</code>
     </button>
   `;
+  const operation = text(`operation.${kind}`);
+  const hasDied = state === 'dead_again';
   openTable(page, {
-    title: text('dead-again.title', { operation: text(`operation.${kind}`) }),
-    columns: [text('message.id'), text('dead-again.died-of')],
+    title: hasDied ? text('dead-again.title', { operation }) : `${operation}: ${text(`progress.${state}`)}`,
+    columns: [text('message.id'), text(hasDied ? 'dead-again.died-of' : 'filter.reason')],
     path: `/v0/operations/${id}/messages`,
-    query: { state: 'dead_again' },
+    query: { state },
     itemsOf: (/** @type {OperationMessagePage} */ { messages }) => messages,
-    cells: ({ message_id: of, error_message: error }) => [link(of), foreignText(error.slice(0, 400), 'clamp')],
+    cells: ({ message_id: of, error_message: error, why = error }) => [
+      link(of),
+      foreignText(why.slice(0, 400), 'clamp'),
+    ],
     said: (n, isAll) => count(isAll ? 'dead-again.all' : 'dead-again.part', n),
   });
 }

@@ -110,17 +110,17 @@ export function actions(page, message) {
       operatorButton(page, 'cancel', cancel, { className: 'is-small', label: text('scheduled.cancel.submit') }),
     isDead && commandButtons(page, 'dead', command, { hasPrimary: true }),
     isDead && letter && operatorButton(page, 'edit', () => page.openEdit(letter)),
-    allowed.includes('restore') && commandButtons(page, 'discarded', command),
+    allowed.includes('restore') && letter?.fate?.state !== 'given_back' && commandButtons(page, 'discarded', command),
     canSendAgain &&
       operatorButton(page, 'redrive', () => page.openCommand({ ...command, kind: 'redrive', again: true })),
   ];
   if (!buttons.some(Boolean)) return nothing;
-  const sendsBack =
+  const outlook =
     letter?.sends_back && (canSendAgain ? page.text.text('letter.send-again') : isDead && forecastOf(page, letter));
   // Each button keeps its position, so that the focused one is never reused for another action.
   return html`<div class="letter-actions cluster">
     ${buttons.map((one) => one || nothing)}
-    ${[sendsBack, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
+    ${[outlook, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
   </div>`;
 }
 

@@ -25,7 +25,25 @@ export function foreignFacts({ text: { text }, formats }, { message_id: id, queu
   ]);
 }
 
-/** Lists when a letter died and when it was sent back. @param {Desk} page @param {Details} message @param {LetterDetails} letter */
+/** Shows our own reasons, which are separate from the service's error. @param {Desk} page @param {LetterDetails} letter */
+export function ownReasons({ text: { text } }, { not_retried: notRetried, fate }) {
+  const reason = (/** @type {string} */ title, /** @type {string | null} */ why) =>
+    html`<p class="well small" data-tone="warn">
+      <strong>${title}</strong>${why && html`: <span lang="en">${foreignText(why)}</span>`}
+    </p>`;
+  return [
+    notRetried && reason(text('foreign.not-retried'), notRetried.why),
+    fate && reason(text(`send.${fate.state}`), fate.why),
+  ];
+}
+
+/** The icon of each event. The others are steps of a send that is still open. @type {Record<string, string>} */
+const SYMBOLS = {
+  ...{ died: 'dead', sent: 'succeeded', not_seen_again: 'succeeded', not_sent: 'alert', unknown: 'unknown' },
+  ...{ abandoned: 'ended', given_back: 'undo', taken_back: 'undo' },
+};
+
+/** Lists when a letter died, and what became of its sends. @param {Desk} page @param {Details} message @param {LetterDetails} letter */
 export function deathsAndSends({ text: { text }, formats, clock }, message, letter) {
   /** @param {string} outcome @param {string} title @param {string | null} at @param {unknown} [more] */
   const entry = (outcome, title, at, more) =>
@@ -37,40 +55,18 @@ export function deathsAndSends({ text: { text }, formats, clock }, message, lett
       </p>
       ${more}
     </li>`;
-  const error = (/** @type {string | null} */ said) => said && html`<p class="small error">${foreignText(said)}</p>`;
-
-  /** @param {Details['timeline'][number]} attempt */
-  function ofAttempt({ outcome, at, delivery, repeated, ...attempt }) {
+  const events = (letter.deaths_and_sends ?? []).map(({ event, at, delivery, detail, repeated }) => {
     const nth = delivery ? `, ${text('foreign.delivery', { attempt: delivery, of: message.max_attempts })}` : '';
-    if (attempt.error)
-      return entry(
-        outcome === 'dead' ? 'dead' : 'retrying',
-        text('foreign.died') + nth,
-        at,
-        error(attempt.error.message),
-      );
-    if (outcome === null) return nothing;
-    const twice = repeated && html`<p class="note">${text('message.repeated')}</p>`;
-    return entry(
-      'succeeded',
-      outcome === 'succeeded' ? text('state.sent-back') : text('foreign.sent') + nth,
-      at,
-      twice,
-    );
-  }
-
-  // A letter that was not retried arrived dead, so no attempt has its first death.
-  const [first] = letter.history;
-  const arrival =
-    letter.cycle === 0
-      ? entry('dead', text('foreign.died'), letter.died_at, error(first?.before.error_message ?? letter.error_message))
-      : first?.before.cycle === 0 &&
-        entry('dead', text('foreign.died'), letter.first_seen_at, error(first.before.error_message));
+    const until = event === 'watching' && at ? `, ${text('foreign.until')}` : '';
+    return entry(SYMBOLS[event] ?? 'waiting', text(`send.${event}`) + nth + until, at, [
+      detail && html`<p class="small error">${foreignText(detail)}</p>`,
+      repeated && html`<p class="note">${text('message.repeated')}</p>`,
+    ]);
+  });
   const due = message.job?.state === 'retrying' && message.next_attempt_at;
   const left = due ? Date.parse(due) - clock.now() : 0;
   const when = left < 500 ? text('message.next.now') : formats.fromNow(left);
   return html`<ol>
-    ${arrival || nothing} ${message.timeline.map(ofAttempt)}
-    ${due ? entry('waiting', `${text('foreign.next')}: ${when}`, due) : nothing}
+    ${events} ${due ? entry('waiting', `${text('foreign.next')}: ${when}`, due) : nothing}
   </ol>`;
 }

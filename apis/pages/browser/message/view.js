@@ -6,7 +6,7 @@ import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
-import { deathsAndSends, foreignFacts } from './foreign.js';
+import { deathsAndSends, foreignFacts, ownReasons } from './foreign.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 import { waitLinks, waitNote } from './wait.js';
@@ -26,8 +26,8 @@ export function messageView(page, message) {
   const attempts = hasAttempts ? timeline(page, message) : html`<p class="quiet">${text('letter.no-attempt')}</p>`;
   return html`
     ${stateOf(page, message)} ${messageTitle(page.text, message.title ?? (isLetter ? null : message.kind))}
-    ${errorOf(page, message)} ${waitNote(page, message)} ${positionOf(page, message)} ${actions(page, message)}
-    ${waitLinks(page, message)} ${dataAndResult(page, message)}
+    ${errorOf(page, message)} ${letter && ownReasons(page, letter)} ${waitNote(page, message)}
+    ${positionOf(page, message)} ${actions(page, message)} ${waitLinks(page, message)} ${dataAndResult(page, message)}
     <h3>${text('message.timeline')}</h3>
     ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))}
     ${letter?.sends_back ? deathsAndSends(page, message, letter) : attempts}
@@ -42,8 +42,11 @@ function stateOf(page, message) {
   const { state, job, reason, letter } = message;
   const last = message.timeline.at(-1);
   let { symbol, tone } = job ? STATE_LOOKS[job.state] : { symbol: 'unknown', tone: 'none' };
-  let said = state === 'stored' && letter?.sends_back ? page.text.text('state.sent-back') : stateName(page, message);
-  if (state === 'stored' && last && shownOutcome({ ...last, outcome: last.outcome ?? '' }) === 'ended')
+  let said = stateName(page, message);
+  const send = message.sends?.findLast(({ cycle }) => cycle === message.position?.cycle);
+  if (state === 'waiting' && send && !send.ended_at) said = page.text.text(`send.${send.state}`);
+  if (state === 'stored' && (message.sends ?? letter?.sends_back)) said = page.text.text('state.sent-back');
+  else if (state === 'stored' && last && shownOutcome({ ...last, outcome: last.outcome ?? '' }) === 'ended')
     [symbol, tone, said] = ['ended', 'none', endedBecause(page.text, last.result)];
   const why = reason === 'replaced' ? null : reason;
   return html`<p class="message-state cluster toned" data-tone=${tone}>

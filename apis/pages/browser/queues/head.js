@@ -48,6 +48,14 @@ export function createQueueHead(desk, chosen) {
     const tones = { 'go on': 'info', wait: 'warn', refuse: 'bad' };
     return html`${deathsOf(page, queue)}
       <dl class="figures">${FIGURES.map(tile)}</dl>
+      ${
+        queue.unknown_fates &&
+        html`<p class="well small" data-tone="bad">
+          <a href="?${new URLSearchParams({ queue: queue.queue, fate: 'unknown' })}"
+            >${count('queues.unknown-fates', queue.unknown_fates)}</a
+          >
+        </p>`
+      }
       ${queue.hazards.map((hazard) => html`<p class="well small" data-tone=${tones[hazard.verdict]}>${hazardText(hazard)}</p>`)}`;
   }
 

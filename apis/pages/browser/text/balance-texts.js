@@ -105,6 +105,7 @@ export const balanceTexts = {
   'received.messages': ['{n} received', '{n} {recebida|recebidas}'],
   'received.backlog': ['In the queue', 'Na fila'],
   'received.waiting': ['Waiting', 'Em espera'],
+  'received.unknown-fates': ['{n} of unknown fate', '{n} com desfecho desconhecido'],
   'received.repeated': [
     'Sends that a crash or an outage may have repeated: {count}.',
     'Envios que uma falha ou indisponibilidade pode ter repetido: {count}.',

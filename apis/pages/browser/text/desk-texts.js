@@ -89,6 +89,9 @@ export const deskTexts = {
   'state.discarded': ['Discarded', 'Descartada'],
   'state.stored': ['Message stored', 'Mensagem gravada'],
   'state.sent-back': ['Sent back, and not seen again', 'Reenviada, e não vista de novo'],
+  'send.not_sent': ['Not sent', 'Não enviada'],
+  'send.unknown': ['Fate unknown', 'Desfecho desconhecido'],
+  'send.given_back': ['Given back', 'Devolvida'],
   'state.deleted': ['Deleted at its source', 'Excluída na origem'],
 
   'filter.title': ['Filters', 'Filtros'],

@@ -36,6 +36,10 @@ export const operationTexts = {
     '{dead} of {sent} {message|messages} in this batch died again ({share}, limit {most})',
     'mortas de novo neste lote: {dead} de {sent} ({share}, limite {most})',
   ],
+  'operation.dead-again': [
+    '{dead} of {sent} {message|messages} in this batch came back to the desk ({share}, limit {most})',
+    'de volta ao painel neste lote: {dead} de {sent} ({share}, limite {most})',
+  ],
   'operation.most-often': ['most frequent error: {error}', 'erro mais frequente: {error}'],
   'operation.waits-for-queue': ['waiting: {why}', 'em espera: {why}'],
   'operation.waits': [
@@ -47,6 +51,8 @@ export const operationTexts = {
   'progress.stored': ['stored', 'gravadas'],
   'progress.sent-back': ['sent back, and not seen again', 'reenviadas, e não vistas de novo'],
   'progress.dead_again': ['dead again', 'mortas de novo'],
+  'progress.not_sent': ['not sent', 'não enviadas'],
+  'progress.unknown': ['fate unknown', 'desfecho desconhecido'],
   'progress.on_the_way': ['in flight', 'em trânsito'],
   'progress.marked': ['done', 'feitas'],
   'progress.skipped': ['skipped', 'puladas'],

@@ -88,6 +88,10 @@ export const overviewTexts = {
     'We hold messages of queue {name} that never died.',
     'Temos mensagens da fila {name} que nunca falharam.',
   ],
+  'problem.fate_unknown': [
+    'The fate of {n} {letter|letters} of queue {name} is unknown.',
+    'O desfecho de {n} {mensagem|mensagens} da fila {name} é desconhecido.',
+  ],
   'problem.redrive_waiting': ['A redrive is waiting:', 'Um reenvio está aguardando:'],
   'problem.service_failing': [
     'The service of queue {name} rejects its retries.',

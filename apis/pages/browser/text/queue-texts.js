@@ -17,10 +17,14 @@ export const queueTexts = {
   'queues.more': ['Show {n} more {queue|queues}', 'Mostrar mais {n} {fila|filas}'],
   'queues.dead': ['Dead', 'Mortas'],
   'queues.retrying': ['Retrying', 'A repetir'],
-  'queues.success': ['Retries succeed', 'Repetições com êxito'],
+  'queues.success': ['Retried, not seen again', 'Repetidas, não vistas de novo'],
   'queues.success.note': [
     '{succeeded} of {n} {message|messages} in 24 hours',
     '{succeeded} de {n} {mensagem|mensagens} em 24 horas',
+  ],
+  'queues.unknown-fates': [
+    'The fate of {n} {letter|letters} is unknown. Check at the service, then redrive or discard.',
+    'O desfecho de {n} {mensagem|mensagens} é desconhecido. Confira no serviço, e então reenvie ou descarte.',
   ],
   'queues.consumers': ['Consumers', 'Consumidores'],
   'queues.backlog': ['{n} ready', '{n} {pronta|prontas}'],
