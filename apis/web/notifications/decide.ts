@@ -51,8 +51,11 @@ interface Observation {
   now: number;
   /** Whether the channel is new. */
   isFirst: boolean;
-  /** `recent` counts the messages that are known to have died since the previous observation. */
-  found: readonly { problem: StoredProblem; recent?: number }[];
+  /**
+   * `recent` counts the messages that are known to have died since the previous observation. `returned` counts those that a redrive has
+   * put back since then, although they have not died again.
+   */
+  found: readonly { problem: StoredProblem; recent?: number; returned?: number }[];
   absenceOf: (problem: StoredProblem) => Absence;
 }
 
@@ -102,7 +105,7 @@ export function decide(
 const sizeOf = (problem: StoredProblem): number => (problem.type === 'dead_letters' ? problem.count : 1);
 
 function trackFound(
-  { problem, recent = 0 }: Observation['found'][number],
+  { problem, recent = 0, returned = 0 }: Observation['found'][number],
   before: ReadonlyMap<string, Tracked>,
   { now, isFirst }: Observation,
 ): Tracked {
@@ -116,7 +119,8 @@ function trackFound(
     const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.problem) : 0;
     // Count new dead letters in two ways, and take the larger result. The growth of the total misses messages that were redriven and died
     // again, while the count of recent deaths misses those that committed late.
-    gained = Math.max(problem.count - previous, recent);
+    // Letters that a redrive has returned are not new to a channel, unless it believes that their cause is resolved.
+    gained = Math.max(problem.count - previous - (isOpen ? returned : 0), recent);
   }
   const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
   const begun = pending ?? { since: now, grewAt: now, isBacklog: isFirst };

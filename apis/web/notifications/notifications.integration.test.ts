@@ -127,6 +127,26 @@ test('a death counts if it is committed after a later one, or if it replaces a l
   expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([5, 2, 7]);
 });
 
+test('the letters of a refused redrive are not announced as new, and do not hide a new death', async () => {
+  await die(pool, 6);
+  await check('slack');
+  await pool.query(
+    `with taken as (update ingestion.messages set state = 'waiting', cycle = 1, died_at = null, due_at = now() returning message_id)
+     insert into ingestion.acts (operation, message_id, cycle, attempt) select gen_random_uuid(), message_id, 0, 0 from taken`,
+  );
+  const timing = { every: 0, quiet: 0, gather: 0, steady: 60_000, interval: 0 };
+  await planNotifications({ pool, kinds }, { name: 'slack', kinds: undefined }, healthy, timing);
+  await pool.query(
+    `with returned as (update ingestion.messages set state = 'dead', died_at = now() - interval '1 hour', due_at = null)
+     insert into ingestion.letter_sends (message_id, operation, cycle, attempt, origin, state, kind, queue, dead_letter_queue, ended_at)
+     select message_id, operation, 1, 0, 'redrive', 'not_sent', 'order', '', '', now() from ingestion.acts`,
+  );
+  await die(pool, 1);
+  await check('slack');
+  await check('slack');
+  expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([6, 1]);
+});
+
 test('a backlog with very many causes is one summary, and a channel for some kinds counts only those', async () => {
   await die(pool, 1_200, { cause: 'n' });
   await die(pool, 30, { kind: 'mail', cause: '1' });

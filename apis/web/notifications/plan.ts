@@ -60,7 +60,7 @@ export const planNotifications = (
     });
   });
 
-function digestOf({ causeKey, causes, reason, recent, kinds: stored }: CauseCount, kinds: Kinds) {
+function digestOf({ causeKey, causes, reason, recent, returned, kinds: stored }: CauseCount, kinds: Kinds) {
   const largest = byKind(stored, kinds)
     .map(([kind, own]) => ({ kind, count: sumOf(own, 'count') }))
     .toSorted((a, b) => b.count - a.count || a.kind.localeCompare(b.kind))
@@ -75,5 +75,5 @@ function digestOf({ causeKey, causes, reason, recent, kinds: stored }: CauseCoun
     count: sumOf(stored, 'count'),
     by_kind: largest,
   };
-  return { problem, recent };
+  return { problem, recent, returned };
 }

@@ -3,6 +3,7 @@ import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
+import { HAS_FATE } from '../dead-letters/fates.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
@@ -95,6 +96,8 @@ export interface CauseCount {
   kinds: { kind: string; count: number }[];
   /** New dead letters since the channel's last check. May miss any that were committed out of order. */
   recent: number;
+  /** The letters that a redrive had taken at the last check, and has since returned without another death. They are not in `recent`. */
+  returned: number;
 }
 
 /** Soft limit on individually tracked causes per channel. The most frequent causes are tracked even beyond it. */
@@ -113,14 +116,21 @@ export async function countCauses(
     client,
     `with latest as (
        select least(coalesce(max(died_at), '-infinity'), now()) as at from ingestion.messages where died_at is not null
+     ), returned as materialized (
+       select m.message_id, m.cause_key, m.kind, m.state, a.at <= c.looked_at as was_taken
+         from ingestion.notification_channels c join ingestion.letter_sends s on ${HAS_FATE} and s.ended_at > c.looked_at
+              join ingestion.acts a on a.operation = s.operation and a.message_id = s.message_id
+              join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1
      ), recent as (
        select cause_key, kind, state from ingestion.messages
         where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
+          and not exists (select from returned r where r.message_id = messages.message_id)
         order by died_at desc limit ${MAX_RECENT}
      ), counted as (
-       select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent
-         from (select cause_key, kind, state, reason, messages, 0 as recent from ${TOTALS_NOW} t
-               union all select cause_key, kind, state, null, 0, 1 from recent) t
+       select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent, sum(returned) as returned
+         from (select cause_key, kind, state, reason, messages, 0 as recent, 0 as returned from ${TOTALS_NOW} t
+               union all select cause_key, kind, state, null, 0, 1, 0 from recent
+               union all select cause_key, kind, state, null, 0, 0, 1 from returned where was_taken) t
         where state = 'dead' and cause_key is not null and ($2::text[] is null or kind = any ($2)) group by 1, 2 having sum(messages) > 0
      ), sized as (
        select *, cause_key = any ($3::uuid[]) as is_tracked, sum(letters) over (partition by cause_key) as size from counted
@@ -130,10 +140,12 @@ export async function countCauses(
                       then cause_key end as own_key
          from sized
      ), summed as (
-       select own_key, kind, max(reason) as reason, sum(letters) as letters, sum(recent) as recent from chosen group by 1, 2
+       select own_key, kind, max(reason) as reason, sum(letters) as letters, sum(recent) as recent, sum(returned) as returned
+         from chosen group by 1, 2
      )
      select (table latest)::text as "deathsUntil", coalesce(json_agg(c), '[]') as counts
        from (select own_key as "causeKey", case when own_key is not null then max(reason) end as reason, sum(recent) as recent,
+                    sum(returned) as returned,
                     case when own_key is null then (select count(distinct cause_key) from chosen where own_key is null) else 1 end as causes,
                     json_agg(json_build_object('kind', kind, 'count', letters)) as kinds
                from summed group by own_key) c`,
