@@ -74,7 +74,7 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
     };
     const texts = Object.entries(options).map(([option, value]) => [option, JSON.stringify(value)] as const);
     const summary = { name: kind.name, names: namesOf(kind), lane, options: Object.fromEntries(texts) };
-    return kind.sendsBack ? { ...summary, checksHazards: true as const } : summary;
+    return kind.checksHazards ? { ...summary, checksHazards: true as const } : summary;
   });
   const audit = auditRetentionOf(kinds);
   return { kinds: summaries.sort((a, b) => (a.name < b.name ? -1 : 1)), audit: audit === Infinity ? null : audit };

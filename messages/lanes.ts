@@ -94,7 +94,7 @@ function kindInPrimary(kinds: Kinds, { inPrimary, inOwnLane }: StoredPlaces): An
  * consumers forward its messages. That detour is only worth it for a kind with an order, a schedule or shared limits.
  */
 function followsSenders(affected: readonly AnyKind[], { ofTables }: Kinds): boolean {
-  if (affected.some(({ name, reads, sendsBack }) => reads ?? sendsBack ?? ofTables?.includes(name))) return true;
+  if (affected.some(({ name, reads }) => reads ?? ofTables?.includes(name))) return true;
   return (
     ofTables !== undefined &&
     !affected.some(

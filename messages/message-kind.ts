@@ -120,6 +120,14 @@ export interface KindOptions extends PassedOptions {
   warnings?: readonly string[];
   /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
   sendsBack?: SendingBack & { retries?: RetryOptions };
+  /** @internal The number of deliveries that another program gets, if that program makes the attempts. */
+  maxDeliveries?: number;
+  /** @internal Set if each automatic retry begins a cycle. A new cycle then does not mean that the ID was reused. */
+  retriesBeginCycles?: true;
+  /** @internal Set if the handler passes on the original bytes, so that parsing cannot round a number. */
+  forwardsBytes?: true;
+  /** @internal Set if the handler checks a queue before it sends to it. Web processes read this from a consumer's summary. */
+  checksHazards?: true;
   /** @internal Used to find the fields that the kind's schema declares as numbers. */
   schemaChecker?: Checker;
   /** @internal Set by `startForTest`, whose `send` stands in for every system that this kind waits for. */

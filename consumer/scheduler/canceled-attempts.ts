@@ -35,8 +35,7 @@ export function countCanceledAttempts(context: RecordContext & Needs<'pool' | 'h
         const attempt = lost.get(messageId);
         lost.delete(messageId);
         if (!attempt || (rows.get(messageId)?.cycle ?? 0) <= attempt.message.cycle) continue;
-        // The retry of a letter begins a cycle without an operation, too.
-        if (context.kinds.get(attempt.message.kind)?.sendsBack) continue;
+        if (context.kinds.get(attempt.message.kind)?.retriesBeginCycles) continue;
         if (await hold(() => hasRow(pool, IS_REUSED, [messageId])))
           await recordLastAttempts([{ ...messageAfter({ ...attempt, outcome: ABORTED }), wasAborted: true }], context);
       }
@@ -71,7 +70,7 @@ export const unrecordedTask = (context: RecordContext & Needs<'pool'>): Task => 
       if (!row) return [];
       // After a reuse of the ID, the body belongs to another message.
       const reused = row.cycle !== last.cycle && { body: () => undefined, asciiBody: undefined, progress: undefined };
-      const body = last.error && context.kinds.get(row.kind)?.sendsBack ? { progress: undefined } : reused;
+      const body = last.error && context.kinds.get(row.kind)?.retriesBeginCycles ? { progress: undefined } : reused;
       return {
         ...row,
         ...last,

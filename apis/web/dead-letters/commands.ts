@@ -21,7 +21,7 @@ import {
   parsedOfKept,
 } from '../../../messages/body.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
-import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
+import { type AnyKind, isForeign, type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
@@ -198,10 +198,10 @@ export function registerCommands(
       const letter = (await readMessages(pool, [messageId])).get(messageId);
       if (letter === undefined) return { refused: 'unknown' } as const;
       if (letter.state !== 'dead') return { refused: 'state', state: letter.state, cycle: letter.cycle } as const;
-      const isForeign = kinds.get(letter.kind)?.sendsBack !== undefined;
-      if (isForeign && body)
+      const takesChanges = isForeign(kinds, letter.kind);
+      if (takesChanges && body)
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
-      if (!isForeign && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
+      if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
       const whole = await withLargeBody(pool, letter);
       const edit = changes
         ? { body: await editForeign(whole, changes), row: { table: '', identity: {} }, otherId: undefined }
@@ -249,8 +249,7 @@ async function nothingFits(pool: Pool, { act, selection, again }: Command, kinds
       `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
     );
   const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
-  const maySendAgain =
-    act === 'redrive' && states.includes('stored') && [...kinds.values()].some((kind) => kind.sendsBack);
+  const maySendAgain = act === 'redrive' && states.includes('stored') && namesOfForeign(kinds).length > 0;
   const hint = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
   return new ApiError(409, 'LETTER_STATE', message + hint);
 }

@@ -9,12 +9,13 @@ import {
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
+import { foreignLettersIn } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
 import { Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
 
@@ -78,7 +79,7 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
     kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
       kind,
       count: sumOf(own, 'count'),
-      sends_back: kinds.get(kind)?.sendsBack !== undefined,
+      sends_back: isForeign(kinds, kind),
     })),
     causes: causes.map((cause) => ({ ...shown(cause), cause: causeUnder(cause.causeKey, cause) })),
     ...(command.act === 'redrive' && (await checkLetters(command, counted.kinds, context, givenUp))),
@@ -91,7 +92,9 @@ async function checkLetters(
   { kinds, pool, env, logger }: Context,
   givenUp: AbortSignal,
 ): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'unchecked'>> {
-  const own = selected.filter(({ kind }) => env && kinds.get(kind)?.sendsBack);
+  const lettersOf = foreignLettersIn(kinds, env);
+  const checkers = await Promise.all(selected.map(({ kind }) => lettersOf(kind)));
+  const own = selected.filter((_, index) => checkers[index]);
   if (own.length === 0) return {};
   const forecastOf = createForecaster(kinds, env);
   const isCanary = command.maxDeadShare !== null;

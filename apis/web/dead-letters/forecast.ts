@@ -60,7 +60,7 @@ export async function findUncheckedSend(
   letters: readonly KeptMessage[],
   { pool, kinds, env }: { pool: Pool; kinds: Kinds; env?: NodeJS.ProcessEnv | undefined },
 ): Promise<{ queue: string; why: string } | undefined> {
-  const foreign = letters.filter(({ kind }) => kinds.get(kind)?.sendsBack);
+  const foreign = letters.filter(({ kind }) => kinds.get(kind)?.checksHazards);
   if (foreign.length === 0) return undefined;
   const consumers = (await readConfigs(pool)).filter((one) => one.role === 'consumer' && isRunning(one));
   const careless = consumers.flatMap((config) =>

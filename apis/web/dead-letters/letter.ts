@@ -30,6 +30,7 @@ import {
 import { messageDetails, readHistory, TimelineAttempt } from '../messages/details.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
 import { meaningsOf, readShownSends, Sends } from '../messages/sends.ts';
+import { foreignLettersIn } from '../plugin.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
@@ -194,9 +195,10 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     return letter;
   }
 
+  const lettersOf = foreignLettersIn(kinds, services.env);
   const forecastOf = createForecaster(kinds, services.env);
   async function readForecast(letter: KnownDetails): Promise<{ redrive?: Forecast }> {
-    if (letter.state !== 'dead' || !kinds.get(letter.kind)?.sendsBack) return {};
+    if (letter.state !== 'dead' || !(await lettersOf(letter.kind))) return {};
     const reading = withLargeBody(pool, letter).then((whole) => forecastOf(whole, { isBrief: true }));
     const redrive = await inTime(reading, responseTimeout(FORECAST_TIMEOUT)).catch(() => undefined);
     return redrive ? { redrive } : {};
@@ -277,7 +279,7 @@ function shownDetails(
   function textOf(body: Buffer | null): string | null {
     if (!body) return null;
     const { rest, received } = splitBody(messageId, withoutHidden(kinds, letter, body));
-    if (!received || !kinds.get(letter.kind)?.sendsBack) return rest.toString();
+    if (!received || !kinds.get(letter.kind)?.forwardsBytes) return rest.toString();
     // An edit of another program's letter changes what we keep beside its data.
     const { sendTo: queue, headers } = fieldsOf(received);
     const original = originalOf(received);

@@ -286,7 +286,7 @@ function limitOf({ kinds, message, found, maxAttempts }: KnownMessage, record: A
   const own = (message && ownAttemptsOf(message, kinds)) ?? record?.max_attempts;
   // If the data decided the limit and is gone, we only know how many attempts the message has had.
   const otherwise = kind?.attemptsOf ? Math.max(message?.attempt ?? 0, 1) : maxAttempts;
-  return own ?? (kind?.sendsBack?.retries ?? kind?.retries)?.attempts ?? otherwise;
+  return own ?? kind?.maxDeliveries ?? kind?.retries?.attempts ?? otherwise;
 }
 
 /** Omits the stack for canceled messages. Canceling replaces the error but leaves the stale stack in the row. */

@@ -8,7 +8,7 @@ import {
 } from '../../../db/destination/notifications/outbox.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { backoffDelay, inTime } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -61,8 +61,11 @@ export type Queued = Omit<Leased<Notification>, 'channel' | 'lease'>;
 export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, details?: Details) {
   const { kinds, deskUrl, metrics, logger, stop } = context;
   const isConfigured = (kind: string) => kinds.has(kind);
-  const isForeign = (kind: string) => kinds.get(kind)?.sendsBack !== undefined;
-  const report = reportOf(queued.content, details ?? new Map(), { deskUrl: deskUrl(), isConfigured, isForeign });
+  const report = reportOf(queued.content, details ?? new Map(), {
+    deskUrl: deskUrl(),
+    isConfigured,
+    isForeign: (kind) => isForeign(kinds, kind),
+  });
   const posted = await post(channel, report, queued, stop);
   const release = releaseOf(posted, queued);
 

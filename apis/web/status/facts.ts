@@ -9,7 +9,7 @@ import { countDeclined, type DeclinedCount } from '../../../db/destination/steps
 import { type BlockedWaits, countBlockedWaits } from '../../../db/destination/waits/links.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
-import { namesOf } from '../../../messages/message-kind.ts';
+import { isForeign, namesOf, namesOfForeign } from '../../../messages/message-kind.ts';
 import { filledIn } from '../../../messages/table-names.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import { logFailure } from '../../../runtime/programming-errors.ts';
@@ -113,7 +113,9 @@ export async function createHealth(
   async function readAllFloods() {
     const floods = [];
     for (const kind of kinds.values())
-      for (const [source, letters] of kind.sendsBack ? await readFloods(services.deskPool, namesOf(kind)) : [])
+      for (const [source, letters] of isForeign(kinds, kind.name)
+        ? await readFloods(services.deskPool, namesOf(kind))
+        : [])
         floods.push({ kind: kind.name, source, letters });
     return floods;
   }
@@ -173,7 +175,7 @@ export async function createHealth(
     const streaks = await parts.streaks();
     const failures = streaks && (await withErrors(streaks, services));
     const losses = await readLosses(pool);
-    const sendingBack = [...kinds.values()].flatMap(({ name, sendsBack }) => (sendsBack ? name : []));
+    const sendingBack = namesOfForeign(kinds);
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];
     const retries = sendingBack.length > 0 ? await parts.retries() : undefined;
     const queueNotices = sendingBack.length > 0 ? await parts.queueNotices() : [];

@@ -61,7 +61,10 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     lane: { name, concurrency: CONCURRENCY },
     // The service makes the attempts. Our attempt only fails if the letter cannot be sent.
     retries: { attempts: 1 },
-    ...withoutUndefined({ keep, hide }),
+    ...withoutUndefined({ keep, hide, maxDeliveries: retries?.attempts }),
+    retriesBeginCycles: true,
+    forwardsBytes: true,
+    checksHazards: true,
     steps: ['send', 'watch'],
     group(body) {
       const letter = keptLetterOf(body);
