@@ -13,7 +13,8 @@ import {
 import { deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
-import { MessageDetails, type TimelineAttempt } from '../../apis/web/messages/details.ts';
+import { MessageDetails } from '../../apis/web/messages/details.ts';
+import { type TimelineAttempt } from '../../apis/web/messages/timeline.ts';
 import { JobDetails } from '../../apis/web/messages/job.ts';
 import { causeKey, causeOf } from '../../messages/cause.ts';
 import { order } from '../../plugins/orders/kind.ts';

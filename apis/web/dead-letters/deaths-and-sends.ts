@@ -1,6 +1,6 @@
 // Merges the attempts of another program's letter with the records of its sends. The terminal imports this, so it needs no server.
 import { isOpenSend, type SendState } from '../../../messages/letter-facts.ts';
-import type { TimelineAttempt } from '../messages/details.ts';
+import type { TimelineAttempt } from '../messages/timeline.ts';
 import type { LetterSend } from '../messages/sends.ts';
 
 export interface DeathOrSend {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TimelineAttempt } from '../messages/details.ts';
+import type { TimelineAttempt } from '../messages/timeline.ts';
 import type { LetterSend } from '../messages/sends.ts';
 import { deathsAndSendsOf } from './deaths-and-sends.ts';
 

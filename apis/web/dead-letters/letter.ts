@@ -27,7 +27,8 @@ import {
   splitBody,
   withoutHidden,
 } from '../messages/content.ts';
-import { messageDetails, readHistory, TimelineAttempt } from '../messages/details.ts';
+import { messageDetails, readHistory } from '../messages/details.ts';
+import { TimelineAttempt } from '../messages/timeline.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
 import { meaningsOf, readShownSends, Sends } from '../messages/sends.ts';
 import { foreignLettersIn } from '../plugin.ts';

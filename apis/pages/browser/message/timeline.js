@@ -2,7 +2,8 @@ import { html, nothing } from 'lit-html';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
 
-/** @import { MessageDetails, TimelineAttempt } from '../../../web/messages/details.ts' */
+/** @import { MessageDetails } from '../../../web/messages/details.ts' */
+/** @import { TimelineAttempt } from '../../../web/messages/timeline.ts' */
 /** @import { Relative, Relatives } from '../../../web/messages/relatives.ts' */
 /** @import { Text } from '../text/language.js' */
 /** @import { Page } from '../view/page.js' */
