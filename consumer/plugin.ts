@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../db/pool.ts';
+import type { Attempt } from '../messages/message.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { ConsumerSetup } from './configuration.ts';
 
@@ -24,6 +25,8 @@ export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kind
   onState: (problem: string | undefined) => void;
   /** Reports a problem to `status` without failing the readiness check. It lasts until the next call with the same `owner`. */
   onProblem: (owner: object, problem: string | undefined) => void;
+  /** Notifies the listeners of outcomes that the plugin has committed without a handler. */
+  onSettled: (attempts: readonly Attempt[]) => void;
   /** Aborted at shutdown. In-flight work may continue until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;

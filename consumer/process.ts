@@ -175,6 +175,19 @@ export function consumerService(
     const write: SendReport = (one) => writeReport(pool, one);
     startReporting({ role: 'consumer', rabbitmq: broker && rabbitmq, notReady: problem, write }, host);
     const activity = createActivity(kinds);
+    const events = createEvents(
+      [
+        metricsListener(metrics),
+        activity.listener,
+        history.listener,
+        lostCommits.listener,
+        log,
+        ...(shortRun ? [shortRun.listener] : []),
+        ...warnOfMisplaced({ ...setup, logger }),
+        ...setup.listeners,
+      ],
+      logger,
+    );
     const consume = async (services: Services) =>
       consumeWhilePossible({
         ...{ ...setup, services, around, attached, sources, pool, shares, metrics, activity, logger, isEmbedded },
@@ -186,19 +199,7 @@ export function consumerService(
         tracing: await openTracing('consumer', env, { ...host, closers: ofTracing }),
         // An application may run several consumers in one process.
         consumerId: isEmbedded ? `${CONSUMER}:${randomUUID()}` : CONSUMER,
-        events: createEvents(
-          [
-            metricsListener(metrics),
-            activity.listener,
-            history.listener,
-            lostCommits.listener,
-            log,
-            ...(shortRun ? [shortRun.listener] : []),
-            ...warnOfMisplaced({ ...setup, logger }),
-            ...setup.listeners,
-          ],
-          logger,
-        ),
+        events,
         stop: stop.signal,
         cutOff: cutOff.signal,
         onState: (outage, blocked) => {
@@ -214,6 +215,7 @@ export function consumerService(
     const runningParts = parts.map((run, index) =>
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
+        onSettled: events.settled,
         isConsuming: () => laneState.outage === undefined,
         onProblem: (owner, problem) => void partProblems.set(owner, problem),
         onState: (problem) => {

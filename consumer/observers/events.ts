@@ -24,7 +24,7 @@ export function createEvents(listeners: readonly Listener[], logger: Logger) {
     received: emitterOf('received'),
     started: emitterOf('started'),
     ended: emitterOf('ended'),
-    settled(attempts: readonly Attempt[]): void {
+    settled: (attempts: readonly Attempt[]): void => {
       if (attempts.length > 0) settled(attempts);
       for (const attempt of attempts) if (attempt.outcome.state === 'dead') dead(attempt as DeadAttempt);
     },

@@ -1,5 +1,6 @@
 // Moves open sends through their states, one statement for all sends to a queue. Times are epoch milliseconds on the database's clock.
 import type { SendState } from '../../../messages/letter-facts.ts';
+import type { Position } from '../../../messages/steps.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { updateOf } from '../messages/change.ts';
 import { endWatch } from '../messages/letter-transitions.ts';
@@ -126,19 +127,21 @@ const END = `
       from due d join before b using (message_id)
   ), orphans as (${deleteOrphans('array(select message_id from due except select message_id from before)')}
   ), changed as (
-    ${updateOf(endWatch, 'm.message_id = i.message_id', 'outcomes i')} returning m.message_id, i.lane, i.due_at
+    ${updateOf(endWatch, 'm.message_id = i.message_id', 'outcomes i')} returning m.message_id, m.source, m.cycle, m.attempt, i.lane, i.due_at
   ), fallbacks as (
     delete from ingestion.arrivals where ctid = any (array(
       select a.ctid from changed c cross join lateral (
         select ctid from ingestion.arrivals where lane = c.lane collate "C" and at = c.due_at and message_id = c.message_id for update skip locked) a))
+  ), ended as (
+    update ingestion.letter_sends s set state = i.state, ended_at = now() from outcomes i
+     where (s.message_id, s.cycle, s.origin) = (i.message_id, i.cycle, i.origin) and s.ended_at is null
+       and (not i.is_waiting or (i.message_id in (select message_id from changed)) is true)
   )
-  update ingestion.letter_sends s set state = i.state, ended_at = now() from outcomes i
-   where (s.message_id, s.cycle, s.origin) = (i.message_id, i.cycle, i.origin) and s.ended_at is null
-     and (not i.is_waiting or (i.message_id in (select message_id from changed)) is true)`;
+  select message_id as "messageId", source, cycle, attempt from changed`;
 
-/** Ends the sends whose watch was over by the watermark. Their letters count as stored. */
-export const endWatches = (pool: Pool, watch: Watch, watermark: number): Promise<number> =>
-  countChanged(pool, END, watch, watermark);
+/** Ends the sends whose watch was over by the watermark, and resolves with the letters that now count as stored. */
+export const endWatches = (pool: Pool, watch: Watch, watermark: number) =>
+  rowsOf<Position & Record<'messageId' | 'source', string>>(pool, END, [...valuesOf(watch), watermark]);
 
 /** Selects open sends: those that started before a time, those that are still queued, or those that have expired in their queue. */
 export type Exposure = { startedBefore: number } | 'queued' | 'expired';

@@ -92,6 +92,15 @@ for (const { title, broker } of eachBroker()) {
       expect(await system.valueOf(`select ended_at - sent_at >= '1 s' from ingestion.letter_sends`)).toBe(true);
     });
 
+    test('counts as a success for metrics and listeners', async () => {
+      const system = await start({ watch: '0s' });
+      await system.addDead('a', 'b');
+      await system.redrive('');
+      await eventually(async () =>
+        expect(await system.consumer.metrics()).toContain('consumer_attempts_total{outcome="succeeded"} 2'),
+      );
+    });
+
     test('does not end while its death waits behind a backlog', async () => {
       const system = await start({ watch: '0s' });
       await system.addDead('a');

@@ -21,6 +21,7 @@ import {
 } from '../../../../db/destination/dead-letters/watermarks.ts';
 import { queryOf } from '../../../../db/pool.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
+import { type Attempt, newMessage } from '../../../../messages/message.ts';
 import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
@@ -98,6 +99,24 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     return observe(before, { at: depth ? timeOf(depth.at) : now, ready: depth?.ready ?? 0, statistics });
   }
 
+  /** Listeners and metrics get each letter as a success of the attempt that has sent it. Resolves with the number of letters. */
+  async function end(watch: OpenWatch, watermark: number): Promise<number> {
+    const stored = await endWatches(pool, watch, watermark);
+    const endedAt = new Date();
+    const outcome = { state: 'stored', kind, row: {} } as const;
+    const attempts = stored.map(({ cycle, attempt, ...letter }): Attempt => {
+      const arrived = { ...letter, kind: kind.name, traceparent: undefined, body: () => undefined };
+      return {
+        message: { ...newMessage(arrived), cycle, attempt: attempt - 1 },
+        outcome,
+        endedAt,
+        durationMs: undefined,
+      };
+    });
+    context.onSettled(attempts);
+    return stored.length;
+  }
+
   /** Resolves with the largest number of sends that one statement has changed. */
   async function advanceSends(watch: OpenWatch, watermark: number, { counts, timeOf }: Round): Promise<number> {
     const { queue, queued, delivered, watching } = watch;
@@ -112,7 +131,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
       if (depth === 'missing') await giveUp(watch, 'queued', `queue ${queue} was deleted, possibly with the letter`);
     }
     if (delivered) changed.push(await markFinished(pool, watch, finishedUntil(service, duration), duration));
-    if (watching && watching.time <= watermark) changed.push(await endWatches(pool, watch, watermark));
+    if (watching && watching.time <= watermark) changed.push(await end(watch, watermark));
     return Math.max(...changed);
   }
 
