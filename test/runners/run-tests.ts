@@ -95,6 +95,7 @@ async function runTests(form: Form): Promise<number> {
       'run',
       '--reporter=default',
       '--reporter=./test/runners/times-reporter.ts',
+      '--reporter=./test/runners/unhandled-reporter.ts',
       ...projects.map((project) => `--project=${project}`),
       ...result,
       ...files,
