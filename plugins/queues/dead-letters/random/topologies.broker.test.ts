@@ -36,7 +36,8 @@ async function createWorld(broker: RunningBroker, teams: TeamPlan[]): Promise<Wo
   const vhost = await createVhost(broker);
   closers.push('virtual host', vhost.delete);
   const connection = await connect(vhost.url, { noDelay: true });
-  closers.push('connection', () => closeQuietly(connection));
+  // A busy broker may not confirm the close in time. Deleting the virtual host then breaks the connection.
+  closers.push('connection', () => closeQuietly(connection.on('error', () => undefined)));
   const declaring: Declaring = {
     channel: await connection.createChannel(),
     put: (collection, name, body) =>
