@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { defineKind, sendIn } from 'order-ingestion';
-import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { nodeProgram } from '../local/services/node-program.ts';
+import { createApplicationPool } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { openConsumers } from './consumers.fixture.ts';
 import { data, RESULTS } from './scheduler/jobs.fixture.ts';
@@ -23,7 +23,7 @@ test.each([
 ] as const)('%s', async (_, name, seconds, signal) => {
   const { urls, env, query, start, publisher, untilStates } = await openConsumers();
   await query(RESULTS);
-  const pool = new pg.Pool({ connectionString: urls.endput });
+  const pool = createApplicationPool({ connectionString: urls.endput });
   onTestFinished(() => pool.end());
   const child = spawn(process.execPath, PROGRAM, { env: { ...process.env, ...env, ...CLOCKS, BREAKPOINTS: 'on' } });
   onTestFinished(() => void child.kill('SIGKILL'));

@@ -3,6 +3,7 @@ import { defineKind, type JobContext, Type, waitFor } from 'order-ingestion';
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { countDeclined, forgetDeclined } from '../db/destination/steps/declined.ts';
+import { createApplicationPool } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { openConsumers } from './consumers.fixture.ts';
 
@@ -11,7 +12,7 @@ const approval = defineKind({ name: 'approval', data, handle: () => undefined })
 
 async function open() {
   const system = await openConsumers();
-  const pool = new pg.Pool({ connectionString: system.urls.endput });
+  const pool = createApplicationPool({ connectionString: system.urls.endput });
   onTestFinished(() => pool.end());
   const runs: string[] = [];
   const step =

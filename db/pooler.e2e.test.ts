@@ -5,7 +5,7 @@ import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { redisUrl } from '../test/harness/context.ts';
-import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
+import { createApplicationPool, createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { startSource } from '../test/harness/processes.ts';
 import { findPoolMode } from './pooler.ts';
@@ -54,7 +54,7 @@ test.skipIf(pgbouncer === undefined)(
 test.skipIf(pgbouncer === undefined)(
   `an application waits and cancels through PgBouncer in transaction mode${pgbouncer ? '' : ' (SKIPPED: no pgbouncer)'}`,
   async () => {
-    const pool = new pg.Pool({ connectionString: await startPgbouncer('transaction', createEndput) });
+    const pool = createApplicationPool({ connectionString: await startPgbouncer('transaction', createEndput) });
     onTestFinished(() => pool.end());
     const kind = defineKind({ name: 'note', data: Type.Object({}), handle: () => undefined });
     const waiting = outcome(pool, { kind, key: 'k' }, { wait: '1m' });

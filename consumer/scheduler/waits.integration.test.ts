@@ -12,7 +12,6 @@ import {
   waitFor,
   type WaitResult,
 } from 'order-ingestion';
-import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { eraseMessages } from '../../db/destination/erasure/erase.ts';
 import { change } from '../../db/destination/messages/change.ts';
@@ -21,6 +20,7 @@ import { beginCycle } from '../../db/destination/messages/transitions.ts';
 import { forgetPages } from '../../db/destination/retention/parts.ts';
 import { inTransaction } from '../../db/pool.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
+import { createApplicationPool } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { runTasks } from '../../test/harness/tasks.ts';
 import { openConsumers } from '../consumers.fixture.ts';
@@ -58,7 +58,7 @@ function childOf() {
 
 async function open(...kinds: AnyKind[]) {
   const system = await openConsumers();
-  const pool = new pg.Pool({ connectionString: system.urls.endput });
+  const pool = createApplicationPool({ connectionString: system.urls.endput });
   onTestFinished(() => pool.end());
   await system.start([...kinds, approval]);
   const until = (id: string, expected: object) =>

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import pg from 'pg';
 import { pino } from 'pino';
 import { afterAll } from 'vitest';
 import { createPasswords } from '../../apis/web/access/passwords.ts';
@@ -39,6 +40,13 @@ export async function openEndput(createPool = createDestinationPool) {
   });
   return { url, pool };
 }
+
+/**
+ * Creates a plain pool of node-postgres, as an application has. Its `end` resolves before the connections have closed, so dropping the
+ * database can still terminate one of them. Without a listener, that error would fail the whole run.
+ */
+export const createApplicationPool = (config: pg.PoolConfig): pg.Pool =>
+  new pg.Pool(config).on('error', () => undefined);
 
 export interface TestDatabase {
   url: string;

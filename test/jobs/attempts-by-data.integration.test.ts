@@ -1,15 +1,15 @@
 import { defineConfig, defineKind, sendIn, startWeb, Type } from 'order-ingestion';
-import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConsumers } from '../../consumer/consumers.fixture.ts';
+import { createApplicationPool } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { deskSettings } from '../harness/processes.ts';
 
 test('each job gets the attempts that its data asks for, from the broker and from the scheduler', async () => {
   const { start, publisher, query, untilStates, urls, env } = await openConsumers();
-  const pool = new pg.Pool({ connectionString: urls.endput });
+  const pool = createApplicationPool({ connectionString: urls.endput });
   onTestFinished(() => pool.end());
   const lastAttempts: number[] = [];
   const mail = defineKind({

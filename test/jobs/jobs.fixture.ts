@@ -1,16 +1,15 @@
 import { defineConfig, outcome, startConsumer } from 'order-ingestion';
-import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished } from 'vitest';
 import type { AnyKind } from '../../messages/message-kind.ts';
-import { createEndput } from '../harness/databases.ts';
+import { createApplicationPool, createEndput } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createServiceLog } from '../harness/service-logs.ts';
 
 /** Creates an application that has only jobs. */
 export async function openApplication() {
   const { url, drop } = await createEndput();
-  const pool = new pg.Pool({ connectionString: url });
+  const pool = createApplicationPool({ connectionString: url });
   onTestFinished(() => pool.end().then(drop));
   const env = { DESTINATION_DATABASE_URL: url, RETRY_DELAYS: '1h', HANDLER_TIMEOUT: '10m', LEASE_TIME: '10m' };
   return {

@@ -1,4 +1,3 @@
-import pg from 'pg';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Overview } from '../../apis/web/status/schema.ts';
@@ -18,7 +17,7 @@ import {
   Type,
 } from '../../index.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
-import { createDestination } from '../harness/databases.ts';
+import { createApplicationPool, createDestination } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { deskSettings } from '../harness/processes.ts';
@@ -34,7 +33,7 @@ const ONE_AT_A_TIME = { lane: { total: { concurrency: 1 } } };
 
 async function setUp(broker = false) {
   const url = await newDatabase(createDestination);
-  const pool = new pg.Pool({ connectionString: url });
+  const pool = createApplicationPool({ connectionString: url });
   onTestFinished(() => pool.end());
   const env = {
     ...{ RABBITMQ_URL: (await newVhost()).url, RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl },

@@ -1,11 +1,11 @@
 import { EventEmitter, once } from 'node:events';
-import pg from 'pg';
 import { expect, onTestFinished } from 'vitest';
 import { createToken, revokeToken } from '../../apis/web/access/tokens.ts';
 import { planAttach } from '../../tables/capture/attach.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
 import { withClient } from '../../db/pool.ts';
 import { createPublisher, InvalidMessageError, RetryLater, sendIn, Unavailable } from '../../index.ts';
+import { createApplicationPool } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call } from '../harness/system.ts';
 import { messagesIn, withChannel } from '../harness/vhosts.ts';
@@ -32,8 +32,8 @@ export async function dumpAccounts() {
     }
     if (name === 'held 2' || name === 'ana 2') throw new Unavailable('the ledger', { scope: 'group' });
   });
-  const application = new pg.Pool({ connectionString: source });
-  const pool = new pg.Pool({ connectionString: destination });
+  const application = createApplicationPool({ connectionString: source });
+  const pool = createApplicationPool({ connectionString: destination });
   const publisher = createPublisher(vhost.url, { system: 'app', prefix: '' });
   onTestFinished(async () => {
     progress.emit('dumped');

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { cancelIn, defineKind, outcome, sendIn, Type } from 'order-ingestion';
-import pg from 'pg';
+import type pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConsumers } from '../../consumer/consumers.fixture.ts';
 import { causeKey } from '../../messages/cause.ts';
+import { createApplicationPool } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { runTasks } from '../harness/tasks.ts';
 
@@ -15,7 +16,7 @@ const CANCELED = { state: 'discarded', reason: 'canceled' };
 
 async function open(settings = {}) {
   const system = await openConsumers();
-  const pool = new pg.Pool({ connectionString: system.urls.endput });
+  const pool = createApplicationPool({ connectionString: system.urls.endput });
   const tx = await pool.connect();
   onTestFinished(() => {
     tx.release();

@@ -10,7 +10,6 @@ import {
   waitFor,
   type WaitResult,
 } from 'order-ingestion';
-import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConsumers } from '../../consumer/consumers.fixture.ts';
 import { eraseMessages } from '../../db/destination/erasure/erase.ts';
@@ -21,6 +20,7 @@ import { readReceivedBalance } from '../../db/destination/totals.ts';
 import { inTransaction } from '../../db/pool.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import { envelopeOf, idOfKey } from '../../messages/outgoing.ts';
+import { createApplicationPool } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 
 const wait = '25s';
@@ -35,7 +35,7 @@ const keep = { result: '1d' };
 
 async function open() {
   const system = await openConsumers();
-  const pool = new pg.Pool({ connectionString: system.urls.endput });
+  const pool = createApplicationPool({ connectionString: system.urls.endput });
   const released = createPublisher(system.urls.rabbitmq, { system: 'follow-up' });
   onTestFinished(() => released.close().then(() => pool.end()));
   const runs: string[] = [];
@@ -160,7 +160,7 @@ test.each(['sendIn', 'a publisher', 'a handler'])(
   'a job that %s sends with a canceled key is not related to the parent and the children of the canceled one',
   async (way) => {
     const { start, urls, publisher } = await openConsumers();
-    const pool = new pg.Pool({ connectionString: urls.endput });
+    const pool = createApplicationPool({ connectionString: urls.endput });
     onTestFinished(() => pool.end());
     const mail = defineKind({ name: 'mail', data, handle: () => undefined });
     const hold = defineKind({

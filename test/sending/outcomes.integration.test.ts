@@ -11,10 +11,9 @@ import {
   sendIn,
   Type,
 } from 'order-ingestion';
-import pg from 'pg';
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { createDatabase, createEndput } from '../harness/databases.ts';
+import { createApplicationPool, createDatabase, createEndput } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 
 const data = Type.Object({ n: Type.Number() });
@@ -27,7 +26,7 @@ const numbers = (length: number) => Array.from({ length }, (_, n) => ({ n }));
 async function open(create = createEndput) {
   const { url, drop } = await create();
   const types = { getTypeParser: (type: number) => (type === 25 ? String : () => 'reshaped') };
-  const pool = new pg.Pool({ connectionString: url, types });
+  const pool = createApplicationPool({ connectionString: url, types });
   const tx = await pool.connect();
   onTestFinished(() => {
     tx.release();

@@ -16,12 +16,11 @@ import {
   Type,
   unscheduleIn,
 } from 'order-ingestion';
-import pg from 'pg';
 import { Sequelize } from 'sequelize';
 import { expect, onTestFinished, test } from 'vitest';
 import { planAttach } from '../../tables/capture/attach.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
-import { createDatabase, createEndput, queryOnce } from '../harness/databases.ts';
+import { createApplicationPool, createDatabase, createEndput, queryOnce } from '../harness/databases.ts';
 
 /** Each library would take a part of this for a placeholder or an escape. */
 const text = `? ?? \\? $1 $$ $& :x :x: ' " \\ é😀`;
@@ -40,7 +39,7 @@ async function open(create = createEndput) {
   });
   const orm = await MikroORM.init({ clientUrl: url, discovery: { warnWhenNoEntities: false } });
   const parse = (value: string): unknown => (/^[[{]/.test(value) ? JSON.parse(value) : Buffer.from(value));
-  const pool = new pg.Pool({ connectionString: url, types: { getTypeParser: () => parse } });
+  const pool = createApplicationPool({ connectionString: url, types: { getTypeParser: () => parse } });
   const plugins = [new ParseJSONResultsPlugin(), new CamelCasePlugin()];
   const kysely = new Kysely({ dialect: new PostgresDialect({ pool }), plugins });
   onTestFinished(async () => {
@@ -84,7 +83,7 @@ const transactionsOf = ({ db, sequelize, em, pool, kysely }: Awaited<ReturnType<
 
 async function createAttached() {
   const database = await createDatabase();
-  const pool = new pg.Pool({ connectionString: database.url });
+  const pool = createApplicationPool({ connectionString: database.url });
   const client = await pool.connect();
   await runPlan(client, await planAttach(client, []));
   client.release();
