@@ -113,9 +113,8 @@ describe.each([
     const { id, name, last } = await sendUntilAhead(lane);
     const canceling = lane.post(`/v0/messages/${id}/cancel`);
     const isAwaited = 'select from ingestion.line where message_id = $1 and recalled_lease is null';
-    await eventually(async () => expect(await rowsOf(pool, isAwaited, [id])).toEqual([]));
-    lane.release();
-    await canceling;
+    const recalling = eventually(async () => expect(await rowsOf(pool, isAwaited, [id])).toEqual([]));
+    await Promise.all([canceling, recalling.then(lane.release)]);
     await lane.untilIdle();
     expect(lane.started).toContain(last);
     expect(lane.started).not.toContain(name);
