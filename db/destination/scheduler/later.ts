@@ -12,6 +12,7 @@ import { currentStepName } from '../../../messages/saved-steps.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
 import { waitingStepOf } from '../../../messages/waiting.ts';
 import { inTime } from '../../../runtime/abort.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { readMessages } from '../messages/messages.ts';
@@ -43,7 +44,7 @@ export async function cancelMessage(
   context: LaterContext,
   issued?: number,
 ): Promise<CancelOutcome> {
-  const deadline = performance.now() + 2 * LONGEST_AHEAD;
+  const deadline = performance.now() + responseTimeout(2 * LONGEST_AHEAD);
   for (;;) {
     const message = await readAndRecord(messageId, context);
     if (message?.version) return 'table_row';
