@@ -11,7 +11,8 @@ import {
   tableOf,
   tableOfResult,
 } from './figures.ts';
-import { CONTENDERS, type Contender, DEAD_LETTERS, limitOf, ROWS } from './peers/plan.ts';
+import { LABELS } from './dead-letters/labels.ts';
+import { CONTENDERS, type Contender, limitOf, ROWS } from './peers/plan.ts';
 import { SHARE_UNIT } from './peers/table.ts';
 import type { BenchResult } from './result.ts';
 
@@ -89,13 +90,6 @@ const EXCERPTS: Record<string, Excerpt> = {
       'signed webhooks, messages/s': rateOf(ROWS.webhooks),
     },
   },
-  'dead letters': {
-    columns: { 'order-ingestion': 'ours', 'an amqplib loop': 'amqplib', 'a shovel': 'shovel' },
-    rows: {
-      'reading them into PostgreSQL, letters/s': rateOf({ title: DEAD_LETTERS.reading }),
-      'sending them back, letters/s': rateOf({ title: DEAD_LETTERS.redrive }),
-    },
-  },
   copies: {
     columns: { 'order-ingestion': 'ours', Debezium: 'debezium', 'logical replication': 'native' },
     rows: {
@@ -105,6 +99,15 @@ const EXCERPTS: Record<string, Excerpt> = {
       'memory without servers, MB': 'copying, peak memory without servers, MB',
       'throughput that writers lose, %': 'throughput that writers of a copied table lose, %',
     },
+  },
+};
+
+const DEAD_LETTERS: Excerpt = {
+  columns: { 'order-ingestion': 'ours', 'an amqplib loop': 'amqplib', 'a shovel': 'shovel' },
+  rows: {
+    'reading them into PostgreSQL, letters/s': rateOf({ title: LABELS.reading }),
+    'sending them back, letters/s': rateOf({ title: LABELS.redrive }),
+    ...Object.fromEntries([LABELS.small, LABELS.large, LABELS.memory].map((label) => [label, label])),
   },
 };
 
@@ -182,6 +185,7 @@ export function withPerformance(document: string, results: Results = readLatest(
   const blocks = {
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),
+    'dead letters': excerptOf(resultOf(results, 'dead-letters'), DEAD_LETTERS),
     sizes: sizesOf(results),
     example: exampleOf(results),
     triggers: factorsOf(resultOf(results, 'triggers')),
@@ -192,10 +196,17 @@ export function withPerformance(document: string, results: Results = readLatest(
 /** What docs/performance.md leaves out of a result that it shows. Returns undefined for the other results. */
 function restOf(result: TableResult): Pick<TableResult, 'head' | 'rows'> | undefined {
   const { name, head, rows } = result;
-  if (name === 'peers') {
-    const shown = Object.values(EXCERPTS).flatMap((excerpt) => Object.values(excerpt.rows));
-    return { head, rows: rows.filter(([label]) => !shown.includes(String(label))) };
-  }
+  const notIn = (excerpts: Excerpt[], some = rows) => {
+    const shown = excerpts.flatMap((excerpt) => Object.values(excerpt.rows));
+    return { head, rows: some.filter(([label]) => !shown.includes(String(label))) };
+  };
+  if (name === 'dead-letters') return notIn([DEAD_LETTERS]);
+  // Dead letters have their own benchmark, which supersedes their rows in the stored comparison.
+  if (name === 'peers')
+    return notIn(
+      Object.values(EXCERPTS),
+      rows.filter(([label]) => !String(label).includes('dead letters')),
+    );
   const without = (...columns: string[]) => ({
     head,
     rows: rows

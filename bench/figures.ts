@@ -50,6 +50,7 @@ export interface TableResult {
 /** The titles of these results, in document order. */
 const TABLES = {
   peers: 'Compared with other tools',
+  'dead-letters': "Another program's dead letters",
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',

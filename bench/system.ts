@@ -24,11 +24,13 @@ import { expectFigures } from './result.ts';
 
 export type OurServer = Awaited<ReturnType<typeof startServer>>;
 
+type BrokerOptions = Pick<Parameters<typeof startRabbitmq>[0], 'morePlugins' | 'maxMessageSize'>;
+
 /** Starts all servers that a system needs. They are stopped and deleted when `work` ends or this process exits. */
 export const withServices = <T>(
   work: (services: Services) => Promise<T>,
-  morePlugins: readonly string[] = [],
-): Promise<T> => withFolder(async (folder) => work(await startServices(folder, morePlugins)));
+  broker: BrokerOptions = {},
+): Promise<T> => withFolder(async (folder) => work(await startServices(folder, broker)));
 
 /** Provides a folder for the data of servers. It is deleted, and their processes are killed, when `work` ends or this process exits. */
 export async function withFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
@@ -49,7 +51,7 @@ export async function withFolder<T>(work: (folder: string) => Promise<T>): Promi
   }
 }
 
-async function startServices(folder: string, morePlugins: readonly string[]) {
+async function startServices(folder: string, broker: BrokerOptions) {
   const [managementPort = 0, ...ports] = await freePorts(7);
   const password = newPassword();
   const common = (name: string) => ({
@@ -65,7 +67,7 @@ async function startServices(folder: string, morePlugins: readonly string[]) {
   const [databases, redis, rabbitmq] = await Promise.all([
     Promise.all(['db1', 'db2', 'endput', 'attempt_log'].map(postgres)),
     startRedis({ ...common('redis'), persistent: true }),
-    startRabbitmq({ ...common('rabbitmq'), serverDir, managementPort, pluginsDir, morePlugins }),
+    startRabbitmq({ ...common('rabbitmq'), serverDir, managementPort, pluginsDir, ...broker }),
   ]);
   const maintenance = databases.map((server) => server.url('postgres'));
   return {

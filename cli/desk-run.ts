@@ -82,7 +82,7 @@ export async function giveBack(
     total = totalOf(returns);
     if (queue !== undefined && total === 0)
       throw new ConfigurationError(
-        `We hold no letters that we took from queue ${plain(queue)}. Without --queue, the command lists the queues before it asks`,
+        `We hold no letters that we took from queue ${plain(queue)}. Name its dead-letter queue. Without --queue, the command lists those before it asks`,
       );
     print([`Dead and retrying letters: ${number(total)}`, ...returns.map(lineOf)].join('\n'));
     if (returns.every(({ refusal }) => refusal !== undefined)) return true;

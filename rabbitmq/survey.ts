@@ -80,6 +80,8 @@ interface Statistics {
   /** Running totals of the deliveries to consumers, of the messages that `basic.get` has returned, and of the times that it found none. */
   delivered: number;
   fetched: number;
+  /** How many of those deliveries were redeliveries. */
+  redelivered?: number;
   /** Undefined if the broker has no totals for the queue. */
   emptyPolls: number | undefined;
   /** Whether `emptyPolls` has risen in the last few seconds. */
@@ -255,6 +257,7 @@ function statisticsOf(listed: Fields): Statistics {
     isPolled: rateOf('get_empty') + rateOf('get') + rateOf('get_no_ack') > 0,
     delivered: count(totals.deliver) + count(totals.deliver_no_ack),
     fetched: count(totals.get) + count(totals.get_no_ack),
+    redelivered: count(totals.redeliver),
     emptyPolls: totals.get_empty === undefined ? undefined : count(totals.get_empty),
     hasRecentEmptyPolls: rateOf('get_empty') > 0,
   };

@@ -4,12 +4,11 @@ import { findOnPath } from '../../local/services/process.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { aligned, keepResult, RESULTS, say, type TableResult, tableOf, writeResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
-import { withFolder, withServices } from '../system.ts';
+import { withFolder } from '../system.ts';
 import { measureBacklog } from './backlog.ts';
 import { DEBEZIUM, downloadJars } from './copy/debezium.ts';
 import { measureCopy, measureWriters } from './copy/jobs.ts';
 import { measureCounts } from './counts.ts';
-import { measureDeadLetters } from './dead-letters.ts';
 import { measureMessages } from './messages.ts';
 import { measureOldSnapshot } from './old-snapshot.ts';
 import manifest from './package.json' with { type: 'json' };
@@ -76,15 +75,6 @@ await withFolder(async (folder) => {
     } else if (name === 'writers') {
       const writing = withStage(folder, (stage) => measureWriters(stage, contenders, plan));
       await report(name, await writing.catch(failed(contenders)));
-    } else if (name === 'dead-letters') {
-      const moving = withServices(
-        (services) => {
-          Object.assign(progress.surroundings, services.versions);
-          return measureDeadLetters(services, contenders, plan);
-        },
-        ['rabbitmq_shovel'],
-      );
-      await report(name, await moving.catch(failed(contenders)));
     }
   }
 });

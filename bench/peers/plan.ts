@@ -60,7 +60,6 @@ const QUEUES: Contender[] = ['ours', 'bullmq', 'graphile-worker', 'pg-boss', 'am
 const IN_POSTGRES: Contender[] = ['ours', 'graphile-worker', 'pg-boss'];
 const JOBS: Contender[] = [...IN_POSTGRES, 'no-broker', 'bullmq-postgres'];
 const COPIERS: Contender[] = ['ours', 'debezium', 'native'];
-const MOVERS: Contender[] = ['ours', 'amqplib', 'shovel'];
 const ARRAYS = { via: 'transaction', perTransaction: 1_000 } as const;
 const FLOWS = { via: 'bulk', messages: 10_000 } as const;
 const row = (title: string, contenders: Contender[], workload: Workload) => ({ title, contenders, ...workload });
@@ -70,13 +69,6 @@ const typical = (slots: number) =>
 
 /** The most jobs per second that these slots can run, because each job waits 20 ms. */
 export const limitOf = ({ slots = NaN }: Workload): number => (slots * 1_000) / 20;
-
-/** The titles of the two measurements in the row `dead-letters`, and the letters in a round. */
-export const DEAD_LETTERS = {
-  reading: "reading another program's dead letters",
-  redrive: 'sending dead letters back',
-  messages: 50_000,
-};
 
 /** In the order of the published tables. */
 export const ROWS = {
@@ -131,7 +123,6 @@ export const ROWS = {
   }),
   copy: { contenders: COPIERS },
   writers: { contenders: COPIERS },
-  'dead-letters': { contenders: MOVERS },
 };
 
 /** The headings of the published tables, by their first row. */
@@ -140,7 +131,6 @@ export const HEADINGS: Record<string, string> = {
   backlog: 'a backlog and an old snapshot',
   send: 'messages through RabbitMQ',
   copy: 'copying a table',
-  'dead-letters': 'dead letters',
 };
 
 /** The rows that the column without a broker has replaced since release 1.5.0. */

@@ -164,7 +164,7 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
       ...reasonLines(stop.reasons, width),
       ...ofUnknown,
       ...say('Fix the cause. Then cancel this operation, and start another redrive:', `operations cancel ${id}`),
-      ...say('Or continue without the messages that are dead again:', `operations resume ${id} --wait`),
+      ...say('Or continue without the messages that are back at the desk:', `operations resume ${id} --wait`),
     ];
   if (state === 'paused') return say(`The ${kind} is paused. To continue:`, `operations resume ${id} --wait`);
   if (state === 'cancelled' && operation.waits_for !== null)

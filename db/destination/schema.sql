@@ -223,10 +223,10 @@ CREATE TABLE ingestion.letter_sends (
   message_id uuid NOT NULL, operation uuid, delivery_hash uuid,
   started_at timestamp with time zone NOT NULL DEFAULT now(), sent_at timestamp with time zone,
   delivered_at timestamp with time zone, expires_at timestamp with time zone, watch_until timestamp with time zone,
-  ended_at timestamp with time zone, cycle integer NOT NULL, attempt integer NOT NULL, canary_detour integer,
-  seems_republished boolean, was_retrying boolean, origin text NOT NULL, state text COLLATE "C" NOT NULL,
-  kind text COLLATE "C" NOT NULL, queue text COLLATE "C" NOT NULL, dead_letter_queue text COLLATE "C" NOT NULL,
-  why text,
+  ended_at timestamp with time zone, retry_due_at timestamp with time zone, cycle integer NOT NULL,
+  attempt integer NOT NULL, canary_detour integer, seems_republished boolean, origin text NOT NULL,
+  state text COLLATE "C" NOT NULL, kind text COLLATE "C" NOT NULL, queue text COLLATE "C" NOT NULL,
+  dead_letter_queue text COLLATE "C" NOT NULL, why text,
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
 CREATE INDEX letter_sends_failed ON ingestion.letter_sends USING btree (operation) WHERE (state = ANY (ARRAY['not_sent'::text, 'unknown'::text]));
@@ -517,7 +517,7 @@ CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
 
 CREATE TABLE ingestion.watermarks (
   kind text NOT NULL, queue text NOT NULL, up_at timestamp with time zone NOT NULL,
-  read_until timestamp with time zone NOT NULL,
+  read_until timestamp with time zone NOT NULL, delivered bigint, fetched bigint,
   CONSTRAINT watermarks_pkey PRIMARY KEY (kind, queue)
 );
 

@@ -20,6 +20,8 @@ interface RabbitmqOptions extends ServerOptions {
   managementPort: number;
   pluginsDir?: string | undefined;
   morePlugins?: readonly string[];
+  /** In bytes. The default suffices for our own messages. */
+  maxMessageSize?: number | undefined;
   /** For cluster nodes only: the node name, the shared epmd port, and the peer discovery config lines. */
   cluster?: { node: string; epmdPort: number; configuration: readonly string[] };
 }
@@ -85,7 +87,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       'management.tcp.request_timeout = 60000',
       'log.console.level = warning',
       `load_definitions = ${folder}/users.json`,
-      'max_message_size = 1250000',
+      `max_message_size = ${options.maxMessageSize ?? 1_250_000}`,
       'consumer_timeout = 2147483647',
       ...(cluster?.configuration ?? []),
     ].join('\n'),

@@ -5,7 +5,7 @@ import { type Hazard, hazard, isOurs } from './hazard.ts';
 import type { Depth } from './sending.ts';
 
 /** A dead-letter queue is `shared` if another program consumes it, and `full` if it is close to its length limit. */
-export type Outage = 'down' | 'missing' | 'shared' | 'full';
+export type Outage = 'down' | 'silent' | 'missing' | 'shared' | 'full';
 
 /** A queue counts as full from this share of its limit on, because it can fill up between two counts. */
 const NEARLY_FULL = 0.9;
@@ -30,6 +30,12 @@ const DROPPED = 'RabbitMQ would drop a letter that fails again';
 
 const OUTAGES: Record<Outage, { is: string; was: string; consequence: string; remedy: string }> = {
   down: { is: 'is down', was: 'was down', consequence: DROPPED, remedy: 'Start its nodes' },
+  silent: {
+    is: 'does not answer in time',
+    was: 'did not answer',
+    consequence: 'it may have no leader, and miss a letter that fails again',
+    remedy: 'Letters continue once it answers',
+  },
   missing: { is: 'does not exist', was: 'was deleted', consequence: DROPPED, remedy: 'Declare it again' },
   shared: {
     is: 'has a consumer of another program',
@@ -52,4 +58,4 @@ export function waitForDeadLetterQueue(name: string, outage: Outage): Hazard {
 
 /** Says why we cannot tell whether a letter has failed again. */
 export const describeOutage = (name: string, outage: Outage): string =>
-  `the dead-letter queue ${name} ${OUTAGES[outage].was} while we were watching it`;
+  `the dead-letter queue ${name} ${OUTAGES[outage].was} after we had sent the letter`;

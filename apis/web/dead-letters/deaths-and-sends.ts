@@ -36,7 +36,9 @@ export function deathsAndSendsOf(letter: Letter): DeathOrSend[] {
 function arrivalOf({ cycle, history: [first], ...letter }: Letter): DeathOrSend[] {
   if (cycle > 0 && first?.before.cycle !== 0) return [];
   const detail = first?.before.error_message ?? letter.error_message;
-  return [{ event: 'died', at: cycle === 0 ? letter.died_at : letter.first_seen_at, ...(detail && { detail }) }];
+  // A later death has replaced the time of the first.
+  const isFirst = letter.died_at !== null && (cycle === 0 || letter.died_at < letter.first_seen_at);
+  return [{ event: 'died', at: isFirst ? letter.died_at : letter.first_seen_at, ...(detail && { detail }) }];
 }
 
 function eventsIn(cycle: number, letter: Letter): DeathOrSend[] {

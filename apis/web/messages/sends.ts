@@ -24,7 +24,10 @@ export const LetterSend = named('LetterSend', {
   queue: nullable(Type.String(), 'The queue that receives it. Null if we found none.'),
   dead_letter_queue: nullable(Type.String(), 'The queue in which we would see it die again. Null if there is none.'),
   operation_id: nullable(Type.String(), 'Only a redrive has one.'),
-  why: nullable(Type.String(), 'Why it was not sent, or why its fate is unknown, and what to do about that.'),
+  why: nullable(
+    Type.String(),
+    'Why it was not sent, why its fate is unknown, or why we have not waited for its delivery.',
+  ),
   started_at: Time('When the send started'),
   sent_at: nullable(Time('When RabbitMQ confirmed the letter'), 'Null if it has not.'),
   watch_until: nullable(

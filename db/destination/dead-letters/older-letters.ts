@@ -35,7 +35,7 @@ export interface MixedError {
 // An operation that selects by cause would lose letters, or gain some, if causes merged while it runs.
 const MIXED_ERRORS = `
   select message_id as "messageId", revision, error_message as text, json_build_array(died_at::text, message_id) as place,
-         (select json_build_object('text', a.error_message, 'diedAt', date_part('epoch', a.died_at) * 1000)
+         (select json_build_object('text', a.error_message, 'diedAt', floor(extract(epoch from a.died_at) * 1000))
             from ingestion.acts a join ingestion.operations o on o.id = a.operation
            where starts_with(m.error_message, '${NOT_SENT}') and a.message_id = m.message_id and not o.again
              and not starts_with(a.error_message, '${NOT_SENT}') order by a.at desc limit 1) as before

@@ -113,7 +113,7 @@ const IDENTITY_NAMES = Object.keys(IDENTITY).join(', ');
 const START = `
   with letters as materialized (
     select i.*, m.* from (select * from ${NEW_SENDS.unnest(2)} order by message_id) i cross join lateral (
-      select kind, operation, state = 'waiting' and error_kind is not null as has_retry from ingestion.messages
+      select kind, operation, case when error_kind is not null then due_at end as retry_due_at from ingestion.messages
        where message_id = i.message_id and (cycle, attempt) = (i.cycle, i.attempt)
          and array_position(case when i.origin = 'return' then '{waiting,dead}'::text[] else '{waiting}' end, state) is not null for update) m
   ), kept as (
@@ -127,8 +127,8 @@ const START = `
            body_hash = excluded.body_hash, id_hash = excluded.id_hash,
            repeated = case when s.cycle = excluded.cycle then s.repeated || s.cycle else s.repeated end
   )
-  ${insertOf('letters', { state: `'sending'`, delivery_hash: 'delivery_hash', was_retrying: `case when origin = 'return' then has_retry end` })}
-  ${overwriting('state', 'attempt', 'queue', 'dead_letter_queue', 'canary_detour', 'expires_at', 'delivery_hash', 'was_retrying', 'started_at')},
+  ${insertOf('letters', { state: `'sending'`, delivery_hash: 'delivery_hash', retry_due_at: `case when origin = 'return' then retry_due_at end` })}
+  ${overwriting('state', 'attempt', 'queue', 'dead_letter_queue', 'canary_detour', 'expires_at', 'delivery_hash', 'retry_due_at', 'started_at')},
      sent_at = null, delivered_at = null, watch_until = null, ended_at = null
   returning message_id as id`;
 

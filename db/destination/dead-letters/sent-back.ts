@@ -184,8 +184,8 @@ export async function noteFirstDeaths(client: PoolClient, letters: readonly Iden
 export interface ReturnedLetter {
   messageId: string;
   deliveryHash: string;
-  /** Whether it was waiting for an automatic retry. */
-  wasRetrying: boolean;
+  /** Set if it was waiting for an automatic retry. */
+  retryDueAt: Date | null;
 }
 
 export async function hasReturned(pool: Pool): Promise<boolean> {
@@ -199,7 +199,7 @@ export const readReturned = (pool: Pool, kinds: readonly string[], hashes: reado
     name: 'read_returned_letters',
     text: `
       select found.* from unnest($2::uuid[]) hash cross join lateral (
-        select message_id as "messageId", delivery_hash as "deliveryHash", s.was_retrying is true as "wasRetrying"
+        select message_id as "messageId", delivery_hash as "deliveryHash", s.retry_due_at as "retryDueAt"
           from ingestion.letter_sends s cross join lateral (select kind, state, freed_at from ingestion.messages where message_id = s.message_id limit 1) m
          where s.state = 'given_back' and delivery_hash = hash and m.kind = any ($1::text[]) and ${IS_GIVEN_BACK} limit $3) found`,
     values: [kinds, [...new Set(hashes)], hashes.length],
@@ -212,7 +212,7 @@ export const takeLettersBack = (pool: Pool, letters: readonly Retaken[]): Promis
     (letter) => ({ ...letter, dead: escapeDead(letter.dead) }),
     async (some) => {
       const also = `ended as (
-        update ingestion.letter_sends set state = 'taken_back' where message_id = any (array(select message_id from changed)) and state = 'given_back')`;
+        update ingestion.letter_sends set state = 'taken_back', ended_at = now() where message_id = any (array(select message_id from changed)) and state = 'given_back')`;
       return (await change(pool, takeBack, some, { also })).map(({ id }) => id);
     },
   );

@@ -92,7 +92,7 @@ export const markDelivered = (pool: Pool, watch: Watch, sentBy: number, duration
   countChanged(pool, DELIVER, watch, sentBy, duration);
 
 const LEAVE = updateDue(
-  `state = 'watching', watch_until = now() + ${WATCH_TIME}`,
+  `state = 'watching', watch_until = now() + ${WATCH_TIME}, why = 'its queue had no consumer, so it may still wait there'`,
   dueIn('queued', `origin = 'redrive' and expires_at is null and not ${IS_CANARY}`),
 );
 
@@ -143,22 +143,25 @@ const END = `
 export const endWatches = (pool: Pool, watch: Watch, watermark: number) =>
   rowsOf<Position & Record<'messageId' | 'source', string>>(pool, END, [...valuesOf(watch), watermark]);
 
-/** Selects open sends: those that started before a time, those that are still queued, or those that have expired in their queue. */
-export type Exposure = { startedBefore: number } | 'queued' | 'expired';
+const EXPOSED = {
+  all: 'true',
+  queued: `state = 'queued'`,
+  expired: `state = 'queued' and expires_at < now()`,
+  canaries: IS_CANARY,
+};
 
-const conditionOf = (exposure: Exposure) =>
-  exposure === 'expired'
-    ? `state = 'queued' and expires_at < now()`
-    : exposure === 'queued'
-      ? `state = 'queued'`
-      : 'true';
+/** Selects the open sends of a sort that started before a time. */
+export interface Exposure {
+  sends: keyof typeof EXPOSED;
+  startedBefore: number;
+}
 
 export async function readExposed(pool: Pool, watch: Watch, exposure: Exposure, limit: number): Promise<Send[]> {
   const rows = await rowsOf<Pick<Send, 'messageId' | 'cycle' | 'origin' | 'attempt'>>(
     pool,
     `select message_id as "messageId", cycle, origin, attempt from ingestion.letter_sends
-      where ${OF_WATCH} and ${IS_OPEN} and started_at < ${timeOf('$4')} and ${conditionOf(exposure)} limit $5`,
-    [...valuesOf(watch), typeof exposure === 'object' ? exposure.startedBefore : Infinity, limit],
+      where ${OF_WATCH} and ${IS_OPEN} and started_at < ${timeOf('$4')} and ${EXPOSED[exposure.sends]} limit $5`,
+    [...valuesOf(watch), exposure.startedBefore, limit],
   );
   return rows.map((row) => ({ ...row, queue: watch.queue, deadLetterQueue: watch.deadLetterQueue }));
 }

@@ -8,14 +8,18 @@ export interface Watermark {
   upAt: number;
   /** We have stored every letter that had reached the queue by this time. */
   readUntil: number;
+  /** RabbitMQ's running totals of the queue's deliveries to consumers and to pollers, if it keeps them. */
+  totals: Record<'delivered' | 'fetched', number> | null;
 }
 
-export const NO_WATERMARK: Watermark = { upAt: -Infinity, readUntil: -Infinity };
+export const NO_WATERMARK: Watermark = { upAt: -Infinity, readUntil: -Infinity, totals: null };
 
 export async function readWatermarks(pool: Pool, kind: string, queues: readonly string[]) {
   const rows = await rowsOf<Watermark & { queue: string }>(
     pool,
-    `select queue, ${epochOf('up_at')} as "upAt", ${epochOf('read_until')} as "readUntil" from ingestion.watermarks
+    `select queue, ${epochOf('up_at')} as "upAt", ${epochOf('read_until')} as "readUntil",
+            case when delivered is not null then json_build_object('delivered', delivered, 'fetched', fetched) end as totals
+       from ingestion.watermarks
       where kind = $1 and queue = any ($2::text[])`,
     [kind, queues.map((queue) => encodeQueue(queue))],
   );
@@ -23,13 +27,13 @@ export async function readWatermarks(pool: Pool, kind: string, queues: readonly 
 }
 
 /** Neither time goes back, unless the clock has been set back. */
-export async function saveWatermark(pool: Pool, kind: string, queue: string, { upAt, readUntil }: Watermark) {
+export async function saveWatermark(pool: Pool, kind: string, queue: string, { upAt, readUntil, totals }: Watermark) {
   const later = (name: string) =>
     `${name} = greatest(excluded.${name}, case when w.${name} <= now() then w.${name} end)`;
   await pool.query(
-    `insert into ingestion.watermarks as w values ($1, $2, ${timeOf('$3')}, ${timeOf('$4')})
-         on conflict (kind, queue) do update set ${later('up_at')}, ${later('read_until')}`,
-    [kind, encodeQueue(queue), upAt, readUntil],
+    `insert into ingestion.watermarks as w values ($1, $2, ${timeOf('$3')}, ${timeOf('$4')}, $5, $6)
+         on conflict (kind, queue) do update set ${later('up_at')}, ${later('read_until')}, delivered = $5, fetched = $6`,
+    [kind, encodeQueue(queue), upAt, readUntil, totals?.delivered, totals?.fetched],
   );
 }
 

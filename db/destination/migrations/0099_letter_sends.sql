@@ -20,6 +20,8 @@ create table ingestion.letter_sends (
   -- The send ends once the watermark of its dead-letter queue has passed this time.
   watch_until       timestamptz,
   ended_at          timestamptz,
+  -- Set if the letter was waiting for an automatic retry when we gave it back.
+  retry_due_at      timestamptz,
   -- The letter's position when the send started.
   cycle             integer not null,
   attempt           integer not null,
@@ -27,8 +29,6 @@ create table ingestion.letter_sends (
   canary_detour     integer,
   -- Set if a new letter resembles this one, so that its service has probably published it again after a failure.
   seems_republished boolean,
-  -- Set if the letter was waiting for an automatic retry when we gave it back.
-  was_retrying      boolean,
   -- `retry`, `redrive` or `return`. `messages/letter-facts.ts` describes these, and the states.
   origin            text not null,
   state             text collate "C" not null,
@@ -36,7 +36,7 @@ create table ingestion.letter_sends (
   -- The queue to which it goes, and the one in which we would see it die again. Empty if there is none.
   queue             text collate "C" not null,
   dead_letter_queue text collate "C" not null,
-  -- Why it was not sent, or why its fate is unknown.
+  -- Why it was not sent, why its fate is unknown, or why we have not waited for its delivery.
   why               text,
   primary key (message_id, cycle, origin)
 );
@@ -55,6 +55,9 @@ create table ingestion.watermarks (
   up_at      timestamptz not null,
   -- We have stored every letter that had reached it by this time.
   read_until timestamptz not null,
+  -- RabbitMQ's running totals of its deliveries to consumers and to pollers, as we last saw them. They start again if the queue is replaced.
+  delivered  bigint,
+  fetched    bigint,
   primary key (kind, queue)
 );
 call ingestion.copy_grants('ingestion.watermarks');

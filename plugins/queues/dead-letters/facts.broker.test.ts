@@ -52,6 +52,7 @@ for (const { title, broker } of eachBroker()) {
       await mix('c', 'it was not sent back: no queue', ', error_stack = null, died_at = now()');
       await pool.query(`
         delete from ingestion.letter_sends;
+        update ingestion.acts set died_at = date_trunc('ms', died_at) + interval '0.501 ms';
         update ingestion.acts set error_message = error_message || ' (not retried: its service has already given up)'`);
 
       const consumer = await startConsumer(system.config, { env: system.env, logger: silent });

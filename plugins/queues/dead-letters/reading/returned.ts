@@ -26,11 +26,12 @@ export async function takeBackReturned(letters: readonly Letter[], options: Stor
     const match = returned.find((one) => one.deliveryHash === hashes[n] && !matches.has(one.messageId));
     const dead = match && rowOf(letter, { deaths: Infinity }, options).dead;
     if (!match || !dead) continue;
-    const isDue = match.wasRetrying && whyNoRetry(letter.death, policyIn(options), Date.now()) === undefined;
+    const { messageId, retryDueAt } = match;
+    const mayRetry = whyNoRetry(letter.death, policyIn(options), Date.now()) === undefined;
     // A letter that was already dead keeps its reason for having had no retry.
-    const foreign = match.wasRetrying ? dead.foreign : undefined;
-    const retaken = { messageId: match.messageId, dead: { ...dead, foreign }, retryAt: isDue ? new Date() : undefined };
-    matches.set(match.messageId, { letter, retaken });
+    const foreign = retryDueAt ? dead.foreign : undefined;
+    const retaken = { messageId, dead: { ...dead, foreign }, retryAt: retryDueAt && mayRetry ? retryDueAt : undefined };
+    matches.set(messageId, { letter, retaken });
   }
   const retaken = [...matches.values()].map((match) => match.retaken);
   const taken = (retaken.length > 0 ? await takeLettersBack(pool, retaken) : []).flatMap((id) => matches.get(id) ?? []);

@@ -31,6 +31,7 @@ export const upgradeLetters: ConsumerPart = async ({ kinds, pool, logger, isCons
     name,
     interval: 1_000,
     maxBackoff: INTERVAL,
+    warning: `the ${name} could not be updated yet`,
     runOnce: async () => (isConsuming() ? { nextIn: (await upgradeSome()) ? 0 : INTERVAL } : undefined),
   });
   let after: MixedError['place'] | undefined;

@@ -101,9 +101,9 @@ export function createPlanner(lookups: Lookups) {
     const depth = await broker.depthOf(deadLetterQueue);
     // A quorum queue without a leader answers, but its counts are not real.
     const isSilent = typeof depth === 'object' && depth.ready === Infinity;
-    const outage = isSilent ? 'down' : outageOf(survey?.queues.get(deadLetterQueue), depth);
+    const outage = isSilent ? 'silent' : outageOf(survey?.queues.get(deadLetterQueue), depth);
     // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
-    const surroundings = { survey: outage === 'down' ? undefined : survey, depthOf: broker.depthOf };
+    const surroundings = { survey: isUnavailable(outage) ? undefined : survey, depthOf: broker.depthOf };
     const target = await targetOf(letter, options, surroundings);
     if ('refusal' in target) return target;
 
@@ -114,6 +114,8 @@ export function createPlanner(lookups: Lookups) {
     return plan;
   };
 }
+
+const isUnavailable = (outage: Outage | undefined) => outage === 'down' || outage === 'silent';
 
 /** The types of exchanges that ignore headers. */
 const BY_KEYS = ['direct', 'fanout', 'topic'];
@@ -126,7 +128,7 @@ async function planRoute(
 ): Promise<Plan | Refused> {
   const { route, deadLetterQueue, death, isImported } = needs;
   const { queue } = route;
-  if (outage === 'down')
+  if (isUnavailable(outage))
     return { route, through: '', deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
   const depth = await broker.depthOf(queue);
   if (depth === 'missing') return missingQueue(queue);
@@ -149,6 +151,8 @@ async function planRoute(
   for (const through of waysOf(needs, broker.view.survey)) {
     missing = await broker.missingPermissions(through);
     if (missing.length > 0) continue;
+    if (outage === 'missing' && isWatched)
+      return { route, through, deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
     // A dead-letter exchange can route by the exchange through which the letter has come.
     const hazards = [...hazardsThrough(nameOf(through)), ...changesOf(needs, through)];
     return refusalIn(hazards) ?? { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };

@@ -1,13 +1,15 @@
 // Follows a dead-letter queue while sends depend on it: how far we have read it, and whether it can have missed a death.
 import { saveWatermark, READER_TIMEOUT, type Watermark } from '../../../../db/destination/dead-letters/watermarks.ts';
+import type { Exposure } from '../../../../db/destination/dead-letters/watches.ts';
 import type { Pool } from '../../../../db/pool.ts';
 import { describeOutage, outageOf } from '../../../../rabbitmq/hazards/failures.ts';
 import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { responseTimeout } from '../../../../runtime/response-timeout.ts';
+import type { ReadQueue } from '../../queue.ts';
 import type { Tally } from '../../tally.ts';
 import type { Counted } from '../sending/depth.ts';
-import { advance, type Candidate, confirm, NO_PROGRESS, upSince } from './watermark.ts';
+import { advance, type Candidate, changeInGap, confirm, NO_PROGRESS, upSince } from './watermark.ts';
 
 /** What one round of the watcher has found. Its times are on the database's clock. */
 export interface Round {
@@ -20,9 +22,8 @@ export interface Round {
   readUptimes: () => Promise<ReadonlyMap<string, number>>;
 }
 
-/** The sends that started before `startedBefore` may have died without our knowledge. */
-export interface Loss {
-  startedBefore: number;
+/** These sends may have died without our knowledge. */
+export interface Loss extends Exposure {
   why: string;
   /** Set if only the sends to this queue are affected. */
   queue?: string;
@@ -32,7 +33,8 @@ export interface Loss {
 const LONGEST_GAP = 3_000;
 const SHORTEST_OUTAGE = 5_000;
 
-export function followDeadLetterQueue(pool: Pool, kind: string, name: string, tally: Tally) {
+export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueue, name: string, tally: Tally) {
+  const isOfPattern = own.patterns !== undefined;
   let progress = NO_PROGRESS;
   let candidates: readonly Candidate[] = [];
   let hasFailed = false;
@@ -51,27 +53,43 @@ export function followDeadLetterQueue(pool: Pool, kind: string, name: string, ta
     feeders = new Set(routes.flatMap(({ queue, route }) => (route !== 'unknown' && route.includes(name) ? queue : [])));
     return cut.map(({ queue }) => ({
       queue,
+      sends: 'all',
       startedBefore: now,
       why: `queue ${queue} stopped dead-lettering to ${name}`,
     }));
   }
 
-  async function lossInGap({ upAt }: Watermark, at: number, queues: readonly string[], round: Round) {
-    if (!hasFailed && at - upAt <= LONGEST_GAP) return undefined;
+  function totalsIn({ survey }: Round): Watermark['totals'] {
+    const statistics = survey?.seesPollers ? survey.queues.get(name)?.statistics : undefined;
+    return statistics ? { delivered: statistics.delivered, fetched: statistics.fetched } : null;
+  }
+
+  async function lossesInGap(stored: Watermark, at: number, queues: readonly string[], round: Round): Promise<Loss[]> {
+    if (!hasFailed && at - stored.upAt <= LONGEST_GAP) return [];
     const nodesOf = (queue: string) => round.survey?.queues.get(queue)?.nodes ?? [];
+    const shortestOutage = responseTimeout(SHORTEST_OUTAGE);
     const since = upSince({
-      ...{ at, hasFailed, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
+      ...{ at, hasFailed, shortestOutage, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
       uptimes: await round.readUptimes(),
-      shortestOutage: responseTimeout(SHORTEST_OUTAGE),
     });
-    const why = `the dead-letter queue ${name} may have been down while we could not watch it`;
-    return since > upAt ? { startedBefore: since, why } : undefined;
+    const losses: Loss[] = [];
+    const mayHave = (what: string) => `the dead-letter queue ${name} may have been ${what} while we could not watch it`;
+    if (since > stored.upAt) losses.push({ sends: 'all', startedBefore: since, why: mayHave('down') });
+
+    const totals = totalsIn(round);
+    const onlyPolls = isOfPattern && !round.survey?.queues.get(name)?.hasSingleActiveConsumer;
+    const change = stored.totals && totals && changeInGap(stored.totals, totals, onlyPolls);
+    if (change) losses.push({ sends: 'all', startedBefore: at - LONGEST_GAP, why: describeOutage(name, change) });
+    // Other sends get the benefit of the doubt, because each restart would otherwise return them to the desk.
+    else if (!totals && at - stored.upAt > shortestOutage)
+      losses.push({ sends: 'canaries', startedBefore: at - shortestOutage, why: mayHave('replaced') });
+    return losses;
   }
 
   function lossInBacklog(readUntil: number, at: number, { survey }: Round): Loss | undefined {
     const { ttl = Infinity } = survey?.queues.get(name) ?? {};
     const why = `the dead-letter queue ${name} lets letters expire faster than we have read them`;
-    return readUntil < at - ttl ? { startedBefore: at - ttl, why } : undefined;
+    return readUntil < at - ttl ? { sends: 'all', startedBefore: at - ttl, why } : undefined;
   }
 
   /** `queues` have open sends from this queue. `lose` must end the exposed ones before the watermark passes them. */
@@ -79,7 +97,7 @@ export function followDeadLetterQueue(pool: Pool, kind: string, name: string, ta
     const { counts, survey, now, timeOf } = round;
     const depth = counts.get(name);
     const outage = outageOf(survey?.queues.get(name), depth);
-    if (outage) await lose({ startedBefore: now, why: describeOutage(name, outage) });
+    if (outage) await lose({ sends: 'all', startedBefore: now, why: describeOutage(name, outage) });
     if (outage || typeof depth === 'string' || !counts.has(name) || depth?.ready === Infinity) {
       // A slow answer is more often a busy broker than one without a leader.
       hasFailed ||= !counts.has(name) || outage !== undefined;
@@ -99,12 +117,12 @@ export function followDeadLetterQueue(pool: Pool, kind: string, name: string, ta
     const readUntil = Math.max(stored.readUntil, confirmed.watermark);
 
     const losses = [
-      await lossInGap(stored, at, queues, round),
+      ...(await lossesInGap(stored, at, queues, round)),
       lossInBacklog(stored.readUntil, at, round),
       ...lossesByRoute(queues, round),
     ];
     for (const loss of losses) if (loss) await lose(loss);
-    await saveWatermark(pool, kind, name, { upAt: at, readUntil });
+    await saveWatermark(pool, kind.name, name, { upAt: at, readUntil, totals: totalsIn(round) ?? stored.totals });
     hasFailed = false;
     return readUntil;
   };

@@ -3,14 +3,18 @@ import { deliveredUntil, finishedUntil, observe, UNOBSERVED } from './service.ts
 
 const SECOND = 1_000;
 const WATCH = 10 * SECOND;
-const LAG = 6 * SECOND;
 
 /** Each count is `[second, ready]`, and with statistics also `[unacknowledged, delivered, finished]`. */
-const progressAfter = (counts: readonly (readonly number[])[]) =>
+const progressAfter = (counts: readonly (readonly number[])[], consumers = 1) =>
   counts.reduce((progress, [second = 0, ready = 0, unacknowledged, delivered = 0, finished = 0]) => {
     const at = second * SECOND;
-    const statistics = { at: at - LAG, isEmpty: ready + (unacknowledged ?? 0) === 0, totals: { delivered, finished } };
-    return observe(progress, { at, ready, statistics: unacknowledged === undefined ? undefined : statistics });
+    const statistics = { at, isEmpty: ready + (unacknowledged ?? 0) === 0, totals: { delivered, finished } };
+    return observe(progress, {
+      at,
+      ready,
+      consumers,
+      statistics: unacknowledged === undefined ? undefined : statistics,
+    });
   }, UNOBSERVED);
 
 // prettier-ignore
@@ -19,20 +23,34 @@ test.each([
   ['is stuck', [[1, 7], [2, 7], [3, 9]], -Infinity],
   ['has a backlog that shrinks and grows', [[1, 7], [2, 3], [3, 9], [4, 6]], 2],
   ['has a steady backlog, and no statistics', [[1, 7], [2, 7], [3, 7]], -Infinity],
-  ['has a steady backlog, and totals', [[1, 7, 1, 100], [2, 7, 1, 105], [3, 7, 1, 110]], 1],
-  ['has totals that start again', [[1, 7, 1, 100], [2, 7, 1, 0], [3, 7, 1, 7]], 2],
+  ['has a steady backlog, and totals', [[1, 7, 1, 100], [20, 7, 1, 105], [40, 7, 1, 110], [60, 7, 1, 115]], 1],
+  ['has totals that lack an earlier delivery', [[1, 2, 0, 0], [20, 2, 1, 1], [50, 1, 1, 1], [70, 1, 1, 2]], -Infinity],
+  ['delivers the same message again and again', [[1, 2, 0, 5], [10, 1, 1, 5], [20, 2, 0, 5], [30, 1, 1, 5]], -Infinity],
+  ['has totals that start again', [[1, 7, 1, 100], [20, 7, 1, 100], [40, 7, 1, 0], [60, 7, 1, 7]], 20],
 ])('the time up to which letters are delivered by a queue that %s', (_, counts, second) => {
   expect(deliveredUntil(progressAfter(counts))).toBe(second * SECOND);
 });
 
 // prettier-ignore
 test.each([
-  ['is idle', [[100, 0, 0]], 94],
-  ['was idle once', [[100, 0, 0], [110, 0, 3]], 94],
+  ['is idle', [[100, 0, 0]], 82],
+  ['is idle, and has finished all that it has received since', [[90, 0, 0, 5, 4], [100, 0, 0, 7, 6]], 94],
+  ['seems idle, but has received more than it has finished', [[90, 0, 0, 5, 4], [100, 0, 0, 7, 5]], 82],
+  ['was idle once', [[100, 0, 0], [110, 0, 3]], 82],
   ['holds a message and finishes nothing', [[100, 0, 1, 5, 4], [900, 0, 1, 5, 4]], -Infinity],
   ['is never idle, and finishes other messages', [[100, 0, 1, 5, 4], [195, 0, 1, 8, 7], [200, 0, 1, 9, 8]], 80],
   ['has stopped finishing messages', [[100, 0, 1, 5, 4], [105, 0, 1, 6, 5], [900, 0, 1, 6, 5]], 94],
   ['has no statistics', [[200, 0]], 80],
 ])('the time up to which canaries are finished by a service that %s', (_, counts, second) => {
   expect(finishedUntil(progressAfter(counts), WATCH)).toBe(second * SECOND);
+});
+
+// prettier-ignore
+test.each([
+  ['until the statistics have caught up', [[1, 1, 0, 5], [2, 0, 0, 5], [19, 0, 0, 5]], -Infinity, -Infinity],
+  ['if nothing was delivered', [[1, 1, 0, 5], [2, 0, 0, 5], [21, 0, 0, 5]], 2, 21],
+  ['if a program has polled it', [[1, 1, 0, 5], [2, 0, 0, 5], [4, 0, 0, 6]], -Infinity, 4],
+])('a queue that becomes empty without a consumer, %s', (_, counts, purgedAt, delivered) => {
+  const progress = progressAfter(counts, 0);
+  expect([progress.purgedAt, deliveredUntil(progress)]).toEqual([purgedAt * SECOND, delivered * SECOND]);
 });

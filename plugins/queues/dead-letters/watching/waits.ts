@@ -19,7 +19,7 @@ export function waitsOf(
   const reasons = {
     queued: note(
       `queue ${queue} still holds a letter that we sent, so its outcome is unknown`,
-      'Make sure that its service runs',
+      'It continues once its service has worked off the backlog',
     ),
     delivered: hasStatistics
       ? note(

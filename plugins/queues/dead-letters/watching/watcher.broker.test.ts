@@ -223,6 +223,38 @@ for (const { title, broker } of eachBroker()) {
       await system.untilLetters('', [letter]);
     });
 
+    test('keeps the letter if the dead-letter queue was replaced while no consumer ran', async () => {
+      const system = await start({ watch: '1h' });
+      await system.addDead('a');
+      await system.redrive('');
+      await eventually(async () =>
+        expect(await system.valueOf('select delivered::int from ingestion.watermarks')).toBe(1),
+      );
+      await system.consumer.stop();
+      await system.channel.deleteQueue('billing.dlq');
+      await system.channel.assertQueue('billing.dlq');
+      await system.pool.query(`
+        update ingestion.watermarks set up_at = up_at - interval '4 s';
+        update ingestion.letter_sends set started_at = started_at - interval '4 s'`);
+      const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
+      onTestFinished(() => consumer.stop());
+      await system.untilLetters('', [{ state: 'dead', why: containing('billing.dlq was deleted') }]);
+    });
+
+    test('of a canary fails if its queue is purged', async () => {
+      const system = await start({ watch: '0s' });
+      await system.addDead('a', 'b');
+      const id = await system.redrive('', 0);
+      await system.untilWatchedFor(1_000);
+      await system.channel.purgeQueue('billing');
+      await eventually(async () =>
+        expect(await readOperation(system.pool, id)).toMatchObject({ state: 'stopped', taken: 1 }),
+      );
+      expect(await system.letters('')).toContainEqual(
+        expect.objectContaining({ why: containing('without a delivery') }),
+      );
+    });
+
     test('of a canary lasts while a busy service holds it', async () => {
       const system = await start({ watch: '10s' });
       const { channel } = system;

@@ -22,7 +22,6 @@ import {
 import { queryOf } from '../../../../db/pool.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { type Attempt, newMessage } from '../../../../messages/message.ts';
-import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
 import type { Task } from '../../../../runtime/tasks.ts';
@@ -89,14 +88,19 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     const found = survey?.queues.get(queue)?.statistics;
     const statistics = survey &&
       found && {
-        at: timeOf(survey.takenAt - STATISTICS_LAG),
+        at: timeOf(survey.takenAt),
         isEmpty: found.ready + found.unacknowledged === 0,
         totals: survey.seesPollers
-          ? { delivered: found.delivered + found.fetched, finished: found.finished }
+          ? { delivered: found.delivered + found.fetched - (found.redelivered ?? 0), finished: found.finished }
           : undefined,
       };
     // If the broker refuses to count the queue, only the `watch` time can cover its backlog.
-    return observe(before, { at: depth ? timeOf(depth.at) : now, ready: depth?.ready ?? 0, statistics });
+    return observe(before, {
+      at: depth ? timeOf(depth.at) : now,
+      ready: depth?.ready ?? 0,
+      consumers: depth?.consumers ?? 1,
+      statistics,
+    });
   }
 
   /** Listeners and metrics get each letter as a success of the attempt that has sent it. Resolves with the number of letters. */
@@ -118,17 +122,28 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
   }
 
   /** Resolves with the largest number of sends that one statement has changed. */
-  async function advanceSends(watch: OpenWatch, watermark: number, { counts, timeOf }: Round): Promise<number> {
+  async function advanceSends(watch: OpenWatch, watermark: number, { counts, now, timeOf }: Round): Promise<number> {
     const { queue, queued, delivered, watching } = watch;
     const [service = UNOBSERVED, depth] = [services.get(queue), counts.get(queue)];
     const changed = [0];
     if (queued) {
+      if (queued.time < service.purgedAt)
+        await giveUp(
+          watch,
+          { sends: 'queued', startedBefore: service.purgedAt },
+          `queue ${queue} was emptied without a delivery`,
+        );
       const until = deliveredUntil(service);
       if (queued.time <= until) changed.push(await markDelivered(pool, watch, until, duration));
       if (typeof depth === 'object' && depth.consumers === 0 && depth.ready > 0 && depth.ready < Infinity)
         changed.push(await leaveInQueue(pool, watch, timeOf(depth.at), duration));
-      if (queued.mayExpire) await giveUp(watch, 'expired', mayHaveExpired(queue));
-      if (depth === 'missing') await giveUp(watch, 'queued', `queue ${queue} was deleted, possibly with the letter`);
+      if (queued.mayExpire) await giveUp(watch, { sends: 'expired', startedBefore: now }, mayHaveExpired(queue));
+      if (depth === 'missing')
+        await giveUp(
+          watch,
+          { sends: 'queued', startedBefore: now },
+          `queue ${queue} was deleted, possibly with the letter`,
+        );
     }
     if (delivered) changed.push(await markFinished(pool, watch, finishedUntil(service, duration), duration));
     if (watching && watching.time <= watermark) changed.push(await end(watch, watermark));
@@ -153,7 +168,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
   async function followDeadLetterQueues(names: readonly string[], watches: readonly OpenWatch[], round: Round) {
     const stored = await readWatermarks(pool, kind.name, names);
     const follow = (name: string) =>
-      deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, kind.name, name, tallies.of(name));
+      deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, read, name, tallies.of(name));
     deadLetterQueues = new Map(names.map((name) => [name, follow(name)]));
     const watermarks = new Map<string | undefined, number>([[undefined, round.now]]);
     for (const [name, update] of deadLetterQueues) {
@@ -163,9 +178,8 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
         stored.get(name) ?? NO_WATERMARK,
         queues,
         round,
-        async ({ why, startedBefore, queue }) => {
-          for (const watch of dependent)
-            if (watch.queue === (queue ?? watch.queue)) await giveUp(watch, { startedBefore }, why);
+        async ({ why, queue, ...exposure }) => {
+          for (const watch of dependent) if (watch.queue === (queue ?? watch.queue)) await giveUp(watch, exposure, why);
         },
       );
       watermarks.set(name, watermark);

@@ -64,3 +64,11 @@ export function upSince({ at, nodes, uptimes, serviceNodes, hasFailed, shortestO
   const isSameNode = (others: readonly string[]) => others.length === 1 && others[0] === nodes[0];
   return !hasFailed && nodes.length === 1 && serviceNodes.every(isSameNode) ? -Infinity : at - shortestOutage;
 }
+
+type Totals = Record<'delivered' | 'fetched', number>;
+
+/** Compares RabbitMQ's totals for a dead-letter queue before and after a gap. If we only poll it, each delivery to a consumer is another program's. */
+export function changeInGap(before: Totals, after: Totals, onlyPolls: boolean): 'missing' | 'shared' | undefined {
+  if (after.delivered < before.delivered || after.fetched < before.fetched) return 'missing';
+  return onlyPolls && after.delivered > before.delivered ? 'shared' : undefined;
+}

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { advance, confirm, NO_PROGRESS, upSince } from './watermark.ts';
+import { advance, changeInGap, confirm, NO_PROGRESS, upSince } from './watermark.ts';
 
 /** Each count is `[waiting, gone]`, and count number n is taken at the time n. */
 const watermarkAfter = (counts: readonly (readonly number[])[]) =>
@@ -67,4 +67,14 @@ describe('after a gap, a dead-letter queue', () => {
     const { uptimes, ...rest } = { ...gap, ...changes };
     expect(upSince({ ...rest, uptimes: new Map(Object.entries<number>(uptimes)) })).toBe(since);
   });
+});
+
+test.each([
+  ['are the same', { delivered: 2, fetched: 9 }, true, undefined],
+  ['have grown by our polls', { delivered: 2, fetched: 20 }, true, undefined],
+  ['have grown by our subscription', { delivered: 5, fetched: 9 }, false, undefined],
+  ['show a consumer, although we poll', { delivered: 5, fetched: 9 }, true, 'shared'],
+  ['have started again', { delivered: 2, fetched: 0 }, true, 'missing'],
+])('the outage of a dead-letter queue whose totals %s', (_, after, onlyPolls, outage) => {
+  expect(changeInGap({ delivered: 2, fetched: 9 }, after, onlyPolls)).toBe(outage);
 });

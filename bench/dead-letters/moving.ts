@@ -9,14 +9,14 @@ import { inWords, listOf, say } from '../figures.ts';
 import { cpuBetween, cpuOf, readPeakMegabytes, sum } from '../machine.ts';
 import { medianBy, perSecond } from '../result.ts';
 import { call, openSystem, type Services, type System } from '../system.ts';
-import { type Contender, DEAD_LETTERS, type Plan, sizeOf } from './plan.ts';
-import { type Outcome, RATE_UNIT } from './table.ts';
+import type { Contender } from '../peers/plan.ts';
+import { type Outcome, RATE_UNIT } from '../peers/table.ts';
+import { LABELS } from './labels.ts';
 
-/** The programs import this package by its name, which does not work below the `package.json` of the peers. */
-const PROGRAMS = 'bench/dead-letters/programs.ts';
+export const PROGRAMS = 'bench/dead-letters/programs.ts';
 const PREFETCH = 1_000;
 const SETTINGS = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
-const IN_STATE = `select sum(messages)::int as n from (table ingestion.totals union all table ingestion.totals_changes) t where state = $1`;
+export const IN_STATE = `select sum(messages)::int as n from (table ingestion.totals union all table ingestion.totals_changes) t where state = $1`;
 
 /** One round of one contender, in an empty system. */
 interface Turn {
@@ -58,12 +58,18 @@ function note(outcome: Outcome, line: string): void {
   say(`dead-letters, ${outcome.contender}: ${line}`);
 }
 
-/** Adds the rate and the CPU time of `work` to the rounds of the contender. */
-async function measure({ system, count, outcome }: Turn, title: string, work: () => Promise<unknown>): Promise<void> {
+/** Adds the rate of `work` to the rounds of the contender. The CPU time also includes `rest`, which waits for the work that follows later. */
+async function measure(
+  { system, count, outcome }: Turn,
+  title: string,
+  work: () => Promise<unknown>,
+  rest?: () => Promise<void>,
+) {
   await system.settleDown();
   const [before, began] = [await system.readCpu(), performance.now()];
   await work();
   const rate = perSecond(count, performance.now() - began);
+  await rest?.();
   const { cpu = {} } = cpuBetween(before, await system.readCpu(), count);
   const add = (label: string, value: number) => {
     const values = [...(outcome.rounds?.[label] ?? []), value];
@@ -86,14 +92,14 @@ async function moveWithShovel(turn: Turn): Promise<void> {
     'dest-queue': 'billing',
   };
   await fill(turn);
-  await measure(turn, DEAD_LETTERS.redrive, () => shovel('PUT', { value }).then(() => untilFull(turn, 'billing')));
+  await measure(turn, LABELS.redrive, () => shovel('PUT', { value }).then(() => untilFull(turn, 'billing')));
   await shovel('DELETE');
 }
 
 async function moveWithLoop(turn: Turn): Promise<void> {
   const { channel } = turn;
   await fill(turn);
-  await measure(turn, DEAD_LETTERS.redrive, async () => {
+  await measure(turn, LABELS.redrive, async () => {
     await channel.consume('billing.dlq', (one) => {
       if (!one) return;
       channel.sendToQueue('billing', one.content, one.properties, (error) => {
@@ -128,11 +134,13 @@ async function readAndRedrive(turn: Turn): Promise<void> {
     await post('lanes/billing.dlq/pause', {});
     await untilReaders(0);
     await fill(turn);
-    await measure(turn, DEAD_LETTERS.reading, () => post('lanes/billing.dlq/resume', {}).then(() => untilAll('dead')));
-    await measure(turn, DEAD_LETTERS.redrive, () =>
-      post('dead-letters/redrive', { selection: { filter: {} } }).then(() => untilFull(turn, 'billing')),
+    await measure(turn, LABELS.reading, () => post('lanes/billing.dlq/resume', {}).then(() => untilAll('dead')));
+    await measure(
+      turn,
+      LABELS.redrive,
+      () => post('dead-letters/redrive', { selection: { filter: {} } }).then(() => untilFull(turn, 'billing')),
+      () => untilAll('stored'),
     );
-    await untilAll('stored');
   } finally {
     await client.end();
   }
@@ -147,7 +155,8 @@ const MOVERS: Partial<Record<Contender, (turn: Turn) => Promise<void>>> = {
   shovel: moveWithShovel,
 };
 
-async function takeTurn(services: Services, outcome: Outcome, count: number): Promise<void> {
+/** Runs `work` in an empty system, whose queue `billing` dead-letters to `billing.dlq`. */
+export async function withQueues<T>(services: Services, work: (system: System, channel: ConfirmChannel) => Promise<T>) {
   const system = await openSystem(services, SETTINGS);
   try {
     // An error also rejects the next call. Without a listener, it would end the whole run.
@@ -156,22 +165,23 @@ async function takeTurn(services: Services, outcome: Outcome, count: number): Pr
     await channel.prefetch(PREFETCH);
     await channel.assertQueue('billing.dlq');
     await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
-    await MOVERS[outcome.contender]?.({ services, system, channel, count, outcome });
+    const result = await work(system, channel);
     await connection.close();
+    return result;
   } finally {
     await system.close();
   }
 }
 
 /** The broker of `services` needs the shovel plugin. A contender that fails drops out, and the others continue. */
-export async function measureDeadLetters(services: Services, contenders: Contender[], plan: Plan): Promise<Outcome[]> {
-  const outcomes = contenders.map((contender): Outcome => ({ contender, figures: {} }));
-  for (let round = 0; round < plan.rounds; round += 1)
+export async function measureMoving(services: Services, count: number, rounds: number): Promise<Outcome[]> {
+  const outcomes = (Object.keys(MOVERS) as Contender[]).map((contender): Outcome => ({ contender, figures: {} }));
+  for (let round = 0; round < rounds; round += 1)
     for (const outcome of round % 2 === 0 ? outcomes : outcomes.toReversed()) {
       if (outcome.error !== undefined) continue;
-      await takeTurn(services, outcome, sizeOf(DEAD_LETTERS, plan)).catch((error: unknown) => {
-        Object.assign(outcome, { figures: {}, rounds: {}, error: reasonOf(error) });
-      });
+      await withQueues(services, async (system, channel) =>
+        MOVERS[outcome.contender]?.({ services, system, channel, count, outcome }),
+      ).catch((error: unknown) => Object.assign(outcome, { figures: {}, rounds: {}, error: reasonOf(error) }));
     }
   return outcomes;
 }
