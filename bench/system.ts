@@ -27,10 +27,8 @@ export type OurServer = Awaited<ReturnType<typeof startServer>>;
 type BrokerOptions = Pick<Parameters<typeof startRabbitmq>[0], 'morePlugins' | 'maxMessageSize'>;
 
 /** Starts all servers that a system needs. They are stopped and deleted when `work` ends or this process exits. */
-export const withServices = <T>(
-  work: (services: Services) => Promise<T>,
-  broker: BrokerOptions = {},
-): Promise<T> => withFolder(async (folder) => work(await startServices(folder, broker)));
+export const withServices = <T>(work: (services: Services) => Promise<T>, broker: BrokerOptions = {}): Promise<T> =>
+  withFolder(async (folder) => work(await startServices(folder, broker)));
 
 /** Provides a folder for the data of servers. It is deleted, and their processes are killed, when `work` ends or this process exits. */
 export async function withFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {

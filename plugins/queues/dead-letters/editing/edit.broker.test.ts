@@ -9,7 +9,7 @@ import { systemFor } from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 for (const { title, broker } of eachBroker()) {
-  describe.skipIf(broker === undefined)(`${title}, editing the letter of another program`, () => {
+  describe.skipIf(broker === undefined)(`${title}, editing another program's letter`, () => {
     async function start(options: DeadLettersOptions = {}) {
       async function prepare(channel: ConfirmChannel) {
         for (const queue of ['billing', 'mail'])

@@ -37,7 +37,7 @@ def charge(self):
 const hasPip = spawnSync('python3', ['-m', 'pip', '--version']).status === 0;
 const skipped = hasPip ? '' : ' (skipped: python3 with pip is not installed)';
 
-test.skipIf(!hasPip)(`a task of Celery gets all its retries after each redrive${skipped}`, async () => {
+test.skipIf(!hasPip)(`a Celery task gets all its retries after each redrive${skipped}`, async () => {
   const cwd = await mkdtemp(join(tmpdir(), 'celery-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
   const system = await startSystem(installedBroker());

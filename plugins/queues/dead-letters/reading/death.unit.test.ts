@@ -73,7 +73,7 @@ test.each([
   expect(deathOf(headers, options)).toMatchObject(expected);
 });
 
-test('the queue to which a letter was sent wins over a guess, but not over the word of the broker', () => {
+test('the next death keeps the route of the last send, unless the broker names another queue', () => {
   const sent = { queue: 'work', basis: 'named', routingKey: 'paid' } as const;
   const after = (headers: Record<string, unknown>) => routeAfter(sent, deathOf(headers, options));
   expect(after({ 'x-exception-message': 'no', 'x-original-exchange': '', 'x-original-routingKey': 'paid' })).toEqual(

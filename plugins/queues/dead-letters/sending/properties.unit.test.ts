@@ -8,7 +8,7 @@ const int = (value: number) => Buffer.of('I'.charCodeAt(0), 0, 0, 0, value);
 const table = (fields: Record<string, Buffer>) =>
   Buffer.concat([Buffer.from('F'), joinProperties({ headers: Object.entries(fields) }).subarray(2)]);
 
-test('a letter loses its errors and its used retries, and keeps all other headers', () => {
+test('a redrive removes error headers, resets retry counters, and keeps all other headers', () => {
   const kept = { attempt: int(2), 'max-retries': int(5), 'NServiceBus.MessageId': text('m'), 'x-retries': text('all') };
   const failures = [
     'x-death',

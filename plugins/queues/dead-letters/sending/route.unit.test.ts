@@ -74,7 +74,7 @@ test.each([
   expect(await plan(headers)).toMatchObject({ route: { queue }, through: '' });
 });
 
-test('a letter for which release 1.3.0 took the routing key for the queue returns to returnTo', async () => {
+test('a letter goes to returnTo if release 1.3.0 mistook its routing key for its queue', async () => {
   const death = { queue: 'invoice.paid', routingKey: 'invoice.paid', hashes };
   expect(await plan(spring('invoice.paid'), { death })).toMatchObject({
     route: { queue: 'billing', routingKey: 'invoice.paid' },
@@ -89,7 +89,7 @@ test.each([
   expect(await plan({}, { exchange: 'errors', routingKey })).toMatchObject({ route: { routingKey: expected } });
 });
 
-test('a letter without a key gets the only one of its queue, if its dead-letter exchange needs that', async () => {
+test('a letter without a routing key gets the only binding key of its queue if the dead-letter exchange needs one', async () => {
   const headers = { 'NServiceBus.ExceptionInfo.Message': 'no', 'NServiceBus.FailedQ': 'strict' };
   expect(await plan(headers)).toMatchObject({ route: { routingKey: 'paid' }, through: 'shop' });
 });
@@ -107,7 +107,7 @@ test('without permission for our exchange, only a letter whose key is its queue 
   );
 });
 
-test('our exchange has a legal name, whatever the names of the queue and its exchange', async () => {
+test('our exchange has a legal name, even if its queue and the original exchange have unusual names', async () => {
   const through = { name: expect.stringMatching(/^ingestion-redrive\.\w{64}$/) as string };
   expect(await plan(died('amq.gen-1', 'rejected', 'paid', 'shop'))).toMatchObject({ through });
   expect(await plan(died('mail', 'rejected', 'paid', 'x'.repeat(255)))).toMatchObject({ through });
@@ -154,7 +154,7 @@ test('a parked letter does not return to a service in which it had failed before
   expect(await plan({ 'x-death': deaths, error: 'no' }, {}, { options, view: {} })).toEqual(refused('has once failed'));
 });
 
-test('a letter that has waited in a delay queue goes where that queue has sent it, and never back into it', async () => {
+test('a letter that expired in a delay queue goes to the queue behind it', async () => {
   expect(await plan(died('refunds.wait', 'expired'), {}, { options: {} })).toMatchObject({
     route: { queue: 'refunds', routingKey: 'refund' },
     through: 'shop',
@@ -173,13 +173,13 @@ test('the plan says what a message from another protocol loses', async () => {
   expect(hazards.map(({ text }) => text)).toEqual([expect.stringContaining('subject and group_sequence')]);
 });
 
-test('only a task of Celery that has expired stays dead', async () => {
+test('a Celery task is only refused if it has expired', async () => {
   expect(await plan({ task: 'add', expires: '2020-01-01T00:00:00.123456+00:00' })).toEqual(refused('has expired'));
   for (const expires of [null, '2999-01-01T00:00:00'])
     expect(await plan({ task: 'add', expires })).toHaveProperty('route');
 });
 
-test('a signed message of Symfony is refused if its body would have to change', async () => {
+test('a signed Symfony message is refused if its body would have to change', async () => {
   const name = String.raw`Symfony\\Component\\Messenger`;
   const bytesWith = (stamp: string) =>
     btoa(String.raw`O:36:\"${name}\\Envelope\" ${name}\\Stamp\\${stamp}\";a: Envelope\0message`);
