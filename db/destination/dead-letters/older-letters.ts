@@ -23,7 +23,7 @@ export const noteDeaths = (pool: Pool, letters: readonly (Identified & { foreign
 /** Releases up to 1.7.0 replace the service's error with a refusal that begins like this. */
 export const NOT_SENT = 'it was not sent back: ';
 
-/** An error that contains words of ours. If they have replaced the service's, `before` is the last death that an operation has recorded. */
+/** An error that contains our own text. If that has replaced the service's error, `before` is the last death that an operation has recorded. */
 export interface MixedError {
   messageId: string;
   revision: number;

@@ -1,5 +1,5 @@
 // The table `letter_sends` has a record for each send of another program's letter. This file starts sends, and ends those that fail.
-// `watches.ts` follows the others to their end. Whoever changes both locks the message before its send.
+// `watches.ts` follows the others to their end. Every statement locks a message before its send.
 import { escapeUnicode, type Failure } from '../../../messages/failure.ts';
 import type { SendOrigin, SendState } from '../../../messages/letter-facts.ts';
 import type { Position, Query } from '../../../messages/steps.ts';
@@ -55,7 +55,7 @@ const insertOf = (rows: string, more: Readonly<Record<string, string>>) => `
 const overwriting = (...columns: string[]) =>
   `on conflict (message_id, cycle, origin) do update set ${columns.map((name) => `${name} = excluded.${name}`).join(', ')}`;
 
-/** What the sender needs to know about a waiting letter, apart from its body. */
+/** The state of a waiting letter, of its operation and of its last send. */
 export interface LetterStanding extends Position {
   messageId: string;
   /** Set while the letter waits for an automatic retry. A redrive clears it. */

@@ -1,4 +1,4 @@
-// What consumers know together about their dead-letter queues. Times are epoch milliseconds on the database's clock.
+// Consumers share their watermarks, and how far each of them has stored its deliveries. Times are epoch milliseconds on the database's clock.
 import { type Pool, rowsOf } from '../../pool.ts';
 import { encodeQueue } from './sends.ts';
 import { epochOf, timeOf } from './watches.ts';

@@ -47,7 +47,7 @@ create index letter_sends_of_retries on ingestion.letter_sends (kind, queue, coa
 create index letter_sends_failed on ingestion.letter_sends (operation) where state in ('not_sent', 'unknown');
 create index letter_sends_given_back on ingestion.letter_sends (delivery_hash) where state = 'given_back';
 
--- What we know about a dead-letter queue. Consumers only update it while they watch a send.
+-- Has a row for each dead-letter queue. Consumers only update it while they watch a send.
 create table ingestion.watermarks (
   kind       text not null,
   queue      text not null,

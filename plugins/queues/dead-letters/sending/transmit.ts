@@ -10,7 +10,7 @@ import type { Hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import type { Refused } from './target.ts';
 
 /**
- * What the broker has done with a letter. `warning` describes a change that we had to make to it. After an `error`, it may or may not be in
+ * The broker's answer to a publication. `warning` describes a change that we had to make to it. After an `error`, it may or may not be in
  * its queue.
  */
 export type Answer = { isConfirmed: true; warning?: string } | Refused | { waitsFor: Hazard } | { error: unknown };

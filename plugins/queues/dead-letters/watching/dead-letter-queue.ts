@@ -11,7 +11,7 @@ import type { Tally } from '../../tally.ts';
 import type { Counted } from '../sending/depth.ts';
 import { advance, type Candidate, changeInGap, confirm, NO_PROGRESS, upSince } from './watermark.ts';
 
-/** What one round of the watcher has found. Its times are on the database's clock. */
+/** The findings of one round of the watcher. Their times are on the database's clock. */
 export interface Round {
   now: number;
   /** Converts a value of `performance.now()`. The result may be a little too early, but never too late. */

@@ -213,7 +213,7 @@ for (const { title, broker } of eachBroker()) {
       await system.redrive('');
       await system.untilWatchedFor(-3_600_000);
       await system.consumer.stop();
-      // As if the consumer had been away for 40 seconds, in which the watch has passed. The broker must be older than that.
+      // As if the consumer had been stopped for 40 seconds, in which the watch has passed. The broker must be older than that.
       await eventually(async () => expect(await uptime()).toBeGreaterThan(50_000));
       await system.pool.query(`
         update ingestion.watermarks set up_at = now() - interval '40 s';

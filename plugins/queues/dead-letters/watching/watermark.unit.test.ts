@@ -10,7 +10,7 @@ const watermarkAfter = (counts: readonly (readonly number[])[]) =>
 // prettier-ignore
 test.each([
   ['is empty', [[0, 0], [0, 0]], 1],
-  ['has a backlog that nobody reads', [[5, 0], [5, 0], [9, 0]], -Infinity],
+  ['has an unread backlog', [[5, 0], [5, 0], [9, 0]], -Infinity],
   ['was empty before its backlog', [[0, 0], [5, 0], [9, 2]], 0],
   ['lacks one letter of its first backlog', [[5, 0], [8, 4]], -Infinity],
   ['is never empty, but is being read', [[5, 0], [5, 3], [5, 6], [5, 9]], 1],
