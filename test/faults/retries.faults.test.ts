@@ -10,7 +10,7 @@ import { isWhole, seed } from './form.ts';
 import { createRandom, seedFor } from './random.ts';
 import { drawWave } from './retries/plan.ts';
 import { type Served, startService } from './retries/service.ts';
-import { excesses, type Flagged, type Letter, losses } from './retries/verdict.ts';
+import { excesses, type Flagged, type Letter, losses, needlessDoubts } from './retries/verdict.ts';
 import { groundsHere } from './transports.ts';
 
 /** Each kill meets a wave of this many new messages. */
@@ -24,9 +24,19 @@ const KILLS = [
 ];
 const SETTINGS = { LEASE_TIME: '5s', OUTAGE_HOLD: '5s', DESK_SESSION_TTL: '1h' };
 
+/** A late death overwrites an unknown fate, so a trigger keeps a record of it. */
+const NOTE_UNKNOWN = `
+  create table public.ever_unknown (message_id uuid, why text);
+  create function public.note_unknown() returns trigger language plpgsql as $$
+    begin insert into public.ever_unknown values (new.message_id, new.why); return null; end $$;
+  create trigger note_unknown after insert or update on ingestion.letter_sends
+    for each row when (new.state = 'unknown') execute function public.note_unknown()`;
+
 const LETTERS = `
   select message_id as id, substring(title from '\\S+$') as name, state, m.cycle, error_message as error,
-         coalesce(cardinality(repeated), 0) as repeats
+         coalesce(cardinality(repeated), 0) as repeats,
+         array(select why from public.ever_unknown where message_id = m.message_id) as doubts,
+         exists (select from ingestion.letter_sends where (message_id, cycle, state) = (m.message_id, m.cycle, 'unknown')) as "isUnknown"
     from ingestion.messages m left join ingestion.sent_letters using (message_id)`;
 
 function expectNone<L extends Letter>(
@@ -66,6 +76,7 @@ for (const { title, broker } of groundsHere().filter(({ transport }) => transpor
         system.startConsumer(),
       ]);
 
+      await system.endput(NOTE_UNKNOWN);
       const { token } = await logIn(web);
       const get = async <T>(path: string) => (await call(web, 'GET', path, undefined, token)).body as T;
 
@@ -101,6 +112,8 @@ for (const { title, broker } of groundsHere().filter(({ transport }) => transpor
         letters.push({ ...letter, flagged: timeline.filter(({ repeated }) => repeated).map(({ cycle }) => cycle) });
       }
       expectNone(excesses, service.messages(), letters);
+      expectNone(needlessDoubts, service.messages(), letters);
+      process.stderr.write(`${letters.filter(({ isUnknown }) => isUnknown).length} letters have an unknown fate.\n`);
       expect(
         letters.some(({ repeats }) => repeats > 0),
         'no kill has interrupted a send',

@@ -11,6 +11,10 @@ export interface Letter {
   error: string | null;
   /** How many of the balance's repeated sends are its own. */
   repeats: number;
+  /** Whether the fate of its last send is unknown. */
+  isUnknown: boolean;
+  /** The reason for each unknown fate that it has had, even briefly. */
+  doubts: string[];
 }
 
 /** `flagged` lists the cycles that its history shows as `repeated`. */
@@ -18,7 +22,10 @@ export type Flagged = Letter & { flagged: number[] };
 
 const listing = (checks: Record<string, boolean>) => Object.keys(checks).filter((fault) => checks[fault]);
 
-/** A message is lost unless the service has accepted it, or it is dead after all its attempts. */
+/**
+ * A message is lost unless the service has accepted it, or it is dead after all its attempts. The service's queue loses no rejection, so
+ * this also holds for a letter of unknown fate: its death arrives late, and its retries go on.
+ */
 export function losses({ rejections, deliveries }: Served, letters: readonly Letter[]): string[] {
   const isHopeless = rejections === Infinity;
   return listing({
@@ -29,8 +36,17 @@ export function losses({ rejections, deliveries }: Served, letters: readonly Let
       (deliveries.length < ATTEMPTS || !letters.some(({ state, cycle }) => state === 'dead' && cycle === ATTEMPTS - 1)),
     'it counts as stored, although it was always rejected':
       isHopeless && letters.some(({ state }) => state === 'stored'),
+    'its fate is still unknown, although it was always rejected':
+      isHopeless && letters.some(({ isUnknown }) => isUnknown),
   });
 }
+
+/** Each unknown fate is work for an operator, so a kill of consumers must not cause one. */
+export const needlessDoubts = ({ meetsBrokerKill }: Served, letters: readonly Letter[]): string[] =>
+  listing({
+    'its fate was unknown, although the broker kept running':
+      !meetsBrokerKill && letters.some(({ doubts }) => doubts.length > 0),
+  });
 
 /** Every retry reaches the service once, unless the desk says that it may have been repeated. */
 export function excesses(message: Served, letters: readonly Flagged[]): string[] {
@@ -52,6 +68,6 @@ export function excesses(message: Served, letters: readonly Flagged[]): string[]
     'it has a letter, although it was never rejected': rejections === 0 && letters.length > 0,
     'it has too many letters, although it has an ID': hasId && letters.length > copies,
     'it is dead, although the service has accepted it':
-      rejections < Infinity && retried.some(({ state }) => state === 'dead'),
+      rejections < Infinity && retried.some(({ state, isUnknown }) => state === 'dead' && !isUnknown),
   });
 }
