@@ -17,18 +17,13 @@ import {
 } from './topology-checker.fixture.ts';
 import { declareTeam, type Declaring } from './topology-declarations.fixture.ts';
 import { type Desk, openDesk } from './topology-desk.fixture.ts';
+import { playIncidents } from './topology-incidents.fixture.ts';
 import { drawTeams, isRetried, missingClasses, staysDead, type TeamPlan } from './topology-plan.fixture.ts';
 import { type Service, startService } from './topology-service.fixture.ts';
+import { expectNoHarm, forAll, type World } from './topology-world.fixture.ts';
 
 const SEED = Number(process.env.TEST_SEED ?? 1);
 const ROUNDS = Number(process.env.TEST_ROUNDS ?? 1);
-
-interface World {
-  url: string;
-  teams: TeamPlan[];
-  services: Service[];
-  desk: Desk;
-}
 
 async function createWorld(broker: RunningBroker, teams: TeamPlan[]): Promise<World> {
   const closers = createClosers(silent);
@@ -47,11 +42,9 @@ async function createWorld(broker: RunningBroker, teams: TeamPlan[]): Promise<Wo
   const services = await Promise.all(
     teams.flatMap((team) => team.services.map((plan) => startService(connection, team, plan))),
   );
-  return { url: vhost.url, teams, services, desk: await openDesk(broker, vhost.url, teams, closers) };
+  return { url: vhost.url, declaring, teams, services, desk: await openDesk(broker, vhost.url, teams, closers) };
 }
 
-const forAll = <T, R>(all: readonly T[], work: (one: T) => Promise<R>) => Promise.all(all.map(work));
-const expectNoHarm = (found: string[] | string[][]) => expect(found.flat(), found.flat().join('\n')).toEqual([]);
 /** One third of the letters dies before the consumer starts, one while it reads, and one while it is stopped. */
 const thirdOf = ({ letters }: Service, third: number) => letters.filter((_, n) => n % 3 === third);
 
@@ -103,7 +96,8 @@ async function retryWhileUnhealthy(desk: Desk, service: Service): Promise<void> 
   await eventually(async () => {
     const letters = await desk.letters(name);
     expect(letters.map(({ id }) => id)).toEqual(expect.arrayContaining(service.letters));
-    if (!(await desk.holdsRetriesFor(name))) expect(letters.filter(({ state }) => state === 'waiting')).toEqual([]);
+    const unsent = letters.filter(({ state, send }) => state === 'waiting' && send !== 'queued');
+    if (!(await desk.holdsRetriesFor(name))) expect(unsent).toEqual([]);
   });
   await service.keepProducing();
   await eventually(async () => {
@@ -147,6 +141,9 @@ async function recover({ desk }: World, service: Service): Promise<void> {
       expect(wrong, [JSON.stringify(wrong[0]), ...service.mishaps].join('. ')).toEqual([]);
       return found.filter(({ state }) => state === 'dead');
     });
+  // By now, the watcher has had time to draw wrong conclusions about the letters in the backlog.
+  if (plan.health === 'slow')
+    await eventually(async () => expectNoHarm(await harmWhileUnhealthy(service, await desk.letters(plan.name))));
   await service.recover();
   const dead = await untilDead(staysDead(team, plan) ? letters : relapsing);
   if (dead.length > 0 && !staysDead(team, plan)) {
@@ -180,6 +177,7 @@ for (const { title, broker } of eachBroker())
         await desk.stopConsumer();
         await desk.startConsumer();
         await forAll(services, (service) => recover(world, service));
+        await playIncidents(world);
         await desk.stopConsumer();
 
         expectNoHarm([

@@ -39,6 +39,10 @@ export async function harmWhileUnhealthy(service: Service, letters: readonly Let
         ]
       : []),
     ...report(`stored in queue ${plan.name}, which has no consumer and will drop them`, mayVanish ? stored : []),
+    ...report(
+      `stored, but still in the backlog of ${plan.name}, which is running`,
+      plan.health === 'slow' ? without(stored, service.holding()) : [],
+    ),
   ];
 }
 
@@ -47,6 +51,13 @@ export const retriedInVain = ({ plan, finished }: Service, letters: readonly Let
   report(
     `retried while ${plan.name} was down`,
     plan.health === 'down' ? without(storedAmong(letters), finished()) : [],
+  );
+
+/** `rejected` had failed before their watch was over. `everStored` includes the letters that were only stored for a moment. */
+export const storedDespiteFailure = (rejected: readonly string[], everStored: readonly string[]): string[] =>
+  report(
+    'stored, although its service had rejected it during its watch',
+    rejected.filter((id) => everStored.includes(id)),
   );
 
 /** Each letter gets all its attempts, and one more delivery for each redrive. */

@@ -94,13 +94,10 @@ async function declareRoutes(channel: Channel, service: ServicePlan): Promise<vo
   if (bystander === 'CC') await channel.bindQueue(other, exchange, other);
 }
 
-export async function declareTeam(declaring: Declaring, { deadLetterQueue, services }: TeamPlan): Promise<void> {
+export async function declareDeadLetterQueue(declaring: Declaring, { deadLetterQueue, services }: TeamPlan) {
   const { channel } = declaring;
   await declareQueue(declaring, deadLetterQueue);
   for (const service of services) {
-    const { name, queue } = service;
-    await declareQueue(declaring, queue);
-    await declareRoutes(channel, service);
     if (usesBrokerToFail(service)) {
       await channel.assertExchange(deadLetterExchangeOf(service), 'topic');
       await channel.bindQueue(deadLetterQueue.name, deadLetterExchangeOf(service), deathKeyOf(service));
@@ -109,6 +106,16 @@ export async function declareTeam(declaring: Declaring, { deadLetterQueue, servi
       await channel.assertExchange(derivedFrom(exchangeOf(service)), 'fanout');
       await channel.bindQueue(deadLetterQueue.name, derivedFrom(exchangeOf(service)), '');
     }
+  }
+}
+
+export async function declareTeam(declaring: Declaring, team: TeamPlan): Promise<void> {
+  const { channel } = declaring;
+  await declareDeadLetterQueue(declaring, team);
+  for (const service of team.services) {
+    const { name, queue } = service;
+    await declareQueue(declaring, queue);
+    await declareRoutes(channel, service);
     if (service.hasTimerQueue)
       await channel.assertQueue(timerQueueOf(service), { deadLetterExchange: '', deadLetterRoutingKey: name });
     if (hasDelayQueue(service)) {

@@ -22,12 +22,32 @@ export interface Letter {
   state: string;
   cycle: number;
   error: string | null;
+  /** The state of its send in this cycle, if it has one. */
+  send: string | null;
 }
 
 interface DryRun {
   targets: { queue: string; count: number }[];
   refusals: { reason: string; count: number }[];
 }
+
+/** A letter with this in its message ID cannot be stored while the readers are blocked, and neither can those behind it. */
+export const FILLER = ':filler-';
+
+const TRIGGERS = `
+  create table public.ever_stored (title text);
+  create function public.note_stored() returns trigger language plpgsql as $$
+    begin insert into public.ever_stored values (new.title); return null; end $$;
+  create trigger note_stored after update on ingestion.messages for each row when (new.state = 'stored') execute function public.note_stored();
+  create function public.block() returns trigger language plpgsql as $$
+    begin perform pg_advisory_xact_lock_shared(1); return new; end $$;
+  create trigger block before insert on ingestion.messages for each row when (new.title like '%${FILLER}%') execute function public.block()`;
+
+const ID = `substring(title from '\\S+$') as id`;
+const LETTERS = `
+  select ${ID}, message_id as "messageId", kind, state, cycle, error_message as error,
+         (select state from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) as send
+    from ingestion.messages m order by 1`;
 
 export type Desk = Awaited<ReturnType<typeof openDesk>>;
 
@@ -41,6 +61,7 @@ export async function openDesk(
   closers.push('database', () => database.drop());
   const pool = createWebPool(database.url, { name: 'test', logger: silent });
   closers.push('pool', () => pool.end());
+  await pool.query(TRIGGERS);
 
   // The management API refuses a user without tags.
   const untagged = new URL(url);
@@ -54,18 +75,21 @@ export async function openDesk(
     read: '.*',
   });
 
-  const kinds = teams.flatMap(({ deadLetterQueue, hasManagement, returnTo, attempts, services }) => [
-    deadLettersOf(deadLetterQueue.name, {
-      watch: '0s',
-      errorHeader: ERROR_HEADER,
-      returnTo:
-        returnTo === 'fixed' ? (services[0]?.name ?? '') : ({ headers }) => headers?.[PARKED_BY] as string | undefined,
-      ...(attempts && { retries: { attempts, delays: ['20ms'] } }),
-      ...(!hasManagement && { url: untagged.href }),
-    }),
-    ...services.filter((one) => one.isDelayQueueRead).map((one) => deadLettersOf(delayQueueOf(one))),
-  ]);
-  const config = defineConfig({ kinds });
+  const kindsWith = (watch: string) =>
+    teams.flatMap(({ deadLetterQueue, hasManagement, returnTo, attempts, services }) => [
+      deadLettersOf(deadLetterQueue.name, {
+        watch,
+        errorHeader: ERROR_HEADER,
+        returnTo:
+          returnTo === 'fixed'
+            ? (services[0]?.name ?? '')
+            : ({ headers }) => headers?.[PARKED_BY] as string | undefined,
+        ...(attempts && { retries: { attempts, delays: ['20ms'] } }),
+        ...(!hasManagement && { url: untagged.href }),
+      }),
+      ...services.filter((one) => one.isDelayQueueRead).map((one) => deadLettersOf(delayQueueOf(one))),
+    ]);
+  const config = defineConfig({ kinds: kindsWith('0s') });
   const env = {
     RABBITMQ_URL: url,
     RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
@@ -100,15 +124,35 @@ export async function openDesk(
 
   return {
     stopConsumer,
-    async startConsumer(): Promise<void> {
-      consumer = await startConsumer(config, { env, logger: silent });
+    async startConsumer(watch = '0s'): Promise<void> {
+      consumer = await startConsumer(defineConfig({ kinds: kindsWith(watch) }), { env, logger: silent });
     },
     previewImport: (queue: string) => previewImport(env, config, { queue, kind: queue, as: 'dead' }),
     /** Lists the letters of one service, or of all. */
     async letters(service = ''): Promise<Letter[]> {
-      const text = `select substring(title from '\\S+$') as id, message_id as "messageId", kind, state, cycle, error_message as error
-                      from ingestion.messages order by 1`;
-      return (await pool.query<Letter>(text)).rows.filter(({ id }) => id.startsWith(service));
+      return (await pool.query<Letter>(LETTERS)).rows.filter(({ id }) => id.startsWith(service));
+    },
+    everStored: async () =>
+      (await pool.query<{ id: string }>(`select ${ID} from public.ever_stored`)).rows.map(({ id }) => id),
+    /** Resolves with a function that lets the readers continue. */
+    async blockReaders() {
+      const client = await pool.connect();
+      const held = [client];
+      const unblock = () => held.pop()?.release(true);
+      closers.push('lock', unblock);
+      await client.query('select pg_advisory_lock(1)');
+      return unblock;
+    },
+    /** Lets the `watch` time of the letters from this dead-letter queue run out now. */
+    async endWatchTime(queue: string): Promise<void> {
+      const text = `update ingestion.letter_sends set watch_until = now() where state = 'watching' and dead_letter_queue = $1`;
+      await pool.query(text, [queue]);
+    },
+    /** Whether the watcher has had a second to end each watch that is still open. */
+    async hasWatchedPastEnd(queue: string): Promise<boolean> {
+      const text = `select from ingestion.letter_sends s join ingestion.watermarks w on (w.kind, w.queue) = (s.kind, s.dead_letter_queue)
+                     where s.state = 'watching' and w.queue = $1 and w.up_at < s.watch_until + interval '1 s'`;
+      return (await pool.query(text, [queue])).rowCount === 0;
     },
     holdsRetriesFor: async (queue: string) =>
       (await readHeldGroups(pool, 100, undefined)).some(({ group }) => group === RETRY_GROUP + queue),

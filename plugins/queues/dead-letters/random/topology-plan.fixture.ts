@@ -53,6 +53,8 @@ export interface TeamPlan {
   /** The bound of `retries`, if the config has that option. */
   attempts: number | undefined;
   services: ServicePlan[];
+  /** While the services reject redriven letters, the dead-letter queue has a `backlog` of other letters, or is deleted. */
+  incident?: { backlog: number } | 'outage';
 }
 
 /** In bytes. Quorum queues of RabbitMQ 4 also count the properties of a message toward their limit. */
@@ -60,6 +62,8 @@ export const BODY_SIZE = 8_000;
 const MESSAGE_SIZE = BODY_SIZE + 1_500;
 /** A TTL that never passes during the test, in milliseconds. */
 const HOUR = 3_600_000;
+/** The reader takes this many letters at once, so the broker no longer counts them as ready. */
+const SHORT_BACKLOG = 3;
 
 export const usesBrokerToFail = ({ failure }: Pick<ServicePlan, 'failure'>): boolean =>
   failure === 'rejects' || failure === 'requeues';
@@ -143,7 +147,7 @@ export function drawService(random: Random, name: string, hasManagement: boolean
   };
 }
 
-function drawTeam(random: Random, name: string): TeamPlan {
+function drawTeam(random: Random, name: string, hasBacklog: boolean): TeamPlan {
   const hasManagement = random.chance(0.65);
   const deadLetterQueue = drawQueue(random, `${name}.dlq`, random.oneOf(['classic', 'classic', 'quorum']), true);
   if (deadLetterQueue.type === 'quorum' && random.chance(0.6)) deadLetterQueue.settings['delivery-limit'] = 1;
@@ -157,8 +161,11 @@ function drawTeam(random: Random, name: string): TeamPlan {
       : usesBrokerToFail({ failure }) || (failure === 'rejects into a delay' && recordsRoute);
   const returnTo = services.slice(1).every(isRecognizable) && random.chance(0.6) ? 'fixed' : 'function';
   const attempts = random.oneOf([undefined, 2, 3]);
-  return { deadLetterQueue, hasManagement, returnTo, attempts, services };
+  const incident = hasBacklog ? { backlog: random.oneOf([SHORT_BACKLOG, 300]) } : 'outage';
+  return { deadLetterQueue, hasManagement, returnTo, attempts, services, incident };
 }
+
+export const backlogOf = ({ incident }: TeamPlan): number => (typeof incident === 'object' ? incident.backlog : 0);
 
 const dropsHead = ({ capacity, queue }: ServicePlan) =>
   capacity !== undefined && (queue.settings.overflow ?? 'drop-head') === 'drop-head';
@@ -198,6 +205,14 @@ const CLASSES: Record<string, (service: ServicePlan, team: TeamPlan) => boolean>
   'retries for a letter that fails again after a redrive': (one, team) => isRetried(team, one) && one.relapses > 0,
   'retries for a service that has given up': (one, team) => team.attempts !== undefined && !isRetried(team, one),
   'a rejecting service without retries': (one, team) => one.failure === 'rejects' && !isRetried(team, one),
+  'a slow service with a backlog': (one, team) =>
+    team.hasManagement && one.health === 'slow' && one.hasBacklog && !staysDead(team, one),
+  'a death behind a short backlog': (one, team) => backlogOf(team) === SHORT_BACKLOG && !staysDead(team, one),
+  'a rejection behind a long backlog': (one, team) => backlogOf(team) > SHORT_BACKLOG && usesBrokerToFail(one),
+  'a rejection while the dead-letter queue is gone': (one, team) =>
+    team.incident === 'outage' && team.hasManagement && usesBrokerToFail(one),
+  'a dead-letter queue that is gone, without the management API': (_, team) =>
+    team.incident === 'outage' && !team.hasManagement,
 };
 
 export const missingClasses = (teams: readonly TeamPlan[]): string[] =>
@@ -206,12 +221,16 @@ export const missingClasses = (teams: readonly TeamPlan[]): string[] =>
     .map(([name]) => name);
 
 const TEAMS = 7;
+/** Each of these teams blocks a database connection of the consumer. */
+const TEAMS_WITH_BACKLOG = 3;
 const MAX_DRAWS = 100_000;
 
 /** Draws again until no class is missing, or gives up and returns the last plan. */
 export function drawTeams(random: Random): TeamPlan[] {
   for (let draws = 1; ; draws += 1) {
-    const teams = Array.from({ length: TEAMS }, (_, n) => drawTeam(random, `team-${String.fromCharCode(97 + n)}`));
+    const teams = Array.from({ length: TEAMS }, (_, n) =>
+      drawTeam(random, `team-${String.fromCharCode(97 + n)}`, n < TEAMS_WITH_BACKLOG),
+    );
     if (draws === MAX_DRAWS || missingClasses(teams).length === 0) return teams;
   }
 }

@@ -118,9 +118,14 @@ export async function startService(connection: ChannelModel, team: TeamPlan, pla
       if (open.length > 0) throw new Error(`${name} has not finished ${open.join(', ')}. ${mishaps.join('. ')}`);
     });
   let firstOfRedrive = Infinity;
+  function release(): void {
+    const waiting = held ?? [];
+    held = undefined;
+    for (const message of waiting) receive(message);
+  }
 
   return {
-    ...{ plan, team, letters, flaky, published, mishaps, timesEnded },
+    ...{ plan, team, letters, flaky, published, mishaps, timesEnded, release },
     relapsing: letters.slice(0, plan.relapses),
     /** The IDs of the messages that it has finished or given up since its bug was fixed. */
     received: () => ended.slice(firstOfRedrive).map(({ id }) => id),
@@ -128,8 +133,15 @@ export async function startService(connection: ChannelModel, team: TeamPlan, pla
     finished: () => ended.filter(({ hasFailed }) => !hasFailed).map(({ id }) => id),
     /** The number of messages that wait in its queue, or that it holds unacknowledged. */
     backlog: async () => (await channel.checkQueue(name)).messageCount + (held?.length ?? 0),
+    /** The IDs of the messages that it holds unacknowledged. */
+    holding: () => (held ?? []).map(({ properties }) => String(properties.messageId)),
+    /** Makes no progress until `release` is called. */
+    stall(): void {
+      held = [];
+    },
     /** Publishes these letters, and resolves once it has given up on them. */
     async failAt(ids: readonly string[]): Promise<void> {
+      for (const id of ids) failing.add(id);
       produce(ids);
       await untilEnded(ids);
     },
@@ -144,7 +156,7 @@ export async function startService(connection: ChannelModel, team: TeamPlan, pla
       await bindLaterBystander(channel, plan);
       if (health === 'down') await channel.cancel(consumerTag);
       // A slow service makes no progress for as long as the test needs, however busy the machine is.
-      if (health === 'slow') held = [];
+      if (health === 'slow') this.stall();
       if (plan.hasBacklog) await this.keepProducing();
     },
     /** Publishes new messages as far as its share of the queue allows, and more whenever one is finished. */
@@ -154,9 +166,7 @@ export async function startService(connection: ChannelModel, team: TeamPlan, pla
     },
     async recover(): Promise<void> {
       if (health === 'slow') pace = SLOW_PACE;
-      const waiting = held ?? [];
-      held = undefined;
-      for (const message of waiting) receive(message);
+      release();
       if (health === 'down') await subscribe();
     },
     stopRelapsing: () => failing.clear(),
