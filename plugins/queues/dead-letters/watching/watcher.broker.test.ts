@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConfirmChannel } from 'amqplib';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../../../apis/web/dead-letters/letters.fixture.ts';
@@ -157,6 +158,28 @@ for (const { title, broker } of eachBroker()) {
       await system.untilLetters('', [{ state: 'waiting', send: 'queued' }]);
       service.hurry();
       await system.untilLetters('', [{ state: 'stored' }]);
+    });
+
+    test('does not start while its service keeps requeuing an earlier message', async () => {
+      const system = await start({ watch: '0s' });
+      const { channel } = system;
+      await system.addDead('a');
+      await channel.prefetch(1);
+      await fill(channel, 'billing', idsOf('new', 100));
+      await channel.consume('billing', (message) => {
+        // The channel closes at the end of the test.
+        if (message)
+          sleep(5)
+            .then(() => channel.reject(message, true))
+            .catch(() => undefined);
+      });
+      await system.redrive('');
+      await system.untilSends('queued', 1);
+      await eventually(async () => {
+        const text = `select state <> 'queued' or up_at > sent_at + interval '30 s' from ingestion.letter_sends, ingestion.watermarks`;
+        expect(await system.valueOf(text)).toBe(true);
+      });
+      expect(await system.countSends('queued')).toBe(1);
     });
 
     test('keeps the letter if the dead-letter queue is deleted, and a redrive sends it again', async () => {
