@@ -60,6 +60,8 @@ export function upSince({ at, nodes, uptimes, serviceNodes, hasFailed, shortestO
   // A replicated queue works while most of its nodes do.
   const majority = known[Math.floor(nodes.length / 2)];
   if (majority !== undefined && known.length === nodes.length) return at - majority;
+  // A node reports no uptime for some seconds after its start, but the other nodes can be a majority without it.
+  if (majority !== undefined) return at - Math.max(majority, shortestOutage);
   // A service cannot reject anything while the only node of its own queue is down.
   const isSameNode = (others: readonly string[]) => others.length === 1 && others[0] === nodes[0];
   return !hasFailed && nodes.length === 1 && serviceNodes.every(isSameNode) ? -Infinity : at - shortestOutage;

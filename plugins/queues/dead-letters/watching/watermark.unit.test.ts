@@ -53,6 +53,8 @@ describe('after a gap, a dead-letter queue', () => {
   test.each([
     ['was up since its node started', { uptimes: { a: 300, b: 900 } }, 700],
     ['was up since most of its nodes started', { ...replicated, uptimes: { a: 900, b: 0, c: 600 } }, 400],
+    ['was up if a majority reports an uptime', { ...replicated, uptimes: { a: 900, c: 600 } }, 400],
+    ['may have been down if only a minority reports one', { ...replicated, uptimes: { a: 900 } }, 995],
     ['is down with most of its nodes', { ...replicated, uptimes: { a: 900, b: 0, c: 0 } }, 1_000],
     ['may have been down if no uptime is known', {}, 995],
     ['may have been down if its nodes are unknown', { nodes: [], serviceNodes: [[]] }, 995],
