@@ -14,6 +14,8 @@ export interface Refused {
   refusal: string;
   /** Set if the queue does not exist. A retry waits for it, because its service may declare it when it starts. */
   isMissing?: true;
+  /** The queues that the letter may have come from, if we cannot tell which. */
+  candidates?: string[];
 }
 
 export const missingQueue = (queue: string): Refused => ({ refusal: `queue ${queue} does not exist`, isMissing: true });
