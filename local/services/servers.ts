@@ -87,7 +87,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       'management.tcp.request_timeout = 60000',
       'log.console.level = warning',
       `load_definitions = ${folder}/users.json`,
-      `max_message_size = ${options.maxMessageSize ?? 1_250_000}`,
+      options.maxMessageSize ? `max_message_size = ${options.maxMessageSize}` : 'max_message_size = 1250000',
       'consumer_timeout = 2147483647',
       ...(cluster?.configuration ?? []),
     ].join('\n'),
