@@ -1,28 +1,46 @@
 // Lays out the queues that lose messages, and the policies for them. Their names must stay text in a terminal and in a shell.
 import type { Fix, Plan } from '../plugins/preset/desk.ts';
 import { shellWord } from '../runtime/shell.ts';
-import { escapedJson, plain, section, wrap } from './desk/text.ts';
+import { escapedJson, number, plain, section, wrap } from './desk/text.ts';
 
 const FILLED_BY_PROGRAM =
   'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';
 const ERROR_QUEUES =
-  'These have the name of an error queue, and we see no consumer, so they need no policy. Take one with --take and its exact name. ' +
-  "If it is a stopped service's queue, start the service, and run this command again.";
+  "These look like error queues, and we see no consumer, so they need no policy. If one is a stopped service's queue, start that " +
+  'service, and run this command again.';
 
 export function describeAdvice(plan: Plan & { virtual_host: string }, width: number): string[] {
-  const { virtual_host: vhost, losing, error_queues: errorQueues, fix } = plan;
+  const { virtual_host: vhost, losing, advice, error_queues: errorQueues, fix } = plan;
   return [
+    ...describeErrorQueues(errorQueues, width),
     ...section(
-      'QUEUES THAT A PROGRAM MAY FILL WITH ITS FAILED MESSAGES',
-      errorQueues.map((queue) => `  ${plain(queue)}`),
+      'QUEUES WHOSE FRAMEWORK HANDLES FAILURES ITSELF',
+      advice.flatMap(({ queue, text }) => wrap(`${queue}: ${text}.`, width, '  ')),
     ),
-    ...(errorQueues.length > 0 ? [...wrap(ERROR_QUEUES, width), ''] : []),
     ...section(
       'QUEUES THAT LOSE REJECTED MESSAGES',
       losing.flatMap(({ queue, why }) => wrap(`${queue}: ${why}.`, width, '  ')),
     ),
     ...(losing.length > 0 ? [...wrap(FILLED_BY_PROGRAM, width), ''] : []),
     ...(fix ? describeFix(fix, vhost, width) : []),
+  ];
+}
+
+function describeErrorQueues(queues: Plan['error_queues'], width: number): string[] {
+  if (queues.length === 0) return [];
+  const patterns = new Set(queues.flatMap(({ take, obstacle }) => (obstacle === null ? take : [])));
+  const flags = [...patterns].map((pattern) => `--take ${shellWord(pattern)}`).join(' ');
+  return [
+    ...section(
+      'QUEUES THAT A PROGRAM MAY FILL WITH ITS FAILED MESSAGES',
+      queues.flatMap(({ queue, messages, obstacle }) => [
+        `  ${plain(queue)}: ${number(messages)} ready`,
+        ...(obstacle === null ? [] : wrap(`${obstacle}.`, width, '      ')),
+      ]),
+    ),
+    ...wrap(`${ERROR_QUEUES}${flags && ' To take them, add:'}`, width),
+    ...(flags ? [`  ${flags}`] : []),
+    '',
   ];
 }
 

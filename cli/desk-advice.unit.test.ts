@@ -15,6 +15,6 @@ test('the advice asks to declare the dead-letter queue only while it is missing'
 
 test('an error queue is not listed as losing, and the advice says how to take it', () => {
   const advice = adviceFor({ orders_error: {} });
-  expect(advice).toMatch(/orders_error\n.*--take and its exact name/s);
+  expect(advice).toMatch(/orders_error: 0 ready\n.*\n {2}--take '\*_error'\n/s);
   expect(advice).not.toMatch(/LOSE|set_policy/);
 });

@@ -29,7 +29,7 @@ export const desk = new Command('desk')
   )
   .option(
     '--take <pattern>',
-    "reads the dead-letter queues that match, such as '*' or 'billing.*'. It can be repeated",
+    "reads the dead-letter queues that match, such as '*' or 'billing.*', or the error queues of a pattern such as '*_error'. It can be repeated",
     addName,
   )
   .option(

@@ -47,6 +47,10 @@ export function jsonIn(text: string): object | undefined {
   }
 }
 
+/** Programs wrap a failed message in many ways, and often encode it. These are the ways in which `{` and `[` can begin in Base64. */
+const jsonInBase64 = (text: string): object | undefined =>
+  /^(e[wy3]|W[wy-z0-3])[\w+/=\s-]+$/.test(text) ? jsonIn(Buffer.from(text, 'base64').toString()) : undefined;
+
 /** Copies a body, replacing every non-null hidden field and anything nested too deeply. `mask` redacts strings that may quote hidden values. */
 function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
@@ -62,7 +66,7 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
     if (value === null || value === undefined) return value;
     if (isHidden(path) || (isUnnamed(path) && !isObject(value))) return replace(value);
     if (typeof value === 'string') {
-      const inner = jsonIn(value);
+      const inner = jsonIn(value) ?? (isForeign && mayRepeat(path) ? jsonInBase64(value) : undefined);
       const shown = visit(inner, path);
       const text = isDeepStrictEqual(shown, inner) ? value : writeJson(shown);
       return mask && mayRepeat(path) ? mask(text) : text;

@@ -5,12 +5,16 @@
 export const WHY_NOT_RETRIED = {
   imported: 'it was imported',
   given_up: 'its service has already given up',
+  framework_has_copy:
+    'its framework rejects each failed attempt, and has its own copy unless this was the last one and there is no failure transport',
   expired: 'it has expired',
   overflowed: 'a retry would push other messages out of the queue',
   crashed: 'it would probably crash its service again',
   not_rejected: 'RabbitMQ has not recorded a rejection',
   old: 'it was rejected over an hour before we read it',
   copy: 'it looks like a second copy of another letter, which has had the retries',
+  indistinct:
+    'it has no message ID, so we cannot tell it from another letter with the same body, which has had the retries',
   resembles_redriven: 'it resembles a letter that an operator has redriven',
   resembles_exhausted: 'it resembles a letter that has had all its attempts',
 } as const;

@@ -1,4 +1,4 @@
-// Reads AMQP field tables, such as headers. RabbitMQ 3 passes them on as their publisher wrote them, and accepts more than amqplib can decode.
+// Reads and writes AMQP field tables, such as headers. RabbitMQ 3 passes them on as their publisher wrote them, and accepts more than amqplib can decode.
 
 type Scalar = [size: number, read: (bytes: Buffer) => unknown];
 
@@ -78,4 +78,76 @@ function decodeValue(value: Buffer, depth: number): unknown {
   if (type === 'x' || depth > MAX_DEPTH) return content;
   if (type === 'F') return decodeTable(content, depth);
   return splitTable(content, false).map(([, item]) => decodeValue(item, depth + 1));
+}
+
+export function withLength(size: 1 | 4, bytes: Buffer): Buffer {
+  const length = Buffer.alloc(size);
+  length.writeUIntBE(bytes.length, 0, size);
+  return Buffer.concat([length, bytes]);
+}
+
+/** The inverse of `splitTable`, with the table's length in front. Throws a `RangeError` if a name has more than 255 bytes. */
+export const joinTable = (entries: readonly [string, Buffer][]): Buffer =>
+  withLength(4, Buffer.concat(entries.flatMap(([name, value]) => [withLength(1, Buffer.from(name, 'latin1')), value])));
+
+/** Converts the name of a header to the form in which `splitTable` returns it. */
+export const wireNameOf = (name: string): string => Buffer.from(name).toString('latin1');
+
+/** Filters the fields of a table-valued header. Other values are returned unchanged. */
+export const filterTable = (value: Buffer, keeps: (entry: [string, Buffer]) => boolean): Buffer =>
+  value.toString('latin1', 0, 1) === 'F'
+    ? Buffer.concat([Buffer.from('F'), joinTable(splitTable(value.subarray(5)).filter(keeps))])
+    : value;
+
+/** Encodes a string as a header value, or with the type `x`, a byte array. */
+export const headerValueOf = (value: Buffer | string, type: 'S' | 'x' = 'S'): Buffer =>
+  Buffer.concat([Buffer.from(type), withLength(4, Buffer.from(value))]);
+
+export const wireListOf = (values: readonly Buffer[]): Buffer =>
+  Buffer.concat([Buffer.from('A'), withLength(4, Buffer.concat(values))]);
+
+export const wireTableOf = (entries: readonly [string, Buffer][]): Buffer =>
+  Buffer.concat([Buffer.from('F'), joinTable(entries.map(([name, value]) => [wireNameOf(name), value]))]);
+
+/** Maps the wire types of numeric headers to their sizes and writers. */
+const NUMBERS: Partial<Record<string, [size: number, write: (bytes: Buffer, text: string) => unknown]>> = {
+  b: [1, (bytes, text) => bytes.writeInt8(Number(text))],
+  B: [1, (bytes, text) => bytes.writeUInt8(Number(text))],
+  s: [2, (bytes, text) => bytes.writeInt16BE(Number(text))],
+  u: [2, (bytes, text) => bytes.writeUInt16BE(Number(text))],
+  I: [4, (bytes, text) => bytes.writeInt32BE(Number(text))],
+  i: [4, (bytes, text) => bytes.writeUInt32BE(Number(text))],
+  l: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
+  L: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
+  T: [8, (bytes, text) => bytes.writeBigUInt64BE(BigInt(text))],
+  f: [4, (bytes, text) => bytes.writeFloatBE(Number(text))],
+  d: [8, (bytes, text) => bytes.writeDoubleBE(Number(text))],
+};
+
+export const isNumberType = (type: string): boolean => Object.hasOwn(NUMBERS, type);
+
+/** Returns undefined if the text is not a number of this wire type. */
+export function wireNumberOf(type: string, text: string): Buffer | undefined {
+  const [size, write] = NUMBERS[type] ?? [0];
+  const isValid = 'fd'.includes(type) ? Number.isFinite(Number(text)) && text.trim() !== '' : /^-?\d{1,20}$/.test(text);
+  if (!write || !isValid) return undefined;
+  const bytes = Buffer.alloc(size);
+  try {
+    write(bytes, text);
+    return Buffer.concat([Buffer.from(type), bytes]);
+  } catch {
+    // The number is out of its type's range.
+    return undefined;
+  }
+}
+
+/** Encodes a value of JSON as a header value. */
+export function wireValueOf(value: unknown): Buffer {
+  if (typeof value === 'string') return headerValueOf(value);
+  if (typeof value === 'boolean') return Buffer.from([0x74, Number(value)]);
+  if (Array.isArray(value)) return wireListOf(value.map(wireValueOf));
+  if (typeof value === 'object' && value !== null)
+    return wireTableOf(Object.entries(value).map(([name, field]) => [name, wireValueOf(field)]));
+  const number = typeof value === 'number' && wireNumberOf(Number.isSafeInteger(value) ? 'l' : 'd', String(value));
+  return number || Buffer.from('V');
 }

@@ -3,7 +3,7 @@
 import type { Writable } from 'node:stream';
 import type { ConfirmChannel, Message } from 'amqplib';
 import type { BrokerConnection } from './connection.ts';
-import { splitTable } from './field-tables.ts';
+import { joinTable, splitTable, withLength } from './field-tables.ts';
 import { endOfFrame, FRAME_START, type FrameReader, HEADER_FRAME, HEADER_START } from './frames.ts';
 
 interface Internals extends FrameReader {
@@ -107,27 +107,6 @@ export function joinProperties(split: SplitProperties): Buffer {
   }
   return Buffer.concat(parts);
 }
-
-const joinTable = (entries: readonly [string, Buffer][]): Buffer =>
-  withLength(4, Buffer.concat(entries.flatMap(([name, value]) => [withLength(1, Buffer.from(name, 'latin1')), value])));
-
-function withLength(size: 1 | 4, bytes: Buffer): Buffer {
-  const length = Buffer.alloc(size);
-  length.writeUIntBE(bytes.length, 0, size);
-  return Buffer.concat([length, bytes]);
-}
-
-/** Filters the fields of a table-valued header. Other values are returned unchanged. */
-export const filterTable = (value: Buffer, keeps: (entry: [string, Buffer]) => boolean): Buffer =>
-  value.toString('latin1', 0, 1) === 'F'
-    ? Buffer.concat([Buffer.from('F'), joinTable(splitTable(value.subarray(5)).filter(keeps))])
-    : value;
-
-/** Encodes a string or a list of strings as a header value. */
-export const headerValueOf = (value: Buffer | string | readonly string[]): Buffer =>
-  typeof value === 'string' || Buffer.isBuffer(value)
-    ? Buffer.concat([Buffer.from('S'), withLength(4, Buffer.from(value))])
-    : Buffer.concat([Buffer.from('A'), withLength(4, Buffer.concat(value.map(headerValueOf)))]);
 
 /**
  * Publishes a mandatory message with pre-encoded properties. If the broker nacks it, `confirmed` is called with an error. Throws a

@@ -6,17 +6,19 @@ import type { Batch } from '../../messages/inlet.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { surveyorOf } from './inspect.ts';
 import type { ReadQueue } from './queue.ts';
 import type { Steps } from './steps.ts';
 import { storeDeliveries, type StoreOptions } from './store.ts';
 
 export async function createPass(
-  { kind, store: loadStore }: ReadQueue,
+  { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
   { steps: { keepTrying }, lane, logger }: { steps: Steps; lane: { publish: Publish }; logger: Logger },
 ) {
   const { kinds, pool } = context;
-  const { attemptLogTtl, policy } = context.configuration;
+  const { attemptLogTtl, policy, rabbitmq } = context.configuration;
+  const surveyor = surveyorOf(rabbitmq, queue, rabbitmq);
   const store = (await loadStore?.()) ?? storeDeliveries;
   const logIgnored = createIgnoredLog(kind, logger);
   const laneName = context.lanes.of(kind.name);
@@ -26,6 +28,7 @@ export async function createPass(
   ): Promise<void> => {
     const { due, isRepeatable } = await store(batch.messages(), {
       ...from,
+      survey: surveyor.last().survey,
       kind,
       kinds,
       lanes: context.lanes,

@@ -10,6 +10,7 @@ import type { Lanes } from '../../messages/lanes.ts';
 import type { RetryPolicy } from '../../messages/retries.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
+import type { Survey } from '../../rabbitmq/survey.ts';
 import { decodeDelivery } from './decode.ts';
 import { describeDelivery } from './headers.ts';
 
@@ -19,6 +20,8 @@ export interface StoreOptions {
   queueName: string;
   /** The ID of the queue's virtual host. Only set for the kinds of `deadLettersOf`. */
   virtualHost?: string | undefined;
+  /** The latest survey of that virtual host, if there is one. */
+  survey?: Survey | undefined;
   kinds: Kinds;
   lanes: Lanes;
   pool: Pool;

@@ -35,6 +35,16 @@ export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFro
 /** The condition can use the index `messages_by_phase`. `$1` lists the kinds. */
 const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
   and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;
+/** Counts the rejections that we have discarded in the last day, because their framework has kept a copy. */
+export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
+  rowsOf<{ queue: string; letters: number }>(
+    pool,
+    `select died_in as queue, count(*)::int as letters from ingestion.messages
+      where ${inPhases('discarded')} and coalesce(due_at, changed_at) > now() - interval '1 day'
+        and not_retried = 'framework_has_copy' and operation is null and freed_at is null group by 1 order by 1`,
+    [kinds],
+  );
+
 /** An operator's redrive is not a retry. */
 const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is null`;
 

@@ -5,7 +5,7 @@ import { bulkOf } from '../../bulk.ts';
 import { type Pool, queryOf, rowsOf } from '../../pool.ts';
 import { IS_HELD } from '../scheduler/held.ts';
 import { encodeQueue } from './sends.ts';
-import { IS_GIVEN_BACK, type LetterHashes, routeIn } from './sent-back.ts';
+import { IS_GIVEN_BACK, routeIn } from './sent-back.ts';
 
 /** An older rejection is not retried, so that a first start does not replay months. A send counts as recent for as long. In milliseconds. */
 export const RECENT = 3_600_000;
@@ -23,7 +23,7 @@ export interface Lookalike {
   hasTwin: boolean;
 }
 
-type Sought = Pick<LetterHashes, 'body' | 'id'> & { queueHash: string | undefined };
+type Sought = Record<'body' | 'id' | 'queueHash', string | undefined>;
 const SOUGHT = bulkOf<Sought & { nth: number }>({
   nth: ['int4', ({ nth }) => nth],
   body_hash: ['uuid', ({ body }) => body],
@@ -37,7 +37,7 @@ const LOOKALIKES = `
     from (select array_agg(nth) as nths, body_hash, id_hash, queue_hash from ${SOUGHT.unnest()} group by 2, 3, 4) i cross join lateral (
       select distinct on (m.kind, "isOut") m.message_id as "messageId", m.kind, m.cycle, m.operation is not null as "isOfOperator",
              m.cycle = s.cycle and m.state in ('waiting', 'stored') as "isOut",
-             bool_or(m.state = 'waiting' and (s.id_hash, s.body_hash) = (i.id_hash, i.body_hash)) over (partition by m.kind) is true as "hasTwin"
+             bool_or(m.state = 'waiting' and s.id_hash = i.id_hash and s.body_hash = coalesce(i.body_hash, s.body_hash)) over (partition by m.kind) is true as "hasTwin"
         from (select * from (
                 select * from ingestion.sent_letters where body_hash = i.body_hash and queue_hash = i.queue_hash
                  union all select * from ingestion.sent_letters where id_hash = i.id_hash and queue_hash = i.queue_hash) s

@@ -6,7 +6,7 @@ import { bulkOf, type Columns } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { change, copied, ID, setList } from '../messages/change.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from '../messages/encoding.ts';
-import { markDead, type Retaken, retryLetter, takeBack } from '../messages/letter-transitions.ts';
+import { discardCopy, markDead, type Retaken, retryLetter, takeBack } from '../messages/letter-transitions.ts';
 
 /** Hashes, formatted as UUIDs. */
 export interface LetterHashes {
@@ -63,14 +63,24 @@ const IDENTITIES = bulkOf(IDENTITY);
 /** Release 1.7.0 marks a letter that it has given back only in this way, and looks for this mark. */
 export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
+const columnsOf = (hashes: readonly LetterHashes[]) => [
+  hashes.map(({ id }) => id ?? null),
+  hashes.map(({ body }) => body),
+];
+
 /**
  * Finds sent-back dead letters of the given kinds, either by the IDs in `marked` or by the hashes of their AMQP message ID and body.
- * `givenBack` has those of `ownIds` that we have given back.
+ * For `parked`, one of these hashes is enough, but only if we still watch the letter. `givenBack` has those of `ownIds` that we have given back.
  */
 export async function readKnownLetters(
   pool: Pool,
   kinds: readonly string[],
-  { marked, alike, ownIds }: { marked: readonly string[]; alike: readonly LetterHashes[]; ownIds: readonly string[] },
+  {
+    marked,
+    alike,
+    parked,
+    ownIds,
+  }: Record<'marked' | 'ownIds', readonly string[]> & Record<'alike' | 'parked', readonly LetterHashes[]>,
 ): Promise<{ sent: SentLetter[]; givenBack: Set<string> }> {
   const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean, boolean]>(pool, {
     rowMode: 'array',
@@ -79,12 +89,18 @@ export async function readKnownLetters(
              exists (select from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and state = 'unknown' and m.state = 'dead')
         from (select * from ingestion.sent_letters where message_id = any ($2::uuid[])
               union select s.* from unnest($3::uuid[], $4::uuid[]) as i (id_hash, body_hash)
-                                    join ingestion.sent_letters s using (id_hash, body_hash)) s
+                                    join ingestion.sent_letters s using (id_hash, body_hash)
+              union select s.* from (select distinct * from unnest($6::uuid[], $7::uuid[])) as i (id_hash, body_hash) cross join lateral (
+                select s.* from (select * from ingestion.sent_letters where id_hash = i.id_hash
+                                  union all select * from ingestion.sent_letters where body_hash = i.body_hash and queue_hash is not null) s
+                 where exists (select from ingestion.letter_sends where message_id = s.message_id and cycle = s.cycle
+                                  and state in ('sending', 'queued', 'delivered', 'watching', 'unknown') limit 1)
+                 limit cardinality($7) * 2) s) s
         join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) and not ${IS_GIVEN_BACK}
        union all
       select message_id, null, null, null, null, null, null, null from ingestion.messages m where message_id = any ($5::uuid[]) and ${IS_GIVEN_BACK}
        order by message_id`,
-    values: [kinds, marked, alike.map(({ id }) => id ?? null), alike.map(({ body }) => body), ownIds],
+    values: [kinds, marked, ...columnsOf(alike), ownIds, ...columnsOf(parked)],
   });
   const known = { sent: new Array<SentLetter>(), givenBack: new Set<string>() };
   for (const [messageId, cycle, body, id, death, route, isOfOperator, isUnknown] of rows) {
@@ -178,6 +194,11 @@ export async function noteFirstDeaths(client: PoolClient, letters: readonly Iden
      insert into ingestion.sent_letters (${IDENTITIES.names}, cycle) select *, 0 from ${IDENTITIES.unnest(2)} on conflict do nothing`,
     [ancestors, ...IDENTITIES.values(letters)],
   );
+}
+
+/** Call this in the transaction that inserts the letters, so that nothing sees them as dead. */
+export async function discardCopies(client: PoolClient, letters: readonly { messageId: string }[]): Promise<void> {
+  await change(client, discardCopy, letters);
 }
 
 /** A letter that we have given back. */

@@ -100,6 +100,9 @@ export const returnToDesk: Transition<Identified & { cycle: number; error: Failu
   notifies: false,
 };
 
+/** Discards a rejected delivery of which its framework has kept a copy. */
+export const discardCopy: Transition = { from: ['dead'], to: 'discarded', notifies: false };
+
 const GIVEN_BACK = 'it was given back to its dead-letter queue';
 
 /** Ends a letter that we have returned to its dead-letter queue, and frees its key. Only a redrive that had not sent it yet has no error. */

@@ -14,7 +14,12 @@ export interface KeptLetter extends Metadata {
   retry?: { cycle: number; dueAt: number } | undefined;
   /** The queue that an operator has chosen for it. */
   sendTo?: string | undefined;
-  death: Omit<Route, 'queue'> & { queue?: string | undefined; expiration?: string | undefined; hashes: LetterHashes };
+  death: Omit<Route, 'queue'> & {
+    queue?: string | undefined;
+    inferredQueue?: string | undefined;
+    expiration?: string | undefined;
+    hashes: LetterHashes;
+  };
 }
 
 export function keptLetterOf(body: unknown): KeptLetter | undefined {

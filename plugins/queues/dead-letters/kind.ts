@@ -11,6 +11,7 @@ import { parseDuration } from '../../../runtime/configuration.ts';
 import { faultOfOptions, optionsOf, withoutUndefined } from '../../../runtime/options.ts';
 import { queuesPlugin } from '../plugin.ts';
 import { foreignQueueOf } from '../queue.ts';
+import { firstAnswer, frameworksOf } from './frameworks/all.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import type { DeadLettersOptions } from './options.ts';
 
@@ -52,7 +53,11 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
   const title = (body: unknown) => {
     const { death, properties } = fieldsOf(receivedOf(body));
     const { messageId, correlationId } = fieldsOf(properties);
-    const parts = [fieldsOf(death).queue ?? name, typeOf(body), messageId ?? correlationId];
+    const parts = [
+      fieldsOf(death).queue ?? fieldsOf(death).inferredQueue ?? name,
+      typeOf(body),
+      messageId ?? correlationId,
+    ];
     return parts.filter((part) => typeof part === 'string').join(' ');
   };
   return {
@@ -99,7 +104,7 @@ function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOpti
       letter?.sendTo ??
       (typeof returnTo === 'function' ? letter && returnTo({ ...metadataOf(letter), diedIn }) : undefined) ??
       diedIn ??
-      (isText(returnTo) ? returnTo : undefined)
+      (isText(returnTo) ? returnTo : letter?.death.inferredQueue)
     );
   } catch {
     // The redrive reports this error.
@@ -109,18 +114,20 @@ function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOpti
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 
-/** Finds a message's task or class name in the fields that Celery, Spring AMQP, Symfony Messenger, Dramatiq, NServiceBus, MassTransit and NestJS use. */
+/** Finds the name of a message's task or class. */
 function typeOf(body: unknown): string | undefined {
-  const { type, headers } = receivedOf(body) ?? {};
-  const { task, __TypeId__: javaClass, type: phpClass, 'NServiceBus.EnclosedMessageTypes': types } = fieldsOf(headers);
-  const data = fieldsOf(fieldsOf(body).data);
-  const pattern = 'data' in data ? data.pattern : undefined;
-  return [
-    ...[type, task, javaClass, phpClass, 'queue_name' in data && data.actor_name],
-    isText(types) && types.split(/[,;]/)[0],
-    fieldsOf(data.messageType)[0],
-    pattern && (isText(pattern) ? pattern : JSON.stringify(pattern)),
-  ].find(isText);
+  const { type, queue = '', exchange = '', routingKey = '', headers = {}, properties = {} } = receivedOf(body) ?? {};
+  const message = {
+    queue,
+    exchange,
+    routingKey,
+    headers,
+    properties,
+    body: Buffer.alloc(0),
+    data: fieldsOf(body).data,
+  };
+  const named = firstAnswer(frameworksOf(message), (framework) => [framework.typeOf?.(message)].find(isText));
+  return [type, named, headers.type].find(isText);
 }
 
 function faultOf(queue: unknown, options: DeadLettersOptions): string | undefined {

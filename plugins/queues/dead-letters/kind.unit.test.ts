@@ -33,7 +33,7 @@ test.each([
   const metadata = { headers, death: { queue: 'work' }, rawProperties: btoa('secret') };
   const { dead, body } = receivedMessageOf({
     ...{ kind, source: 'queue:dead', key: undefined, payload: { data }, bytes, keepsBytes: true, metadata },
-    dead: deadOf({ message, stack: message, hasTime: false }),
+    dead: deadOf({ message, stack: message, hasTime: false, isParked: true }),
   });
   const kept: unknown = JSON.parse(String(body()));
   expect(kept).toMatchObject({ received: { ...metadata, bytes: bytes.toString('base64') } });

@@ -11,8 +11,8 @@ import {
   splitProperties,
 } from '../../../rabbitmq/raw-properties.ts';
 import type { Death } from './reading/death.ts';
-import { taskOf } from './frameworks/dramatiq.ts';
-import { withoutStamps } from './frameworks/symfony.ts';
+import { firstAnswer, frameworksOf } from './frameworks/all.ts';
+import type { FailedMessage, Identity } from './frameworks/framework.ts';
 
 /** The header we add to a redriven dead letter. It contains our message ID and the redrive's cycle. */
 export const LETTER_HEADER = 'x-ingestion-letter';
@@ -41,11 +41,11 @@ function hashOfDelivery(content: Buffer, { headers = [], ...properties }: SplitP
   return hashOf(JSON.stringify([idOfBytes(content), ...route, rest]));
 }
 
-export function hashesOf(delivery: Message): LetterHashes {
+export function hashesOf(delivery: Message, message: FailedMessage): LetterHashes {
   const { content, fields } = delivery;
   const properties = splitProperties(rawPropertiesOf(delivery));
   const death = hashOfDelivery(content, properties, [fields.exchange, fields.routingKey]);
-  return { ...contentHashesOf(content, properties.messageId), death };
+  return { ...contentHashesOf(message, properties.messageId), death };
 }
 
 /** Identifies a letter that we give back to this queue, whether or not we may keep its `user_id`. */
@@ -54,11 +54,15 @@ export function returnHashOf(content: Buffer, properties: SplitProperties, queue
   return hashOfDelivery(content, { ...others, headers: headers.filter(([name]) => name !== ORIGINAL_USER) }, [queue]);
 }
 
-/** The hashes that stay the same from one death to the next. */
-export function contentHashesOf(content: Buffer, messageId: Buffer | undefined): Omit<LetterHashes, 'death'> {
-  const task = taskOf(content)?.identity;
-  const id = task ?? messageId;
-  return { body: idOfBytes(task ?? withoutStamps(content)), id: id?.length ? idOfBytes(id) : undefined };
+export const identityOf = (message: FailedMessage): Identity =>
+  firstAnswer(frameworksOf(message), (framework) => framework.identityOf?.(message)) ?? {};
+
+/** The hashes that stay the same from one death to the next. `messageId` has the exact bytes of that property, which may not be UTF-8. */
+export function contentHashesOf(message: FailedMessage, messageId: Buffer | undefined): Omit<LetterHashes, 'death'> {
+  const { id: ownId, content = message.body } = identityOf(message);
+  const text = ownId ?? (message.wrapper && message.properties.messageId);
+  const id = text === undefined ? messageId : Buffer.from(text);
+  return { body: idOfBytes(content), id: id?.length ? idOfBytes(id) : undefined };
 }
 
 /** The broker or the original consumer has already given up on the message, so treat its attempts as exhausted. */

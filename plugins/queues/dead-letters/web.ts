@@ -11,6 +11,7 @@ import { surveyorOf } from '../inspect.ts';
 import { targetsIn } from '../plan/candidates.ts';
 import { deadLetterQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
+import { noticesOfCopies } from './discarded-copies.ts';
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { createPlanner, type Lookups } from './sending/route.ts';
@@ -32,6 +33,7 @@ const OFFLINE = { ...BRIEF, depthOf: () => Promise.resolve(undefined) };
 
 export const deadLettersPart: WebPart = {
   describeQueues,
+  noticesOfQueues: noticesOfCopies,
   foreignLetters(kind, env) {
     const { reads, sendsBack } = kind;
     if (!reads || !sendsBack) return undefined;

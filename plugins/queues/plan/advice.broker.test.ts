@@ -49,7 +49,7 @@ for (const { title, broker } of eachBroker()) {
       for (const name of [...names, 'orders_error']) await channel.assertQueue(name);
       const first = await readPlan(env);
       expect(first).toMatchObject({
-        error_queues: ['orders_error'],
+        error_queues: [{ queue: 'orders_error', take: '*_error', obstacle: null }],
         fix: { queue: 'dead-letters', queue_exists: false },
       });
 
@@ -57,7 +57,11 @@ for (const { title, broker } of eachBroker()) {
       expect(await readPlan(env)).toMatchObject({ losing: first.losing, fix: { ...first.fix, queue_exists: true } });
 
       await follow(first.fix);
-      expect(await readPlan(env)).toMatchObject({ losing: [], error_queues: ['orders_error'], fix: null });
+      expect(await readPlan(env)).toMatchObject({
+        losing: [],
+        error_queues: [{ queue: 'orders_error', take: '*_error', obstacle: null }],
+        fix: null,
+      });
       expect(await findUnmatched(env, ['orders_error'])).toEqual([]);
 
       await channel.assertQueue('later');

@@ -5,6 +5,7 @@ import { MARKER } from '../../../rabbitmq/markers.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { isOwnQueue } from '../../../rabbitmq/topology.ts';
 import { matchesPattern } from '../queue.ts';
+import { isErrorQueue } from './error-queues.ts';
 
 export interface Candidate {
   queue: SurveyedQueue;
@@ -42,13 +43,21 @@ const isDelayFor = (feeder: SurveyedQueue, queue: SurveyedQueue): boolean =>
   !isServed(feeder) &&
   [feeder.ttl !== undefined, isServed(queue), queue.deadLettering !== undefined].filter(Boolean).length >= 2;
 
-/** The survey cannot show that a program fills a queue with its failed messages, so a pattern has to name such a queue exactly. */
+/** The survey cannot show that a program fills a queue with its failed messages, so such a queue needs a convention or its exact name. */
 export function candidatesIn(survey: Survey, patterns: readonly string[]): Candidate[] {
-  const { fed } = queuesIn(survey);
-  const named = [...new Set(patterns)].flatMap((name) => survey.queues.get(name) ?? []);
-  const unfed = named.filter((queue) => !isNamedByMistake(queue) && !fed.some((one) => one.queue === queue));
+  const { queues, fed } = queuesIn(survey);
+  const named = patterns.flatMap((name) => survey.queues.get(name) ?? []);
+  const conventional = queues.filter(
+    (queue) => isShared(queue) && patterns.some((one) => matchesPattern(one, queue.name)) && isErrorQueue(queue),
+  );
+  const isFed = new Set(fed.map(({ queue }) => queue));
+  const unfed = [...new Set([...named, ...conventional])].filter(
+    (queue) => !isNamedByMistake(queue) && !isFed.has(queue),
+  );
   return [...fed, ...unfed.map((queue) => ({ queue, from: [] }))];
 }
+
+export const isShared = ({ isExclusive, type }: SurveyedQueue): boolean => !isExclusive && type !== 'stream';
 
 /** A service consumes its own queue, or declares it with a dead-letter exchange. A policy may give one to an error queue, too. */
 const isNamedByMistake = (queue: SurveyedQueue): boolean =>

@@ -1,4 +1,8 @@
-// The names that frameworks and teams give to the queues into which a program moves its failed messages.
+// Recognizes the queues into which a program moves its failed messages, by the conventions of frameworks and the names that teams choose.
+import { isServed } from '../../../rabbitmq/hazards/hazard.ts';
+import type { SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import { errorQueuePatternOf } from '../dead-letters/frameworks/all.ts';
+import { matchesPattern } from '../queue.ts';
 
 /** As in `orders_error`, `orders_skipped`, `error`, `billing.dlq`, `failed`, `default.XQ` and `EasyNetQ_Default_Error_Queue`. */
 const ENDING =
@@ -6,8 +10,7 @@ const ENDING =
 /** As in `dlq.billing`. Words like `error` don't count here, because `error-reports` is usually a service's queue. */
 const BEGINNING = /^(dlq|dlx|dead ?letters?) /;
 
-/** A name is only a hint. The caller has to check that no service reads the queue. */
-export function isNamedLikeErrorQueue(name: string): boolean {
+function isNamedLikeErrorQueue(name: string): boolean {
   const words = name
     .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
     .replaceAll(/[^\p{L}\p{N}]+/gu, ' ')
@@ -15,3 +18,11 @@ export function isNamedLikeErrorQueue(name: string): boolean {
     .toLowerCase();
   return ENDING.test(words) || BEGINNING.test(words);
 }
+
+/** A convention is only a hint. Polling does not count as a service here, because we poll an error queue ourselves once we have taken it. */
+export const isErrorQueue = (queue: SurveyedQueue): boolean =>
+  !isServed(queue) && (isNamedLikeErrorQueue(queue.name) || errorQueuePatternOf(queue) !== undefined);
+
+/** Whether a pattern says that this queue holds failed messages. `*_error` does, but `billing*` also matches the queues of services. */
+export const namesErrorQueue = (pattern: string, name: string): boolean =>
+  matchesPattern(pattern, name) && isNamedLikeErrorQueue(pattern);

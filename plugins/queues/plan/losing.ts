@@ -1,14 +1,16 @@
 // Finds the queues that lose rejected messages. It is a pure function of the survey.
 import { waysOutOf } from '../../../rabbitmq/dead-lettering.ts';
-import { isServed, listOf } from '../../../rabbitmq/hazards/hazard.ts';
+import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
-import { isNamedLikeErrorQueue } from './error-queues.ts';
+import { adviceOn } from '../dead-letters/frameworks/all.ts';
+import { isShared } from './candidates.ts';
+import { isErrorQueue } from './error-queues.ts';
 import { type Fix, fixFor, targetIn } from './policies.ts';
 
 export interface Losses {
   losing: { queue: string; why: string }[];
-  /** The queues that a program seems to fill with its failed messages. They get no policy, and only their exact name takes them. */
-  error_queues: string[];
+  /** The queues whose framework needs something else than a policy. */
+  advice: { queue: string; text: string }[];
   /** Null if no policy would help. */
   fix: Fix | null;
 }
@@ -21,22 +23,22 @@ export function lossesIn(
 ): Losses {
   const target = targetIn(survey);
   const candidates = queues.filter(
-    (queue) => !deadLetterQueues.has(queue) && queue.name !== target && !queue.isExclusive && queue.type !== 'stream',
+    (queue) => !deadLetterQueues.has(queue) && queue.name !== target && isShared(queue) && !isErrorQueue(queue),
   );
-  const losing = candidates.flatMap((queue) => {
-    const why = isErrorQueue(queue) ? undefined : whyLosing(survey, queue);
-    return why === undefined ? [] : { queue, why };
-  });
+  const advice: Losses['advice'] = [];
+  const losing: { queue: SurveyedQueue; why: string }[] = [];
+  for (const queue of candidates) {
+    const [text, why] = [adviceOn(queue, survey), whyLosing(survey, queue)];
+    if (text !== undefined) advice.push({ queue: queue.name, text });
+    else if (why !== undefined) losing.push({ queue, why });
+  }
   const unprotected = losing.flatMap(({ queue }) => (queue.deadLettering ? [] : queue));
   return {
     losing: losing.map(({ queue, why }) => ({ queue: queue.name, why })),
-    error_queues: candidates.filter(isErrorQueue).map(({ name }) => name),
+    advice,
     fix: fixFor(survey, unprotected, target),
   };
 }
-
-/** Polling does not count as a service here, because we poll an error queue ourselves once we have taken it. */
-const isErrorQueue = (queue: SurveyedQueue): boolean => isNamedLikeErrorQueue(queue.name) && !isServed(queue);
 
 function whyLosing(survey: Survey, queue: SurveyedQueue): string | undefined {
   if (!queue.deadLettering) return 'it has no dead-letter exchange';

@@ -44,16 +44,13 @@ describe('error queues', () => {
     ...['EasyNetQ_Default_Error_Queue', 'wolverine-dead-letter-queue', 'billing.parkingLot', 'OrdersErrorQueue'],
   ];
 
-  test('are listed apart, and get no policy', () => {
+  test('get no policy', () => {
     const found = losses({ queues: queuesNamed(['orders', ...named]) });
-    expect(found).toMatchObject({ names: ['orders'], covered: ['orders'], error_queues: named });
+    expect(found).toMatchObject({ names: ['orders'], covered: ['orders'] });
   });
 
   test('do not include a queue that a service reads', () => {
-    expect(losses({ queues: queuesNamed(named, { consumers: 1 }) })).toMatchObject({
-      covered: named,
-      error_queues: [],
-    });
+    expect(losses({ queues: queuesNamed(named, { consumers: 1 }) })).toMatchObject({ covered: named });
   });
 
   test('do not include a queue that only has such a word in its name', () => {
@@ -91,7 +88,6 @@ describe('the queue dead-letters', () => {
     expect(losses({ ...described, queues: { a: {}, ...described.queues } })).toMatchObject({
       names: ['a'],
       covered: ['a'],
-      error_queues: [],
       fix: { queue: 'dead-letters', queue_exists: true },
     });
   });

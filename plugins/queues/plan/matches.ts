@@ -8,6 +8,7 @@ import { queueDown } from '../../../rabbitmq/hazards/sending.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
 import { matchesPattern } from '../queue.ts';
 import { type Candidate, candidatesIn } from './candidates.ts';
+import { namesErrorQueue } from './error-queues.ts';
 import type { Evidence } from './evidence.ts';
 import { type EvidenceOf, objectionTo, type Verdict, verdictOf } from './verdict.ts';
 
@@ -74,7 +75,8 @@ function judge(survey: Survey, candidate: Candidate, selection: Selection, evide
   const { desk, patterns, retriesOf, isForbidden } = selection;
   const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf), evidenceOf(name)];
   const isExact = patterns.includes(name);
-  const objection = objectionTo(survey, queue, verdict, { ...evidence, isExact });
+  const isConventional = patterns.some((pattern) => namesErrorQueue(pattern, name));
+  const objection = objectionTo(survey, candidate, verdict, { ...evidence, isExact, isConventional });
   const hazards = [
     isForbidden?.(name) &&
       hazard('refuse', `our user may not read queue ${name}`, 'Allow it with rabbitmqctl set_permissions'),

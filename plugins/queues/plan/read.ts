@@ -103,10 +103,12 @@ export const readPlan = (env: NodeJS.ProcessEnv): Promise<Plan & { virtual_host:
     const selection = selectAll(deskOf(rabbitmq));
     const evidenceOf = await observeOnce({ ...selection, url: undefined }, look);
     const forbidden = new Set<string>();
-    for (const { queue, obstacle, needs_answer: needsAnswer } of planOf(survey, selection, evidenceOf)
-      .dead_letter_queues)
-      if ((obstacle === null || needsAnswer) && (await findMissingToRead(connection, queue)).length > 0)
-        forbidden.add(queue);
+    const found = planOf(survey, selection, evidenceOf);
+    const takable = [
+      ...found.dead_letter_queues.filter((one) => one.obstacle === null || one.needs_answer),
+      ...found.error_queues.filter(({ obstacle }) => obstacle === null),
+    ];
+    for (const { queue } of takable) if ((await findMissingToRead(connection, queue)).length > 0) forbidden.add(queue);
     const plan = planOf(survey, { ...selection, isForbidden: (queue) => forbidden.has(queue) }, evidenceOf);
     return { virtual_host: decodeURIComponent(selection.desk.home), ...plan };
   });

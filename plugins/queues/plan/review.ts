@@ -82,9 +82,9 @@ async function countOnce({ queue }: ReadQueue, rabbitmq: BrokerSettings, names: 
  * Whether an operator expects us to read the queue, so that an obstacle is worth a warning. A pattern also matches queues that are not for
  * us, such as delay queues. One that we have given up to another program counts again if its letters pile up without a reader.
  */
-function isExpected({ verdict, evidence, isExact, objection, obstacle }: Match): boolean {
+function isExpected({ from, verdict, evidence, isExact, objection, obstacle }: Match): boolean {
   if (!obstacle || isExact) return true;
-  if (!evidence.isTaken) return false;
+  if (!evidence.isTaken || from.length === 0) return false;
   const isAbandoned = verdict.is === 'ask' || (evidence.readerSeenAgo ?? 0) > COURTESY;
   return objection ? isAbandoned && Number(evidence.ready) > 0 : obstacle.topic !== 'copies';
 }
@@ -111,11 +111,12 @@ function missedByReader({ queue: { name }, evidence, objection }: Match): QueueN
 }
 
 /** A program may fill its error queue with messages that have no headers, so this is only a warning if we doubt the queue. */
-function neverDied({ queue: { name }, verdict, evidence, isExact }: Match): QueueNotice[] {
+function neverDied({ queue: { name }, verdict, evidence, isExact, from, objection }: Match): QueueNotice[] {
   const { neverDied: messages } = evidence;
   if (messages === 0) return [];
   const remedy = giveBackRemedy(name);
-  const isDoubted = verdict.is === 'service' || (verdict.is === 'ask' && !isExact);
+  const isAnswered = isExact || (from.length === 0 && !objection);
+  const isDoubted = verdict.is === 'service' || (verdict.is === 'ask' && !isAnswered);
   if (isDoubted) return [{ is: 'never died', queue: name, messages, remedy }];
   const text = `We hold ${counted(messages, 'message')} of queue ${name} with no record of a death, which may never have died`;
   return [{ is: 'note', text: `${text}. ${remedy}` }];

@@ -20,9 +20,9 @@ export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf
     return { is: 'service', why: `another program has read queue ${name}` };
 
   const ask = (why: string): Verdict => ({ is: 'ask', why });
-  if (from.length === 0) return ask(`no queue dead-letters to queue ${name}`);
+  if (from.length === 0 && !wasUsed) return ask(`no queue dead-letters to queue ${name}, but a program may fill it`);
   if (hasExchange) return ask(`queue ${name} has a dead-letter exchange, as the queue of a service has`);
-  if (!from.some((feeder) => hasHadReader(survey.queues.get(feeder), evidenceOf(feeder))))
+  if (from.length > 0 && !from.some((feeder) => hasHadReader(survey.queues.get(feeder), evidenceOf(feeder))))
     return ask(
       `we have never seen a program read ${listOf(from)}, so queue ${name} may get delayed messages for a stopped service`,
     );
@@ -49,19 +49,26 @@ export const COURTESY = 600_000;
 
 export const takeFlagFor = (queue: string): string => `--take ${shellWord(queue)}`;
 
-/** Returns why a verdict keeps us from reading a queue that a pattern matches. `isExact` is true if the pattern is its name. */
+/**
+ * Returns why a verdict keeps us from reading a queue that a pattern matches. `isExact` is true if the pattern is its name, and
+ * `isConventional` if it is one for error queues.
+ */
 export function objectionTo(
   survey: Survey,
-  queue: SurveyedQueue,
+  { queue, from }: Candidate,
   verdict: Verdict,
-  { isExact, readerSeenAgo = Infinity, isTaken, wasUsed, neverDied }: Evidence & { isExact: boolean },
+  known: Evidence & { isExact: boolean; isConventional: boolean },
 ): Hazard | undefined {
+  const { isExact, isConventional, readerSeenAgo = Infinity, isTaken, wasUsed, canCountReaders, neverDied } = known;
   if (verdict.is === 'dead-letter queue') return undefined;
   const leave = (remedy: string) => hazard('wait', verdict.why, remedy);
   const hasExchange = passesDeathsOn(survey, queue);
   if (verdict.is === 'ask') {
     const wasTakenByMistake = wasUsed || (hasExchange && neverDied > 0);
-    if (isExact || (isTaken && !wasTakenByMistake)) return undefined;
+    // A pattern for error queues answers whether a program fills the queue, but not whether a stopped one reads it.
+    const isAnswered =
+      from.length === 0 ? isConventional && canCountReaders && !wasUsed : isTaken && !wasTakenByMistake;
+    if (isExact || isAnswered) return undefined;
     return leave(`If it only holds failed messages, take it with ${takeFlagFor(queue.name)}`);
   }
   if (hasExchange) return leave("It is that program's own queue. Take its dead-letter queue instead");

@@ -9,31 +9,23 @@ import { decodeJson, envelopeOf } from '../../../../messages/incoming.ts';
 import { writeJson } from '../../../../messages/json.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { metadataOf, receivedOf } from '../../../../messages/received.ts';
-import { headerValueOf, joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
-import { decodeDelivery } from '../../decode.ts';
+import {
+  headerValueOf,
+  isNumberType,
+  wireNameOf,
+  wireNumberOf,
+  wireValueOf,
+} from '../../../../rabbitmq/field-tables.ts';
+import { joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
 import { contentHashesOf, LETTER_HEADER } from '../letter.ts';
+import { messageOfKept, payloadOf } from '../message.ts';
 import { headersAfterRedrive } from '../sending/properties.ts';
 import { isShortText } from '../sending/target.ts';
 
 const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
 const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
 
-/** Maps the wire types of numeric headers to their sizes and writers. */
-const NUMBERS: Partial<Record<string, [size: number, write: (bytes: Buffer, text: string) => unknown]>> = {
-  b: [1, (bytes, text) => bytes.writeInt8(Number(text))],
-  B: [1, (bytes, text) => bytes.writeUInt8(Number(text))],
-  s: [2, (bytes, text) => bytes.writeInt16BE(Number(text))],
-  u: [2, (bytes, text) => bytes.writeUInt16BE(Number(text))],
-  I: [4, (bytes, text) => bytes.writeInt32BE(Number(text))],
-  i: [4, (bytes, text) => bytes.writeUInt32BE(Number(text))],
-  l: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
-  L: [8, (bytes, text) => bytes.writeBigInt64BE(BigInt(text))],
-  f: [4, (bytes, text) => bytes.writeFloatBE(Number(text))],
-  d: [8, (bytes, text) => bytes.writeDoubleBE(Number(text))],
-};
-
-const wireName = (name: string): string => Buffer.from(name).toString('latin1');
 const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
 
 export function letterIn(envelope: unknown): KeptLetter {
@@ -61,19 +53,23 @@ function whyBodyStays({ hide }: AnyKind, envelope: unknown): string | undefined 
 }
 
 /** A redrive sets, resets or removes the other headers. */
-const isFree = ({ sendsBack }: AnyKind, name: string): boolean =>
-  name !== LETTER_HEADER && headersAfterRedrive({ [name]: '' }, sendsBack?.errorHeader)[name] === '';
+function isFree({ sendsBack }: AnyKind, letter: KeptLetter, name: string): boolean {
+  const message = messageOfKept({ ...letter, bytes: '', headers: { ...letter.headers, [name]: '' } });
+  return name !== LETTER_HEADER && headersAfterRedrive(message, sendsBack?.errorHeader)[name] === '';
+}
 
 /** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
 export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
-  const { bytes, rawProperties } = letterIn(envelope);
+  const letter = letterIn(envelope);
+  const { bytes, rawProperties } = letter;
   const wires = new Map(splitProperties(Buffer.from(rawProperties, 'base64')).headers);
-  const isEditable = (name: string, type = typeOf(wires.get(wireName(name)))) => 'St'.includes(type) || type in NUMBERS;
+  const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
+    'St'.includes(type) || (isNumberType(type) && type !== 'T');
   const shown = kind.hide ? hideInBody(kind.hide, envelope) : envelope;
   const refusal = whyBodyStays(kind, envelope) ?? null;
   const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : Buffer.from(bytes, 'base64').toString());
   const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>
-    isFree(kind, name) && isEditable(name) && typeof value !== 'object'
+    isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
       ? [[name, String(value as string | number | boolean)]]
       : [],
   );
@@ -103,22 +99,11 @@ function valueOf(name: string, text: string, before: Buffer | undefined): { wire
   const type = typeOf(before);
   if (type === 'S' || type === 'V') return { wire: headerValueOf(text), shown: text };
   if (type === 't' && /^(true|false)$/.test(text))
-    return { wire: Buffer.from([0x74, Number(text === 'true')]), shown: text === 'true' };
-  const [size, write] = NUMBERS[type] ?? [0];
-  const value = Number(text);
-  const isFraction = 'fd'.includes(type);
-  const isValid = isFraction ? Number.isFinite(value) && text.trim() !== '' : /^-?\d+$/.test(text);
-  const bytes = Buffer.alloc(size);
-  try {
-    if (write && isValid) {
-      write(bytes, text);
-      const shown = isFraction || Number.isSafeInteger(value) ? value : text;
-      return { wire: Buffer.concat([Buffer.from(type), bytes]), shown };
-    }
-  } catch {
-    // The number is out of its type's range.
-  }
-  const wanted = type === 't' ? 'must be true or false' : write ? 'must be a number that fits its type' : undefined;
+    return { wire: wireValueOf(text === 'true'), shown: text === 'true' };
+  const wire = wireNumberOf(type, text);
+  if (wire) return { wire, shown: 'fd'.includes(type) || Number.isSafeInteger(Number(text)) ? Number(text) : text };
+  const wanted =
+    type === 't' ? 'must be true or false' : isNumberType(type) ? 'must be a number that fits its type' : undefined;
   throw new BodyError(`the header ${name} ${wanted ?? 'has a type that cannot be edited, so it can only be removed'}`);
 }
 
@@ -136,27 +121,33 @@ export function applyChanges(
   const [wires, shown] = [new Map(properties.headers), new Map(Object.entries(letter.headers ?? {}))];
   for (const [name, value] of Object.entries(changes.headers ?? {})) {
     if (!isShortText(name) || name === '') throw new BodyError('the name of a header must have 1 to 255 bytes');
-    if (!isFree(kind, name)) throw new BodyError(`the header ${name} cannot be edited, because a redrive changes it`);
+    if (!isFree(kind, letter, name))
+      throw new BodyError(`the header ${name} cannot be edited, because a redrive changes it`);
     if (kind.hide && value?.includes(HIDDEN)) throw new BodyError(`replace ${HIDDEN} in the header ${name}`);
     if (value === null) {
-      if (!wires.delete(wireName(name))) throw new BodyError(`there is no header ${name} to remove`);
+      if (!wires.delete(wireNameOf(name))) throw new BodyError(`there is no header ${name} to remove`);
       shown.delete(name);
     } else {
-      const changed = valueOf(name, value, wires.get(wireName(name)));
-      wires.set(wireName(name), changed.wire);
+      const changed = valueOf(name, value, wires.get(wireNameOf(name)));
+      wires.set(wireNameOf(name), changed.wire);
       shown.set(name, changed.shown);
     }
   }
+  const headers = Object.fromEntries(shown);
+  const edited = messageOfKept({ ...letter, headers, bytes: bytes.toString('base64') });
+  const { wrapper } = messageOfKept(letter);
+  // The properties of the message are inside the wrapper, too.
+  if (wrapper && !edited.wrapper)
+    throw new BodyError(`the body must remain a wrapper of ${wrapper.framework.name}. Change the message inside it`);
   const metadata: Omit<KeptLetter, 'bytes'> = {
     ...metadataOf(letter),
-    headers: Object.fromEntries(shown),
+    headers,
     rawProperties: joinProperties({ ...properties, headers: [...wires] }).toString('base64'),
-    // We recognize the next death by these hashes.
-    death: { ...letter.death, hashes: { ...letter.death.hashes, ...contentHashesOf(bytes, properties.messageId) } },
+    // Release 1.7.0 recognizes the next death by these hashes.
+    death: { ...letter.death, hashes: { ...letter.death.hashes, ...contentHashesOf(edited, properties.messageId) } },
     virtualHost: letter.virtualHost,
     sendTo: queue,
   };
-  const decoded = decodeDelivery(bytes, metadata as QueueDelivery, kind).payload;
-  const payload = 'error' in decoded ? { data: undefined } : decoded;
+  const payload = payloadOf(edited, kind);
   return envelopeOf(messageId, { kind, source, payload, bytes, keepsBytes: true, metadata });
 }

@@ -1,26 +1,24 @@
-// Dramatiq, a Python task queue, drops our redrive header when it retries a task. The task's ID, retry count and error are in the body.
-import { DEEPEST_NESTING, fieldsOf, isDeeperThan } from '../../../../messages/body.ts';
-import { jsonIn } from '../../../../messages/hide.ts';
+// Dramatiq has a task's ID, retry count and error in the body. It drops our header when it retries a task.
+import { fieldsOf } from '../../../../messages/body.ts';
+import type { Framework } from './framework.ts';
+import { errorIn, textOf, zeroedInJson } from './values.ts';
 
-const START = '{"queue_name"';
-
-/** Parses a Dramatiq task. Returns undefined for any other body. */
-export function taskOf(body: Buffer | undefined): { identity: Buffer; options: Record<string, unknown> } | undefined {
-  if (body?.toString('latin1', 0, START.length) !== START) return undefined;
-  const { message_id: id, actor_name: actor, args, kwargs, options } = fieldsOf(jsonIn(body.toString()));
-  if (typeof id !== 'string' || typeof actor !== 'string') return undefined;
-  if (isDeeperThan([args, kwargs], DEEPEST_NESTING)) return undefined;
-  return { identity: Buffer.from(JSON.stringify([id, actor, args, kwargs])), options: fieldsOf(options) };
-}
-
-/** Resets a task's retry count. Edits the raw text, because reserializing the JSON would turn Python's 1.0 into 1. */
-export function resetRetries(body: Buffer): Buffer {
-  if (!taskOf(body)?.options.retries) return body;
-  const text = body.toString('latin1');
-  // Search backward, because the task's arguments come first and may also contain a `retries` field.
-  for (const { index, 0: count } of [...text.matchAll(/(?<="retries": ?)\d+/g)].reverse()) {
-    const edited = Buffer.from(`${text.slice(0, index)}0${text.slice(index + count.length)}`, 'latin1');
-    if (taskOf(edited)?.options.retries === 0) return edited;
-  }
-  return body;
-}
+export const dramatiq: Framework = {
+  name: 'Dramatiq',
+  recognizes({ data }) {
+    const { queue_name: queue, actor_name: actor, message_id: id } = fieldsOf(data);
+    return [queue, actor, id].every((value) => typeof value === 'string');
+  },
+  identityOf({ data }) {
+    const { message_id: id, actor_name: actor, args, kwargs } = fieldsOf(data);
+    const task = JSON.stringify([id, actor, args, kwargs]);
+    return { id: task, content: Buffer.from(task) };
+  },
+  typeOf: ({ data }) => fieldsOf(data).actor_name,
+  reportOf: ({ data }) => errorIn(textOf(fieldsOf(fieldsOf(data).options).traceback)),
+  // A worker only rejects a task that has no retry left, or whose error is listed in `throws`.
+  rejectionOf: () => 'given up',
+  resetBody: ({ body }) => zeroedInJson(body, 'options', 'retries'),
+  errorQueuePattern: ({ name }) => (name.endsWith('.XQ') ? '*.XQ' : undefined),
+  delayQueues: /\.DQ$/,
+};

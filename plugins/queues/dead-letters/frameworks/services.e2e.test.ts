@@ -29,7 +29,7 @@ const nest = (code: string): Files => ({
     import { NestFactory } from '@nestjs/core';
     async function charge(name: unknown) {
       appendFileSync('deliveries', name + '\\n');
-      if (name !== 'flaky' || readFileSync('deliveries', 'utf8').match(/flaky/g)?.length !== 3) throw new Error('declined');
+      if (String(name) !== 'flaky' || readFileSync('deliveries', 'utf8').match(/flaky/g)?.length !== 3) throw new Error('declined');
     }
     ${code}`,
 });
@@ -69,8 +69,8 @@ const SERVICES = [
     start: 'exec node service.js',
     bodyOf: (data: string) => JSON.stringify(data),
   },
-  {
-    name: 'pika',
+  ...['pika', 'pika with a reason'].map((name) => ({
+    name,
     files: (example: string) =>
       python(`import pika
 channel = pika.BlockingConnection(pika.URLParameters(os.environ['BROKER'])).channel()
@@ -78,6 +78,17 @@ ${example}
 channel.start_consuming()`),
     install: `${PIP} pika==1.5.2`,
     start: 'exec python3 service.py',
+    bodyOf: (data: string) => data,
+  })),
+  {
+    name: 'amqplib',
+    files: (example: string) =>
+      nest(`${example}
+        import { connect } from 'amqplib';
+        const channel = await (await connect(process.env.BROKER!)).createConfirmChannel();
+        await channel.consume('billing', (message) => message && void handle(channel, message));`),
+    install: `${NEST} amqplib@2.4.6 && tsc`,
+    start: 'exec node service.js',
     bodyOf: (data: string) => data,
   },
   {

@@ -1,9 +1,15 @@
-// Symfony Messenger's default serializer stores message metadata ("stamps") in the body rather than in headers. A worker drops a failed
-// message if its stamps show that it has already been in a failure queue.
+// Symfony Messenger's default serializer stores a message's metadata ("stamps") in the body, and its JSON serializer in headers. After a
+// failure, a worker publishes a copy to a delay queue or to the failure transport, and then rejects the delivery. It drops a failed message
+// if the stamps show that it has already been in the failure transport.
 import { hash } from 'node:crypto';
 import { fieldsOf } from '../../../../messages/body.ts';
-import { jsonIn } from '../../../../messages/hide.ts';
+import type { Survey, SurveyedQueue } from '../../../../rabbitmq/survey.ts';
+import type { FailedMessage, Framework } from './framework.ts';
+import { hasHeaderWith, joined, parsed, textOf } from './values.ts';
 
+const STAMP_HEADER = 'X-Message-Stamp-Symfony\\Component\\Messenger\\Stamp\\';
+/** The name of a delay queue has the exchange, the routing key and the delay. For a retry, that key is the name of the worker's queue. */
+const DELAY_QUEUE = /^delay_(.*)_\d+(_retry|_delay)?$/;
 const START = String.raw`O:36:\"Symfony\\Component\\Messenger\\Envelope\"`;
 const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
@@ -19,36 +25,89 @@ function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase6
   return end < 0 ? undefined : { stamps: text.slice(0, end), message: text.slice(end), isBase64 };
 }
 
-/** Strips Symfony's metadata ("stamps"), leaving the part of the body that is stable across failures. Other bodies are returned unchanged. */
-export function withoutStamps(body: Buffer): Buffer {
-  const envelope = splitEnvelope(body);
-  return envelope ? Buffer.from(envelope.message, 'latin1') : body;
-}
-
 /**
  * Hides past failures from Symfony workers by renaming the metadata entries ("stamps") that record them. Removing the entries would break
  * PHP's positional references. The new names include a hash of `mark`, so they differ for each redrive.
  */
-export function resetStamps(body: Buffer, mark: string): Buffer {
+function resetStamps({ body }: FailedMessage, mark: string): Buffer {
   const envelope = splitEnvelope(body);
   if (!envelope) return body;
   const text = envelope.stamps.replace(FAILURE_KEY, `X${hash('sha256', mark, 'hex').slice(0, 6)}`) + envelope.message;
   return Buffer.from(envelope.isBase64 ? btoa(text) : text, 'latin1');
 }
 
-/** Returns the last exception's class and message. Supports both Symfony serializers. */
-export function exceptionOf(headers: Readonly<Record<string, unknown>>, body: Buffer | undefined): unknown[] {
-  const fields = ['exceptionClass', 'exceptionMessage'];
-  const header = headers[String.raw`X-Message-Stamp-Symfony\Component\Messenger\Stamp\ErrorDetailsStamp`];
+/** Returns these text fields of the last stamp of a class. */
+function stampOf({ headers, body }: FailedMessage, stamp: string, fields: readonly string[]): (string | undefined)[] {
+  const header = headers[STAMP_HEADER + stamp];
   if (typeof header === 'string') {
-    const last = fieldsOf(Object.values(jsonIn(header) ?? {}).at(-1));
-    return fields.map((field) => last[field]);
+    const last = fieldsOf(Object.values(fieldsOf(parsed(header))).at(-1));
+    return fields.map((field) => textOf(last[field]));
   }
-  const stamps = (body && splitEnvelope(body)?.stamps.replace(/\\(.)/gs, '$1')) ?? '';
+  const escaped = splitEnvelope(body)?.stamps ?? '';
+  // A redrive renames the keys of the stamps, so their objects remain in the body.
+  const start = escaped.indexOf(String.raw`Symfony\\Component\\Messenger\\Stamp\\${stamp}\";a:`);
+  const stamps = start < 0 ? '' : escaped.slice(start).replace(/\\(.)/gs, '$1');
   return fields.map((field) => {
-    const last = [...stamps.matchAll(new RegExp(`ErrorDetailsStamp0${field}";s:(\\d+):"`, 'g'))].at(-1);
+    const last = [...stamps.matchAll(new RegExp(`${stamp}0${field}";s:(\\d+):"`, 'g'))].at(-1);
     return (
       last && Buffer.from(stamps.slice(last.index + last[0].length), 'latin1').toString('utf8', 0, Number(last[1]))
     );
   });
 }
+
+/** The transport from which the message has come to the failure transport. */
+const transportOf = (message: FailedMessage): string | undefined =>
+  stampOf(message, 'SentToFailureTransportStamp', ['originalReceiverName'])[0];
+
+/** The name of the exchange can contain underscores, too, so each ending may be the queue. */
+function queuesInDelayQueue(name: unknown): string[] {
+  const parts = DELAY_QUEUE.exec(textOf(name)?.slice(0, 255) ?? '')?.[1]?.split('_') ?? [];
+  return parts.slice(1).map((_, n) => parts.slice(n + 1).join('_'));
+}
+
+function queuesOf(message: FailedMessage, survey: Survey | undefined): string[] {
+  const { routingKey, queue: failureQueue, headers } = message;
+  const waits = Object.values(fieldsOf(headers['x-death'])).flatMap((death) =>
+    queuesInDelayQueue(fieldsOf(death).queue),
+  );
+  // Older versions publish to the failure transport with the name of the worker's queue as the routing key.
+  const likely = [routingKey, ...waits, transportOf(message) ?? ''].filter((name) => name && name !== failureQueue);
+  return likely.filter((name) => survey?.queues.has(name) !== false).slice(0, 1);
+}
+
+/** A worker polls its queue, which by default has the name of its fanout exchange. All transports share the exchange `delays`. */
+function seemsOfWorker({ name, consumers, bindings, statistics }: SurveyedQueue, { exchanges }: Survey): boolean {
+  if (consumers?.length) return false;
+  const delays = exchanges.get('delays');
+  const hasDelayQueue = delays?.bindings.some(({ destination }) => queuesInDelayQueue(destination).includes(name));
+  const hasOwnExchange = bindings.some(({ source }) => source === name && exchanges.get(source)?.type === 'fanout');
+  const signs = [statistics?.isPolled, hasOwnExchange, delays?.type === 'direct'];
+  return hasDelayQueue === true || signs.filter(Boolean).length >= 2;
+}
+
+export const symfony: Framework = {
+  name: 'Symfony Messenger',
+  recognizes: ({ headers, body }) => hasHeaderWith(headers, 'X-Message-Stamp-') || splitEnvelope(body) !== undefined,
+  identityOf({ body }) {
+    const envelope = splitEnvelope(body);
+    return { content: envelope && Buffer.from(envelope.message, 'latin1') };
+  },
+  reportOf: (message) => ({
+    error: joined(...stampOf(message, 'ErrorDetailsStamp', ['exceptionClass', 'exceptionMessage'])),
+  }),
+  queuesOf,
+  rejectionOf: (message) => (transportOf(message) === undefined ? 'copied' : 'given up'),
+  failureHeaders: /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
+  resetBody: resetStamps,
+  whyUseless: (message) =>
+    'Body-Sign' in message.headers && !resetStamps(message, '').equals(message.body)
+      ? 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message'
+      : undefined,
+  errorQueuePattern: ({ name }) => (name === 'failed' ? name : undefined),
+  delayQueues: DELAY_QUEUE,
+  adviceOn: (queue, survey) =>
+    seemsOfWorker(queue, survey)
+      ? 'it seems to belong to Symfony Messenger, which also rejects the messages that it retries. Instead of a dead-letter policy, ' +
+        'give it a failure transport on RabbitMQ, and take the queue of that transport'
+      : undefined,
+};

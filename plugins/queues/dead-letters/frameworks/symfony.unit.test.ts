@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
 import { deathOf } from '../reading/death.ts';
-import { resetStamps, withoutStamps } from './symfony.ts';
+import { messageOf } from '../message.ts';
+import { symfony } from './symfony.ts';
+
+const resetStamps = (body: Buffer, mark: string) => symfony.resetBody?.(messageOf({}, body), mark) ?? body;
+const withoutStamps = (body: Buffer) => symfony.identityOf?.(messageOf({}, body))?.content ?? body;
 
 const NAMESPACE = 'Symfony\\Component\\Messenger\\';
 const text = (value: string) => `s:${Buffer.byteLength(value)}:"${value}";`;
@@ -26,7 +30,7 @@ test.each(['utf8', 'base64'] as const)(
     ];
     const body = Buffer.from(Buffer.from(envelope(stamp('BusNameStamp'), ...failures)).toString(form));
     const headers = { 'x-death': [{ queue: 'delay', reason: 'expired' }] };
-    expect(deathOf(headers, { deadLetterQueue: 'failed', body })).toMatchObject({
+    expect(deathOf(messageOf({ queue: 'failed', headers }, body))).toMatchObject({
       message: 'App\\Down: no "café";',
       queue: undefined,
     });
@@ -43,5 +47,5 @@ test.each(['utf8', 'base64'] as const)(
 test('the JSON serializer names its last error in a header', () => {
   const stamps = ['first', 'last'].map((exceptionMessage) => ({ exceptionClass: 'Down', exceptionMessage }));
   const headers = { [`X-Message-Stamp-${NAMESPACE}Stamp\\ErrorDetailsStamp`]: JSON.stringify(stamps) };
-  expect(deathOf(headers, { deadLetterQueue: 'failed' }).message).toBe('Down: last');
+  expect(deathOf(messageOf({ queue: 'failed', headers }, Buffer.alloc(0))).message).toBe('Down: last');
 });

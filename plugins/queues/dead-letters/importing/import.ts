@@ -29,6 +29,7 @@ import { OWN_READING_LASTS } from '../../plan/observer.ts';
 import { hashOfQueue } from '../../queue.ts';
 import { queueInlet } from '../../reader.ts';
 import { incomingOf, receiveAll, type StoreOptions } from '../../store.ts';
+import { messageOf } from '../message.ts';
 import { deathOf } from '../reading/death.ts';
 import { deadOf } from '../letter.ts';
 import { withQueue } from './open.ts';
@@ -156,12 +157,12 @@ async function store(
   options: StoreOptions,
   { as, errorHeader }: ImportOptions,
 ): Promise<Partial<ImportReport> & { due: string[] }> {
-  const { kind, queueName, pool } = options;
+  const { kind, pool } = options;
   if (kind.sendsBack) return storeLetters(deliveries, options);
   const incoming = deliveries.map((delivery): Incoming => {
     const one = incomingOf(delivery, kind, options);
     if (as === 'waiting') return one;
-    const death = deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader, body: one.bytes });
+    const death = deathOf(messageOf(one.metadata, one.bytes), { errorHeader });
     return { ...one, dead: deadOf(death) };
   });
   const messages = incoming.map((one) => receivedMessageOf(one));

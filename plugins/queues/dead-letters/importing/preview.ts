@@ -9,6 +9,7 @@ import { onChannel, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { getMessage } from '../../../../rabbitmq/frames.ts';
 import { describeHazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import { incomingOf } from '../../store.ts';
+import { messageOf } from '../message.ts';
 import { deathOf } from '../reading/death.ts';
 import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from '../options.ts';
@@ -33,8 +34,11 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   const groups = new Map<string, ImportPreview['causes'][number]>();
   const count = (delivery: Message) => {
     const { metadata, payload } = incomingOf(delivery, kind, { source: foreign.source, queueName: queue });
-    const death = deathOf(metadata.headers ?? {}, { deadLetterQueue: queue, errorHeader, body: delivery.content });
-    const mask = kind.hide && maskOfBody(kind.hide, { data: fieldsOf(payload).data, received: { ...metadata, death } });
+    const message = messageOf(metadata, delivery.content);
+    const death = deathOf(message, { errorHeader });
+    const { data } = message.wrapper ? message : fieldsOf(payload);
+    const mask =
+      kind.hide && maskOfBody(kind.hide, { data, received: { ...metadata, headers: message.headers, death } });
     const cause = causeOf(storableError(mask?.(death.message) ?? death.message));
     const key = JSON.stringify([cause, death.queue]);
     groups.set(key, { cause, queue: death.queue, count: (groups.get(key)?.count ?? 0) + 1 });

@@ -1,128 +1,61 @@
-// Reads a dead letter's headers to find out why it died, and in which queue.
+// Finds out why a letter died, and in which queue, from the records of the broker and of its service.
 import type { Route } from '../../../../db/destination/dead-letters/sent-back.ts';
 import { fieldsOf } from '../../../../messages/body.ts';
-import { taskOf } from '../frameworks/dramatiq.ts';
-import { exceptionOf } from '../frameworks/symfony.ts';
-
-type Headers = Readonly<Record<string, unknown>>;
+import { waysOutOf } from '../../../../rabbitmq/dead-lettering.ts';
+import { isServed } from '../../../../rabbitmq/hazards/hazard.ts';
+import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
+import type { Survey } from '../../../../rabbitmq/survey.ts';
+import { firstAnswer, frameworksOf, isDelayQueue } from '../frameworks/all.ts';
+import type { FailedMessage, Headers, Report } from '../frameworks/framework.ts';
+import { asksForRetry, errorOfHeader, handmade } from '../frameworks/handmade.ts';
+import { textOf, textsOf } from '../frameworks/values.ts';
+import { inferQueue, routeAfterDelay } from '../inference.ts';
 
 export interface Death extends Omit<Route, 'queue'> {
   message: string;
   stack?: string | undefined;
   /** The queue where processing failed. */
   queue?: string | undefined;
+  /** Set if nothing names that queue, but the survey leaves only one. It is for lists and filters, and a send checks it again. */
+  inferredQueue?: string | undefined;
+  /** Whether its service has published it to the dead-letter queue. It may then lack any header or property of the delivery. */
+  isParked: boolean;
   /** The original `expiration` property, which the broker removes when it dead-letters a message. */
   expiration?: string | undefined;
   /** True if the headers include a timestamp, so that repeated failures of the same message can be told apart. */
   hasTime: boolean;
   /** When it last died, if the broker or a framework has recorded that. */
   diedAt?: Date | undefined;
-  /** The broker's reason for the last death, such as `rejected`, or `reported` if the service has given up and written its error. */
+  /**
+   * The broker's reason for the last death, such as `rejected`, which includes a service that asks for our retries. It is `reported` if the
+   * service has given up, and `copied` if its framework has rejected it after keeping a copy.
+   */
   last?: string | undefined;
   /** Like `last`, but for the death in `queue`, which a delay queue may have followed. */
   how?: string | undefined;
 }
 
-interface DeathOptions {
-  /** The queue the dead letter was read from. */
-  deadLetterQueue: string;
+export interface DeathOptions {
   /** The header that holds the error message, if configured. */
   errorHeader?: string | undefined;
-  body?: Buffer;
+  survey?: Survey | undefined;
 }
 
-/** The error that a consumer has reported in the headers. */
-type Report = Partial<Record<'message' | 'stack' | 'queue' | 'exchange' | 'routingKey' | 'time', string | undefined>> &
-  Pick<Route, 'basis'>;
-
-const textOf = (value: unknown): string | undefined =>
-  (typeof value === 'string' && value.trim() !== '') || typeof value === 'number' ? String(value) : undefined;
-
-const joined = (...parts: unknown[]): string | undefined =>
-  parts.flatMap((part) => textOf(part) ?? []).join(': ') || undefined;
-
-/** Reads the headers in which Spring and many services record a message's route. They only name the queue if it came through the default exchange. */
-export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {
-  const valueOf = (pattern: RegExp) => Object.entries(headers).find(([name]) => pattern.test(name))?.[1];
-  const [routingKey] = textsOf([valueOf(/^(x[-_])?original[-_]?routing[-_]?key$/i)]);
-  const exchange = valueOf(/^(x[-_])?original[-_]?exchange$/i);
-  return {
-    queue: exchange === '' ? textOf(routingKey) : undefined,
-    basis: 'routingKey',
-    exchange: textOf(exchange),
-    routingKey,
-  };
+/** Returns what a framework has recorded about the failure, if that includes an error. */
+export function frameworkReportOf(message: FailedMessage): Report | undefined {
+  if (message.wrapper) return message.wrapper.report;
+  return firstAnswer(frameworksOf(message), (framework) => {
+    const report = framework === handmade ? undefined : framework.reportOf?.(message);
+    return report?.error === undefined ? undefined : report;
+  });
 }
 
-/** Reads the headers of Spring's `RepublishMessageRecoverer`. */
-function spring(headers: Headers): Report {
-  const stack = textOf(headers['x-exception-stacktrace']);
-  // Use the root cause, because the outermost exception is just Spring's wrapper.
-  const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
-  const message = textOf(headers['x-exception-message']) ?? root;
-  return message === undefined ? {} : { message, stack, ...recordedRouteOf(headers) };
-}
-
-/** MassTransit moves a failed message from `name` to `name_error`, or to `name_skipped` if no consumer handles its type. */
-function massTransit(headers: Headers, deadLetterQueue: string): Report {
-  const reason = textOf(headers['MT-Reason']);
-  const address = textOf(headers['MT-Fault-InputAddress']);
-  const skipped = reason === 'dead-letter' ? 'MassTransit skipped it, because no consumer handles its type' : undefined;
-  const named = address && queueOfAddress(address);
-  return {
-    message: skipped ?? joined(headers['MT-Fault-ExceptionType'], headers['MT-Fault-Message']),
-    stack: textOf(headers['MT-Fault-StackTrace']),
-    basis: named ? 'named' : 'guess',
-    queue: named ?? (reason && /^(.+)_(?:error|skipped)$/.exec(deadLetterQueue)?.[1]),
-    time: textOf(headers['MT-Fault-Timestamp']),
-  };
-}
-
-/** An address looks like `rabbitmq://host/vhost/queue?bind=true`. */
-function queueOfAddress(address: string): string | undefined {
-  try {
-    return textOf(decodeURIComponent(new URL(address).pathname.split('/').at(-1) ?? ''));
-  } catch {
-    return undefined;
-  }
-}
-
-const nServiceBus = (headers: Headers): Report => ({
-  message: joined(headers['NServiceBus.ExceptionInfo.ExceptionType'], headers['NServiceBus.ExceptionInfo.Message']),
-  stack: textOf(headers['NServiceBus.ExceptionInfo.StackTrace']),
-  queue: textOf(headers['NServiceBus.FailedQ']),
-  time: textOf(headers['NServiceBus.TimeOfFailure']),
-});
-
-function rascal(headers: Headers): Report {
-  const { error, originalQueue, originalExchange, originalRoutingKey } = fieldsOf(headers.rascal);
-  const { code, message } = fieldsOf(error);
-  return {
-    message: joined(code, message),
-    queue: textOf(originalQueue),
-    exchange: textOf(originalExchange),
-    routingKey: textOf(originalRoutingKey),
-  };
-}
-
-const frameworkReportOf = (headers: Headers, deadLetterQueue = ''): Report | undefined =>
-  [spring(headers), massTransit(headers, deadLetterQueue), nServiceBus(headers), rascal(headers)].find(
-    ({ message }) => message !== undefined,
-  );
-
-export const hasFrameworkError = (headers: Headers): boolean => frameworkReportOf(headers) !== undefined;
-
-export const isNamedByFramework = (headers: Headers): boolean => frameworkReportOf(headers)?.queue !== undefined;
-
-function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: DeathOptions): Report {
-  const report = frameworkReportOf(headers, deadLetterQueue) ?? { message: joined(...exceptionOf(headers, body)) };
-  const value = (errorHeader && headers[errorHeader]) ?? taskOf(body)?.options.traceback;
-  const named = textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value)?.trim();
-  if (named === undefined) return report;
-  const lines = named.split(/\r?\n/);
-  if (lines.length === 1) return { ...report, message: named };
-  // Python prints the error message after the stack trace. Other languages print it first.
-  return { ...report, message: named.startsWith('Traceback') ? lines.at(-1) : lines[0], stack: named };
+/** A header such as `error` may be a part of the message, so without the prefix `x-`, it only counts if the service has parked that. */
+function handmadeReportOf(message: FailedMessage, isParked: boolean): Report {
+  const all = Object.entries(message.headers);
+  const headers = isParked ? message.headers : Object.fromEntries(all.filter(([name]) => /^x/i.test(name)));
+  const { error, stack, ...route } = firstAnswer([handmade], () => handmade.reportOf({ headers })) ?? {};
+  return { error, stack, ...(isParked && route) };
 }
 
 /** Returns the `x-death` entries, newest first. There is one per (queue, reason) pair. */
@@ -140,8 +73,8 @@ export function deadLetteringOf(headers: Headers, queue: string): 'rejected' | '
   return entry && (entry.reason === 'expired' ? 'expired' : 'rejected');
 }
 
-/** The queue from which the broker has last dead-lettered the message. */
-export const lastDeathIn = (headers: Headers): string | undefined => textOf(entriesOf(headers)[0]?.queue);
+/** The broker's record of the last time that it has dead-lettered the message. */
+export const lastDeathOf = (headers: Headers): Headers | undefined => entriesOf(headers)[0];
 
 /** The broker records whole seconds, so our own clock is more exact for a death within this many milliseconds. */
 const JUST_NOW = 2_000;
@@ -149,9 +82,7 @@ const JUST_NOW = 2_000;
 function timeOf(report: Report, entry: Headers | undefined, entries: readonly Headers[]): Date | undefined {
   // An entry keeps the time of its first death, so it does not say when a repeated one happened.
   const recorded = [entry, entries[0]].find((one) => one && Number(textOf(one.count) ?? 1) <= 1);
-  // NServiceBus writes 2027-01-04 09:30:00:123456 Z.
-  const reported = Date.parse(report.time?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z') ?? '');
-  const time = reported || Date.parse(textOf(recorded?.time) ?? '');
+  const time = report.time ?? Date.parse(textOf(recorded?.time) ?? '');
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
 }
 
@@ -164,34 +95,87 @@ function describe({ reason, queue }: Record<string, unknown>): string {
   return `it was dead-lettered in ${where}`;
 }
 
-const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.filter((one) => typeof one === 'string') : []);
+/** Whether the broker has brought the message here by its last death. Undefined if we cannot tell. */
+function leadsHere({ queue: name }: Headers, { queue: here }: FailedMessage, survey: Survey | undefined) {
+  const queue = survey?.queues.get(String(name));
+  if (!survey || !queue?.deadLettering) return undefined;
+  const ways = waysOutOf(survey, queue);
+  if (ways.some(({ route }) => route !== 'unknown' && route.includes(here))) return true;
+  return ways.some(({ route }) => route === 'unknown' || route.length === 0) ? undefined : false;
+}
 
-/** Works out why and in which queue a message died. The headers must have been converted by `plainHeaders`. Never throws. */
-export function deathOf(headers: Headers, options: DeathOptions): Death {
+/** Whether a message that expires in this queue goes on to a service. */
+function isDelay(entry: Headers, message: FailedMessage, survey: Survey | undefined): boolean {
+  const name = String(entry.queue);
+  if (isDelayQueue(name)) return true;
+  const queue = survey?.queues.get(name);
+  if (!survey || !queue || isServed(queue)) return false;
+  const route = deadLetterRouteOf(survey, queue, { keys: textsOf(entry['routing-keys']) }, 'expired');
+  if (route === 'unknown' || route.includes(message.queue)) return false;
+  return route.some((next) => isServed(survey.queues.get(next)) || survey.queues.get(next)?.deadLettering);
+}
+
+/** Services copy `x-death` when they publish a message again, so that header alone does not show that the broker has dead-lettered it here. */
+function wasParked(message: FailedMessage, latest: Headers | undefined, { errorHeader = '', survey }: DeathOptions) {
+  if (!latest || asksForRetry(message.headers)) return true;
+  const hasError = () => errorHeader in message.headers || handmadeReportOf(message, true).error !== undefined;
+  if (latest.reason !== 'expired') return hasError() && leadsHere(latest, message, survey) === false;
+  return isDelay(latest, message, survey) || (hasError() && leadsHere(latest, message, survey) !== true);
+}
+
+/** Works out why and in which queue a message died. Never throws. */
+export function deathOf(message: FailedMessage, options: DeathOptions = {}): Death {
+  const { headers } = message;
+  const { errorHeader, survey } = options;
   const entries = entriesOf(headers);
-  const report = reportOf(headers, options);
+  const [latest] = entries;
+  const isRejected = latest?.reason === 'rejected';
+  const meaning = isRejected ? firstAnswer(frameworksOf(message), (one) => one.rejectionOf?.(message)) : undefined;
+  const ofFramework = frameworkReportOf(message);
+  const isParked = meaning === undefined && (ofFramework !== undefined || wasParked(message, latest, options));
+  // The error of an earlier attempt does not explain why a message has expired or overflowed its queue.
+  const found = ofFramework ?? (isParked || isGivenUp(latest ?? {}) ? handmadeReportOf(message, isParked) : {});
+  const configured = errorHeader === undefined ? undefined : errorOfHeader(headers[errorHeader]);
+  const report: Report = configured?.error === undefined ? found : { ...found, ...configured };
+
   // Retry delays work by letting a message expire in a queue with no consumers. Don't mistake that queue for the one where it failed.
   const candidates = entries.filter(({ queue }) => report.queue === undefined || queue === report.queue);
-  const entry = candidates.find(isGivenUp) ?? (report.message === undefined ? candidates[0] : undefined);
-  const [key, ...moreKeys] = textsOf(entry?.['routing-keys']);
+  const entry = candidates.find(isGivenUp) ?? (isParked ? undefined : candidates[0]);
   const hasExpired = entry?.reason === 'expired';
+  const route =
+    routeIn(report, entry) ??
+    (latest && report.queue === undefined ? routeAfterDelay(addressIn(latest), survey) : undefined);
+  const queue = report.queue ?? textOf(entry?.queue);
+  const hasGivenUp = meaning === 'given up' || (isParked && (report.error !== undefined || (latest && !entry)));
+  const ofService = asksForRetry(headers) ? 'rejected' : hasGivenUp ? 'reported' : undefined;
   return {
-    message: report.message ?? (entry ? describe(entry) : unexplained(options)),
+    message: report.error ?? (entry ? describe(entry) : unexplained(options)),
     stack: report.stack,
-    queue: report.queue ?? textOf(entry?.queue),
+    queue,
+    inferredQueue: queue === undefined && survey ? inferQueue(message, route ?? {}, survey).queue : undefined,
+    isParked,
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
-    routingKey: report.routingKey ?? key,
-    exchange: report.routingKey === undefined ? textOf(entry?.exchange) : report.exchange,
+    routingKey: route?.routingKey,
+    exchange: route?.exchange,
     // Release 1.3.0 renamed `CC` to `x-original-CC` when sending a dead letter back.
-    cc: [...new Set([...moreKeys, ...textsOf(headers.CC ?? headers['x-original-CC'])])],
+    cc: [...new Set([...(addressIn(entry ?? {}).cc ?? []), ...textsOf(headers.CC ?? headers['x-original-CC'])])],
     // If the message died by expiring, drop its expiration: the operator who redrives it wants it processed anyway.
     expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
     hasTime: entries.length > 0 || report.time !== undefined,
     diedAt: timeOf(report, entry, entries),
-    last: report.message === undefined ? textOf(entries[0]?.reason) : 'reported',
-    how: report.message === undefined ? textOf(entry?.reason) : 'reported',
+    last: meaning === 'copied' ? meaning : (ofService ?? textOf(latest?.reason)),
+    how: ofService ?? textOf(entry?.reason),
   };
 }
+
+/** How the message had reached the queue of an `x-death` entry. */
+function addressIn(entry: Headers): Omit<Route, 'queue'> & { queue: string | undefined } {
+  const [routingKey, ...cc] = textsOf(entry['routing-keys']);
+  return { queue: textOf(entry.queue), exchange: textOf(entry.exchange), routingKey, cc };
+}
+
+const routeIn = (report: Report, entry: Headers | undefined): Pick<Route, 'exchange' | 'routingKey'> | undefined =>
+  report.routingKey === undefined ? entry && addressIn(entry) : report;
 
 /** Decides where to send a dead letter that failed again after a redrive. Reuses that redrive's route, unless the new headers name the queue. */
 export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { messageOf } from '../message.ts';
 import { deathOf, routeAfter } from './death.ts';
 
-const options = { deadLetterQueue: 'billing_skipped', errorHeader: 'error' };
+const deathBy = (headers: Record<string, unknown>) =>
+  deathOf(messageOf({ queue: 'billing_skipped', headers }, Buffer.alloc(0)), { errorHeader: 'error' });
 const entry = (queue: string, reason: string, count = 1) => ({
   ...{ queue, reason, count },
   ...{ 'routing-keys': [`to.${queue}`], 'original-expiration': '500' },
@@ -70,12 +72,12 @@ test.each([
     { message: 'it has no header error, and its other headers do not say why it died', queue: undefined },
   ],
 ])('finds the cause and the queue for %s', (_, headers, expected) => {
-  expect(deathOf(headers, options)).toMatchObject(expected);
+  expect(deathBy(headers)).toMatchObject(expected);
 });
 
 test('the next death keeps the route of the last send, unless the broker names another queue', () => {
   const sent = { queue: 'work', basis: 'named', routingKey: 'paid' } as const;
-  const after = (headers: Record<string, unknown>) => routeAfter(sent, deathOf(headers, options));
+  const after = (headers: Record<string, unknown>) => routeAfter(sent, deathBy(headers));
   expect(after({ 'x-exception-message': 'no', 'x-original-exchange': '', 'x-original-routingKey': 'paid' })).toEqual(
     sent,
   );
@@ -85,8 +87,7 @@ test('the next death keeps the route of the last send, unless the broker names a
 
 test('a letter has died at the time that the broker or its framework has recorded', () => {
   const [first, last] = ['2026-01-01T00:00:00.000Z', '2026-01-02T00:00:00.123Z'];
-  const timeOf = (headers: Record<string, unknown>) =>
-    deathOf(headers, { deadLetterQueue: 'dlq' }).diedAt?.toISOString();
+  const timeOf = (headers: Record<string, unknown>) => deathBy(headers).diedAt?.toISOString();
   const deaths = (count: number, time = first) => ({
     'x-death': [
       { queue: 'other', reason: 'expired', count: 1, time: last },
@@ -109,5 +110,5 @@ test.each([
   ['a rejection after one delay', [longAgo('billing', 'rejected', 2), longAgo('wait', 'expired', 1)]],
   ['a repeated delay', [longAgo('wait', 'expired', 3), longAgo('billing', 'rejected', 3)]],
 ])('the time of %s is unknown, because the broker keeps that of the first death', (_, entries) => {
-  expect(deathOf({ 'x-death': entries }, options).diedAt).toBeUndefined();
+  expect(deathBy({ 'x-death': entries }).diedAt).toBeUndefined();
 });

@@ -10,28 +10,43 @@ import { hashOfQueue } from '../../queue.ts';
 import { incomingOf, type StoreOptions } from '../../store.ts';
 import { type Death, deathOf } from './death.ts';
 import type { KeptLetter } from '../kept.ts';
-import { deadOf, hashesOf, readMark } from '../letter.ts';
+import { deadOf, hashesOf, identityOf, readMark } from '../letter.ts';
+import { messageOf, payloadOf } from '../message.ts';
 import type { Seen } from './recognize.ts';
-import { decideRetry, type Past } from './retry.ts';
+import { type Decision, decideRetry, type Past } from './retry.ts';
 
-export interface Letter extends Pick<Seen, 'hashes' | 'mark'> {
+export interface Letter extends Pick<Seen, 'hashes' | 'mark' | 'hasOwnId'> {
   delivery: Message;
   incoming: Incoming;
   death: Death;
 }
 
 export function letterOf(delivery: Message, options: StoreOptions): Letter {
-  const { kind, queueName } = options;
+  const { kind } = options;
   const incoming = incomingOf(delivery, kind, options);
-  const headers = incoming.metadata.headers ?? {};
-  const errorHeader = kind.sendsBack?.errorHeader;
-  const death = deathOf(headers, { deadLetterQueue: queueName, body: delivery.content, errorHeader });
-  const hashes = hashesOf(delivery);
+  const { payload } = incoming;
+  const message = messageOf(incoming.metadata, delivery.content, {
+    data: 'error' in payload ? undefined : payload.data,
+  });
+  if (message.wrapper) {
+    const { headers, properties } = message;
+    incoming.metadata = { ...incoming.metadata, type: properties.type, headers, properties };
+    incoming.payload = payloadOf(message, kind);
+  }
+  const death = deathOf(message, { errorHeader: kind.sendsBack?.errorHeader, survey: options.survey });
+  const hashes = hashesOf(delivery, message);
   // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
   // because two identical deliveries may be separate messages.
   const key = hashes.id === undefined ? undefined : hashes.death;
   incoming.key = key;
-  return { delivery, incoming, hashes, death, mark: readMark(headers) };
+  return {
+    delivery,
+    incoming,
+    hashes,
+    death,
+    mark: readMark(message.headers),
+    hasOwnId: identityOf(message).id !== undefined,
+  };
 }
 
 export const policyIn = ({ kind, policy }: StoreOptions): RetryPolicy | undefined =>
@@ -48,12 +63,14 @@ export function rowOf(
   known?: { messageId: string; source: string },
 ): ReceivedMessage {
   const { kind, lanes } = options;
-  const { retry, why } = kind.sendsBack?.retries ? decideRetry(death, past, policyIn(options), Date.now()) : {};
+  const { retry, why }: Decision = kind.sendsBack?.retries
+    ? decideRetry(death, past, policyIn(options), Date.now())
+    : { why: death.last === 'copied' ? 'framework_has_copy' : undefined };
   const at = new Date(Date.now() + (retry?.delay ?? 0));
-  const { queue, basis, exchange, routingKey, cc, expiration } = death;
+  const { queue, inferredQueue, basis, exchange, routingKey, cc, expiration } = death;
   const metadata: Omit<KeptLetter, 'bytes'> = {
     ...incoming.metadata,
-    death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
+    death: { queue, inferredQueue, basis, exchange, routingKey, cc, expiration, hashes },
     virtualHost: options.virtualHost,
     rawProperties: rawPropertiesOf(delivery).toString('base64'),
     retry: retry && { cycle: retry.cycle, dueAt: at.getTime() },
@@ -66,7 +83,10 @@ export function rowOf(
     payload: 'error' in incoming.payload ? { data: undefined } : incoming.payload,
     keepsBytes: true,
     redelivered: false,
-    dead: { ...deadOf(death), foreign: { ...foreignDeathOf(queue ?? options.queueName, death.how), notRetried: why } },
+    dead: {
+      ...deadOf(death),
+      foreign: { ...foreignDeathOf(queue ?? inferredQueue ?? options.queueName, death.how), notRetried: why },
+    },
   });
   // A letter that dies for good leaves the group of the retries.
   if (!retry && !known) return row;

@@ -3,13 +3,14 @@ import { maskFailure, maskOfBody } from '../../../../messages/hide.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { keptLetterOf } from '../kept.ts';
 import { deadOf } from '../letter.ts';
+import { messageOf, messageOfKept } from '../message.ts';
 import { type Death, deathOf } from './death.ts';
 
 /** Reads the last death of a stored letter from its parsed envelope. `error` is masked, and ready to be stored. */
 export function errorOfKept(kind: AnyKind, body: unknown): { death: Death; error: Failure } {
-  const { headers = {}, queue = '', bytes = '' } = keptLetterOf(body) ?? {};
-  const errorHeader = kind.sendsBack?.errorHeader;
-  const death = deathOf(headers, { deadLetterQueue: queue, errorHeader, body: Buffer.from(bytes, 'base64') });
+  const letter = keptLetterOf(body);
+  const failed = letter ? messageOfKept(letter) : messageOf({}, Buffer.alloc(0));
+  const death = deathOf(failed, { errorHeader: kind.sendsBack?.errorHeader });
   const mask = kind.hide && maskOfBody(kind.hide, body);
   const { error } = deadOf(death);
   const { message, stack } = mask ? maskFailure(error, mask) : error;

@@ -7,7 +7,9 @@ export interface Seen {
   hashes: LetterHashes;
   /** The parsed `LETTER_HEADER`, if present. */
   mark: { messageId: string; cycle: number } | undefined;
-  death: Pick<Death, 'queue' | 'hasTime'>;
+  /** Whether its framework has given it an ID that no other message has, and that does not change. */
+  hasOwnId?: boolean;
+  death: Pick<Death, 'queue' | 'hasTime'> & Partial<Pick<Death, 'isParked' | 'inferredQueue'>>;
   /** A dead letter has already been stored from an identical delivery. */
   isStored: boolean;
   isFirstDelivery?: boolean;
@@ -26,17 +28,27 @@ const isSentBack = ({ cycle, row, isUnknown }: Candidate): boolean =>
   row.progress !== undefined ||
   (row.state === 'waiting' && cycle === row.cycle);
 
+const isWatched = (letter: Candidate): boolean =>
+  isSentBack(letter) && (letter.row.state === 'waiting' || letter.isUnknown === true);
+
 /** Matches a delivery to a dead letter that we sent back. If unsure, treats it as new: a wrong match would hide it from operators. */
 export function recognize<Letter extends Candidate>(seen: Seen, letters: readonly Letter[]): Verdict<Letter> {
   const { hashes, mark, death, isStored } = seen;
   const hasSameId = (letter: Letter) => hashes.id !== undefined && letter.hashes.id === hashes.id;
-  const hasSameBody = (letter: Letter) => letter.hashes.body === hashes.body;
+  const isOther = (letter: Letter) => seen.hasOwnId === true && letter.hashes.id !== undefined && !hasSameId(letter);
+  const hasSameBody = (letter: Letter) => letter.hashes.body === hashes.body && !isOther(letter);
   const isInSameQueue = ({ route }: Letter) => death.queue === undefined || death.queue === route.queue;
+  // A service that parks a message may change its body. Other services copy IDs and headers, so we then need to know the queue.
+  const isChanged = (letter: Letter) =>
+    death.isParked === true &&
+    isWatched(letter) &&
+    (death.queue ?? death.inferredQueue) === letter.route.queue &&
+    !isOther(letter);
 
   if (mark) {
     const letter = letters.find(({ messageId }) => messageId === mark.messageId);
     // Many consumers copy incoming headers to the messages they publish, so our header alone proves nothing.
-    if (!letter || isStored || !(hasSameBody(letter) || hasSameId(letter))) return undefined;
+    if (!letter || isStored || !(hasSameBody(letter) || hasSameId(letter) || isChanged(letter))) return undefined;
     if (isSentBack(letter) && letter.cycle === mark.cycle) return { is: 'dead again', letter };
     return hasSameBody(letter) && isInSameQueue(letter) ? { is: 'duplicate', letter } : undefined;
   }
@@ -46,6 +58,15 @@ export function recognize<Letter extends Candidate>(seen: Seen, letters: readonl
   // A new failure can look identical to the previous one if the headers have no time, or if a retry dies within the same second.
   const mayBeNew = !death.hasTime || (seen.isFirstDelivery === true && repeated?.isOfOperator === false);
   if (repeated) return { is: isSentBack(repeated) && mayBeNew ? 'dead again' : 'duplicate', letter: repeated };
+  if (isStored) return undefined;
   const [letter, other] = alike.filter(isSentBack);
-  return letter && !other && !isStored ? { is: 'dead again', letter } : undefined;
+  if (letter && !other) return { is: 'dead again', letter };
+  if (!death.isParked) return undefined;
+
+  // A service that parks a message may drop our header and its ID. If this is another message after all, it takes the place of one that has
+  // succeeded, or that arrives next and is then new. So no failure is hidden, and a canary stops.
+  const likely =
+    letters.find((one) => hasSameId(one) && isChanged(one)) ??
+    letters.find((one) => hasSameBody(one) && isWatched(one) && isInSameQueue(one));
+  return likely && { is: 'dead again', letter: likely };
 }

@@ -11,8 +11,10 @@ export interface Past {
   isOfOperator?: boolean | undefined;
   /** Set if this is the past of another letter, which the service may have published again as this one. */
   isInherited?: boolean;
-  /** Set if a crash of a consumer or of the broker may have given us this death twice. */
-  mayBeCopy?: boolean;
+  /** Set if another letter has its ID and its body, so a crash of the broker has given us this death twice. */
+  isCopy?: boolean;
+  /** Set if it has no ID, and may be a letter that we had stored before its delivery was repeated. */
+  isIndistinct?: boolean;
 }
 
 /** `why` is missing if the history already shows the reason. */
@@ -20,6 +22,7 @@ export type Decision = { retry: LetterRetry; why?: undefined } | { retry?: undef
 
 const UNLIKELY: Partial<Record<string, NotRetried>> = {
   reported: 'given_up',
+  copied: 'framework_has_copy',
   expired: 'expired',
   maxlen: 'overflowed',
   delivery_limit: 'crashed',
@@ -32,18 +35,19 @@ type Cause = Pick<Death, 'last' | 'diedAt'>;
  * in epoch milliseconds.
  */
 export function whyNoRetry({ last = '', diedAt }: Cause, policy: RetryPolicy | undefined, now: number) {
-  if (!policy) return 'imported';
+  if (!policy && last !== 'copied') return 'imported';
   if (last !== 'rejected') return (Object.hasOwn(UNLIKELY, last) ? UNLIKELY[last] : undefined) ?? 'not_rejected';
   return now - Number(diedAt ?? now) > RECENT ? 'old' : undefined;
 }
 
 export function decideRetry(death: Cause, past: Past, policy: RetryPolicy | undefined, now: number): Decision {
-  const { deaths, isOfOperator, isInherited, mayBeCopy } = past;
+  const { deaths, isOfOperator, isInherited, isCopy, isIndistinct } = past;
   // A redrive stays a single attempt, so that a canary stops at once.
   if (isOfOperator) return { why: isInherited ? 'resembles_redriven' : undefined };
   const why = whyNoRetry(death, policy, now);
   if (!policy || why !== undefined) return { why };
-  if (mayBeCopy) return { why: 'copy' };
+  if (isCopy) return { why: 'copy' };
+  if (isIndistinct) return { why: 'indistinct' };
   const cycle = deaths + 1;
   if (cycle < policy.maxAttempts) return { retry: { cycle, delay: delayBefore(cycle + 1, policy) } };
   return { why: isInherited ? 'resembles_exhausted' : undefined };

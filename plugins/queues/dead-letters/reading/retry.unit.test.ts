@@ -19,7 +19,8 @@ test.each([
   ['a delivery limit', { last: 'delivery_limit' }, { deaths: 0 }, { why: 'crashed' }],
   ['a letter without a death', {}, { deaths: 0 }, { why: 'not_rejected' }],
   ['a reason that RabbitMQ does not have', { last: 'constructor' }, { deaths: 0 }, { why: 'not_rejected' }],
-  ['a possible copy', rejected, { deaths: 0, mayBeCopy: true }, { why: 'copy' }],
+  ['a letter without an ID that may be repeated', rejected, { deaths: 0, isIndistinct: true }, { why: 'indistinct' }],
+  ['a copy', rejected, { deaths: 0, isCopy: true }, { why: 'copy' }],
   ['a failed redrive', rejected, { deaths: 1, isOfOperator: true }, {}],
   [
     'a lookalike of a redrive',

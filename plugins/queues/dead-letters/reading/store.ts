@@ -2,6 +2,7 @@
 import type { Message } from 'amqplib';
 import { type Lookalike, readLookalikes } from '../../../../db/destination/dead-letters/retried.ts';
 import {
+  discardCopies,
   type NextDeath,
   noteFirstDeaths,
   readKnownLetters,
@@ -29,6 +30,8 @@ type Sent = Candidate & { row: KeptMessage };
 /** A letter that we have not recognized. `marked` is the letter that its header names, if that went to the same queue. */
 type Unknown = Letter & { marked?: Sent | undefined };
 
+const isCopied = ({ death }: Letter): boolean => death.last === 'copied';
+
 export async function storeLetters(
   deliveries: readonly Message[],
   options: StoreOptions,
@@ -37,8 +40,10 @@ export async function storeLetters(
   const unknown: Unknown[] = [];
   const duplicates: ReceivedMessage[] = [];
   const { others, retried } = await options.retry(() => takeBackReturned(letters, options));
+  // A framework's own copy goes on, so such a rejection is not the next death of a letter that we have sent.
+  unknown.push(...others.filter(isCopied));
   // Loop until every dead letter is classified. One needs another pass if another process or another delivery in this batch changed its message row.
-  for (let open = others; open.length > 0;) {
+  for (let open = others.filter((letter) => !isCopied(letter)); open.length > 0;) {
     const round = await options.retry(() => classify(open, options));
     unknown.push(...round.unknown);
     duplicates.push(...round.duplicates);
@@ -46,7 +51,10 @@ export async function storeLetters(
     open = round.open;
   }
   const { rows, beforeCommit } = await newRowsOf(unknown, options);
-  const receipts = await receiveAll([...rows, ...duplicates], { ...options, beforeCommit });
+  const receipts = await receiveAll([...rows, ...duplicates], {
+    ...options,
+    beforeCommit: withCopiesDiscarded(rows, beforeCommit),
+  });
   retried.push(...rows.flatMap(({ retry, messageId }) => (retry ? messageId : [])));
   return {
     // One wake-up makes the lane set its timer for all of them.
@@ -54,6 +62,23 @@ export async function storeLetters(
     isRepeatable: letters.every(({ hashes }) => hashes.id !== undefined),
     received: receipts.filter(({ status }) => status === 'new').length,
     deadAgain: letters.length - receipts.length,
+  };
+}
+
+/** A rejection after which the framework goes on needs no decision. We keep it as discarded, so that an operator can still restore it. */
+function withCopiesDiscarded(
+  rows: readonly ReceivedMessage[],
+  next: BeforeCommit | undefined,
+): BeforeCommit | undefined {
+  const copies = rows.filter(({ dead }) => dead?.foreign?.notRetried === 'framework_has_copy');
+  if (copies.length === 0) return next;
+  return async (client, inserted) => {
+    const ids = new Set(inserted);
+    await discardCopies(
+      client,
+      copies.filter(({ messageId }) => ids.has(messageId)),
+    );
+    await next?.(client, inserted);
   };
 }
 
@@ -68,7 +93,12 @@ async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
   if (candidates.length === 0)
     return { rows: letters.map((letter) => rowOf(letter, { deaths: 0 }, options)), beforeCommit: options.beforeCommit };
 
-  const sought = candidates.map(({ hashes, death }) => ({ ...hashes, queueHash: queueHashOf(kind, death.queue) }));
+  const sought = candidates.map(({ hashes: { id, body }, hasOwnId, death }) => ({
+    id,
+    // Different tasks can have the same body.
+    body: hasOwnId ? undefined : body,
+    queueHash: queueHashOf(kind, death.queue ?? death.inferredQueue),
+  }));
   const found = await options.retry(() => readLookalikes(queryOf(pool), sought));
   const lookalikes = new Map(candidates.map((letter): [Unknown | undefined, Lookalike[]] => [letter, []]));
   for (const one of found) if (namesOf(kind).includes(one.kind)) lookalikes.get(candidates[one.nth])?.push(one);
@@ -80,16 +110,24 @@ async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
     const identity = JSON.stringify([hashes.id, hashes.body, letter.death.queue]);
     const isTwin = identities.has(identity) || alike.some(({ hasTwin }) => hasTwin);
     identities.add(identity);
-    const mayBeCopy = hashes.id === undefined ? delivery.fields.redelivered && alike.length > 0 : isTwin;
+    const isCopy = hashes.id !== undefined && isTwin;
+    const isIndistinct = hashes.id === undefined && delivery.fields.redelivered && alike.length > 0;
     const ancestor = marked && mark ? { ...marked, cycle: mark.cycle } : alike.find(({ isOut }) => isOut);
     if (ancestor) ancestors.push(ancestor.messageId);
-    return { deaths: ancestor?.cycle ?? 0, isOfOperator: ancestor?.isOfOperator, isInherited: !!ancestor, mayBeCopy };
+    return {
+      deaths: ancestor?.cycle ?? 0,
+      isOfOperator: ancestor?.isOfOperator,
+      isInherited: !!ancestor,
+      isCopy,
+      isIndistinct,
+    };
   }
   const built = letters.map((letter) => ({ ...letter, row: rowOf(letter, pastOf(letter), options) }));
   const beforeCommit: BeforeCommit = async (client, inserted) => {
     const ids = new Set(inserted);
-    const waiting = built.flatMap(({ row: { messageId, retry }, hashes, death: { queue = '' } }) =>
-      retry && ids.has(messageId) ? { messageId, hashes, route: { queue }, queueHash: queueHashOf(kind, queue) } : [],
+    const waiting = built.flatMap(
+      ({ row: { messageId, retry }, hashes, death: { inferredQueue = '', queue = inferredQueue } }) =>
+        retry && ids.has(messageId) ? { messageId, hashes, route: { queue }, queueHash: queueHashOf(kind, queue) } : [],
     );
     await noteFirstDeaths(client, waiting, ancestors);
     options.beforeCommit?.();
@@ -112,10 +150,11 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   const round: Round = { unknown: [], duplicates: [], open: [], retried: [] };
   const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
-  if (marked.length + alike.length === 0) return { ...round, unknown: [...letters] };
+  const parked = letters.flatMap(({ mark, hashes, death }) => (!mark && death.isParked ? hashes : []));
+  if (marked.length + alike.length + parked.length === 0) return { ...round, unknown: [...letters] };
   const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
   const ownIds = letters.flatMap(idsOf);
-  const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, ownIds });
+  const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, parked, ownIds });
   if (givenBack.size > 0) {
     // Release 1.7.0 has given such a letter back, or it has changed since. It would count as a duplicate of its old row, so it gets another key.
     for (const one of letters)
@@ -175,8 +214,8 @@ function nextDeathOf(
   options: StoreOptions,
 ): NextDeath {
   const route = routeAfter(sent, letter.death);
-  const { message, stack, expiration, hasTime, diedAt, last, how } = letter.death;
-  const death = { message, stack, expiration, hasTime, diedAt, last, how, ...route };
+  const { message, stack, expiration, hasTime, diedAt, last, how, isParked } = letter.death;
+  const death = { message, stack, expiration, hasTime, diedAt, last, how, isParked, ...route };
   // A retry that was canceled too late has no operation.
   const past = {
     deaths: row.cycle,

@@ -5,7 +5,7 @@ import { type BrokerConnection, onChannel, replyCodeOf } from '../../../../rabbi
 import type { BrokerSettings } from '../../../../rabbitmq/declare.ts';
 import { hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { findMissingToRoute, findMissingToWrite } from '../../../../rabbitmq/permissions.ts';
-import { joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { joinProperties, type SplitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../../../rabbitmq/reconnect.ts';
 import type { Surveyor } from '../../../../rabbitmq/survey.ts';
 import { inTime, shareReading } from '../../../../runtime/abort.ts';
@@ -23,7 +23,7 @@ import { missingQueue } from './target.ts';
 import type { Answer } from './transmit.ts';
 
 export interface Outgoing {
-  rawProperties: Buffer;
+  properties: SplitProperties;
   body: Buffer;
   changes: Omit<Changes, 'keepsUser'>;
 }
@@ -183,9 +183,8 @@ async function prepare(
   const pattern = patternOf(routingKey);
   const unbound = typeof through === 'object' && (await bind(through, pattern));
   const exchange = nameOf(through);
-  return async ({ rawProperties, body, changes }: Outgoing): Promise<Answer> => {
+  return async ({ properties, body, changes }: Outgoing): Promise<Answer> => {
     if (unbound) return unbound;
-    const properties = splitProperties(rawProperties);
     const user = properties.userId?.toString();
     const { outcome, keepsUser } = await publishAsUser(session.publish, user, refusedUsers, (keeps) => ({
       exchange,

@@ -1,13 +1,16 @@
 // Publishes letters along their plan, as their service should receive them.
 import type { NewSend } from '../../../../db/destination/dead-letters/sends.ts';
+import type { LetterHashes } from '../../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../../messages/from.ts';
 import { retentionOf } from '../../../../messages/retention.ts';
 import type { Hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { SHORT_TTL } from '../../../../rabbitmq/hazards/sending.ts';
 import { hashOfQueue, type ReadQueue } from '../../queue.ts';
-import { resetRetries } from '../frameworks/dramatiq.ts';
-import { resetStamps } from '../frameworks/symfony.ts';
-import { writeMark } from '../letter.ts';
+import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
+import type { KeptLetter } from '../kept.ts';
+import { contentHashesOf, writeMark } from '../letter.ts';
+import { messageOfKept, propertiesOfKept } from '../message.ts';
+import { lastDeathOf } from '../reading/death.ts';
 import type { Batch } from './batch.ts';
 import type { Outgoing } from './broker.ts';
 import { type Due, NOT_DUE, sendOf } from './due.ts';
@@ -19,6 +22,12 @@ import { transmit } from './transmit.ts';
 /** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
+/** The release that has stored a letter may not have known how its framework identifies it. */
+const currentHashesOf = (letter: KeptLetter): LetterHashes => ({
+  ...letter.death.hashes,
+  ...contentHashesOf(messageOfKept(letter), propertiesOfKept(letter).messageId),
+});
+
 export type Dispatch = ReturnType<typeof createDispatch>;
 
 export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHeader }: SendingBack) {
@@ -28,12 +37,13 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
 
   function outgoingOf({ letter, origin, standing }: Due, { route }: Plan): Outgoing {
     const mark = writeMark(standing.messageId, standing.cycle);
-    const bytes = Buffer.from(letter.bytes, 'base64');
+    const message = messageOfKept(letter);
     const keepsCounters = origin === 'retry';
+    const reset = () => firstAnswer(frameworksOf(message), ({ resetBody }) => resetBody?.(message, mark));
     return {
-      rawProperties: Buffer.from(letter.rawProperties, 'base64'),
-      body: keepsCounters ? bytes : resetStamps(resetRetries(bytes), mark),
-      changes: { mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
+      properties: propertiesOfKept(letter),
+      body: (keepsCounters ? undefined : reset()) ?? message.body,
+      changes: { message, mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
     };
   }
 
@@ -43,12 +53,15 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
     const { route, hazards, deadLetterQueue } = plan;
     const { queue } = route;
     const dropsAfter = Math.min(...hazards.map((one) => one.dropsAfter ?? Infinity));
-    const needsHash = kind.sendsBack?.retries !== undefined || letters.some(({ origin }) => origin === 'retry');
+    // These letters may return without our header, and this hash puts them into the index by which we then find them.
+    const mayLoseMark = ({ origin, letter: { headers = {} } }: Due) =>
+      origin === 'retry' || lastDeathOf(headers)?.queue !== queue;
+    const needsHash = kind.sendsBack?.retries !== undefined || letters.some(mayLoseMark);
     const queueHash = needsHash ? hashOfQueue(own, queue) : undefined;
     const sends = letters.map((due): NewSend & { due: Due } => ({
       ...sendOf(due, queue, deadLetterQueue),
       due,
-      identity: { messageId: due.standing.messageId, hashes: due.letter.death.hashes, route, queueHash },
+      identity: { messageId: due.standing.messageId, hashes: currentHashesOf(due.letter), route, queueHash },
       canaryDetour: due.standing.isCanary ? detourOf(due.letter, queue, broker.view.survey) : undefined,
       dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
     }));

@@ -9,15 +9,11 @@ import { type Pool, queryOf, relationExists } from '../../../../db/pool.ts';
 import { isRunning, overlap } from '../../../../messages/config-summary.ts';
 import { changeClaims, claimsIn } from '../../../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
+import { headerValueOf } from '../../../../rabbitmq/field-tables.ts';
 import { describeHazard, type Hazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import { type Returning, returningHazards } from '../../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
-import {
-  headerValueOf,
-  joinProperties,
-  type SplitProperties,
-  splitProperties,
-} from '../../../../rabbitmq/raw-properties.ts';
+import { joinProperties, type SplitProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';

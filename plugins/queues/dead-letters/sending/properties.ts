@@ -1,9 +1,15 @@
 // Builds a redriven dead letter's properties. The failure history is stripped, because brokers and consumers act on it: a broker drops a
 // message whose `x-death` looks like a cycle, and a consumer gives up on a message with no retries left.
-import { filterTable, headerValueOf, type SplitProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { headerValueOf, wireNameOf, wireValueOf } from '../../../../rabbitmq/field-tables.ts';
+import type { SplitProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
+import type { FailedMessage } from '../frameworks/framework.ts';
+import { isErrorHeader } from '../frameworks/handmade.ts';
 import { isDeliveryCount, LETTER_HEADER, ORIGINAL_USER } from '../letter.ts';
+import { lastDeathOf } from '../reading/death.ts';
 
 export interface Changes {
+  message: FailedMessage;
   /** The value for `LETTER_HEADER`. */
   mark: string;
   /** Extra routing keys from the `CC` header. The broker strips these and the expiration when it dead-letters a message, so we restore both. */
@@ -15,53 +21,49 @@ export interface Changes {
   keepsCounters?: boolean;
 }
 
-const FAILURES = [
-  /^x-(death$|first-death-|last-death-)/,
-  /^x-exception-(message|stacktrace)$/,
-  /^MT-(Fault-|Reason$|Redelivery-Count$)/,
-  /^NServiceBus\.(ExceptionInfo\.|Retries|FailedQ$|TimeOfFailure$)/,
-  /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
-];
-/** Retry counters are reset to zero rather than removed, because a consumer may expect the header to exist. */
-const RETRY_COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-attempts?)$/i;
+const OF_BROKER = /^(x-(death$|first-death-|last-death-)|B?CC$)/;
 
-const isKept = (name: string): boolean =>
-  name !== 'CC' && name !== 'BCC' && !isDeliveryCount(name) && !FAILURES.some((one) => one.test(name));
+/** Says which headers go back with a message, and which of them start again. */
+function rulesFor(message: FailedMessage, errorHeader = '') {
+  const frameworks = frameworksOf(message);
+  // A rejection cannot add a header, so such an error was a part of the delivery. The annotations of AMQP 1.0 are the exception.
+  const isRejected = lastDeathOf(message.headers)?.reason === 'rejected';
+  const isFailure = (name: string) =>
+    frameworks.some(({ failureHeaders }) => failureHeaders?.test(name)) ||
+    (isErrorHeader(name) && (!isRejected || name.startsWith('x-opt-')));
+  const configured = [errorHeader, wireNameOf(errorHeader)];
+  return {
+    isKept: (name: string) =>
+      !configured.includes(name) && !OF_BROKER.test(name) && !isDeliveryCount(name) && !isFailure(name),
+    reset: (name: string, value: Buffer) => firstAnswer(frameworks, ({ resetHeader }) => resetHeader?.(name, value)),
+  };
+}
 
 /** A redrive adds at most this many bytes to the properties. */
 export const ADDED_BYTES = 100;
 
 /** The headers by which an exchange would route the letter. A value that we change becomes an object, which no binding can be compared with. */
-export const headersAfterRedrive = (headers: Readonly<Record<string, unknown>>, errorHeader: string | undefined) =>
-  Object.fromEntries(
-    Object.entries(headers)
-      .filter(([name]) => name !== errorHeader && isKept(name))
-      .map(([name, value]) => [name, RETRY_COUNTER.test(name) ? {} : value]),
-  );
+export function headersAfterRedrive(message: FailedMessage, errorHeader: string | undefined): Record<string, unknown> {
+  const { isKept, reset } = rulesFor(message, errorHeader);
+  const kept = Object.entries(message.headers).filter(([name]) => isKept(name));
+  return Object.fromEntries(kept.map(([name, value]) => [name, reset(name, wireValueOf(null)) ? {} : value]));
+}
 
 export function propertiesFor(given: SplitProperties, changes: Changes): SplitProperties {
-  const { mark, cc = [], expiration, errorHeader = '', keepsUser } = changes;
+  const { message, mark, cc = [], expiration, errorHeader, keepsUser } = changes;
+  const { isKept, reset } = rulesFor(message, errorHeader);
   const { userId, headers = [], ...others } = given;
   const added: [string, Buffer][] = [[LETTER_HEADER, headerValueOf(mark)]];
-  if (cc.length > 0) added.push(['CC', headerValueOf(cc)]);
+  if (cc.length > 0) added.push(['CC', wireValueOf(cc)]);
   if (userId && !keepsUser) added.push([ORIGINAL_USER, headerValueOf(userId)]);
-  const dropped = [Buffer.from(errorHeader).toString('latin1'), ...added.map(([name]) => name)];
+  const replaced = added.map(([name]) => name);
   const kept = headers
-    .filter(([name]) => !dropped.includes(name) && isKept(name))
-    .map(([name, value]): [string, Buffer] => [name, changes.keepsCounters ? value : reset(name, value)]);
+    .filter(([name]) => !replaced.includes(name) && isKept(name))
+    .map(([name, value]): [string, Buffer] => [name, changes.keepsCounters ? value : (reset(name, value) ?? value)]);
   return {
     ...(expiration !== undefined && /^\d{1,20}$/.test(expiration) && { expiration: Buffer.from(expiration) }),
     ...others,
     ...(userId && keepsUser && { userId }),
     headers: [...kept, ...added],
   };
-}
-
-function reset(name: string, value: Buffer): Buffer {
-  // The Rascal library keeps both failure history and encryption details in this header, so remove only the history.
-  if (name === 'rascal') return filterTable(value, ([field]) => field !== 'error' && field !== 'recovery');
-  if (!RETRY_COUNTER.test(name)) return value;
-  const encoded = value.toString('latin1');
-  if (/^[bBsuIilLfd]/.test(encoded)) return Buffer.from(value).fill(0, 1);
-  return /^S.{4}\d+$/s.test(encoded) ? headerValueOf('0') : value;
 }

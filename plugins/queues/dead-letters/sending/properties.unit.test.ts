@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
-import { headerValueOf, joinProperties } from '../../../../rabbitmq/raw-properties.ts';
+import { decodeTable, headerValueOf, joinTable } from '../../../../rabbitmq/field-tables.ts';
+import { joinProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { LETTER_HEADER } from '../letter.ts';
+import { messageOf } from '../message.ts';
 import { propertiesFor } from './properties.ts';
 
 const text = headerValueOf;
@@ -25,7 +27,8 @@ test('a redrive removes error headers, resets retry counters, and keeps all othe
     'X-Retry-Count': text('12'),
     rascal: table({ error: text('old'), encryption: text('aes'), recovery: text('old') }),
   });
-  const changes = { mark: 'id:1', cc: [], expiration: undefined, errorHeader: 'why', keepsUser: true };
+  const message = messageOf({ headers: decodeTable(joinTable(headers).subarray(4)) }, Buffer.alloc(0));
+  const changes = { message, mark: 'id:1', cc: [], expiration: undefined, errorHeader: 'why', keepsUser: true };
   expect(Object.fromEntries(propertiesFor({ headers }, changes).headers ?? [])).toEqual({
     ...kept,
     retries: int(0),

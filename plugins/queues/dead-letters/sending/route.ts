@@ -8,7 +8,10 @@ import { queueDown, type Sending, type SendingHazard, sendingHazards } from '../
 import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey, View } from '../../../../rabbitmq/survey.ts';
 import { rememberingAll } from '../../../../runtime/remembering.ts';
-import { deadLetteringOf, hasFrameworkError } from '../reading/death.ts';
+import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
+import { messageOfKept } from '../message.ts';
+import { deadLetteringOf, frameworkReportOf } from '../reading/death.ts';
+import { whyNoCanary } from './canary.ts';
 import type { KeptLetter } from '../kept.ts';
 import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
 import {
@@ -20,7 +23,6 @@ import {
   siblingsOf,
   stemOf,
 } from '../../../../rabbitmq/redrive-exchange.ts';
-import { resetStamps } from '../frameworks/symfony.ts';
 import { isShortText, keysOf, missingQueue, type Refused, type Surroundings, targetOf } from './target.ts';
 
 /** One of the other program's exchanges, which may be the default exchange, or one that we declare. */
@@ -79,7 +81,7 @@ export function createPlanner(lookups: Lookups) {
     const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
     return {
       route: isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target,
-      headers: routesByHeaders ? headersAfterRedrive(headers, options.errorHeader) : {},
+      headers: routesByHeaders ? headersAfterRedrive(messageOfKept(letter), options.errorHeader) : {},
       bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
       propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
       expiration: Number.isNaN(expiration) ? undefined : expiration,
@@ -95,7 +97,8 @@ export function createPlanner(lookups: Lookups) {
   }
 
   return async (letter: KeptLetter, options: PlanOptions): Promise<Plan | Refused> => {
-    const refusal = whyUseless(letter);
+    const message = messageOfKept(letter);
+    const refusal = firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
     if (refusal !== undefined) return { refusal };
     const { deadLetterQueue } = options;
     const depth = await broker.depthOf(deadLetterQueue);
@@ -106,6 +109,8 @@ export function createPlanner(lookups: Lookups) {
     const surroundings = { survey: isUnavailable(outage) ? undefined : survey, depthOf: broker.depthOf };
     const target = await targetOf(letter, options, surroundings);
     if ('refusal' in target) return target;
+    const blindness = options.isCanary ? whyNoCanary(message, target.queue, { ...options, survey }) : undefined;
+    if (blindness) return { refusal: describeHazard(blindness) };
 
     const needs = needsOf(letter, target, options);
     const key = JSON.stringify(needs);
@@ -160,27 +165,15 @@ async function planRoute(
   return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
 }
 
-/** Returns why the letter's framework would not process it properly, wherever we send it. */
-function whyUseless(letter: KeptLetter): string | undefined {
-  if (isExpiredTask(letter))
-    return 'the task has expired, so Celery would discard it. Discard the letter, and send a new task';
-  const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
-  return signed && !resetStamps(signed, '').equals(signed)
-    ? 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message'
-    : undefined;
-}
-
-function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {
-  if (typeof task !== 'string' || typeof expires !== 'string') return false;
-  // Celery treats a timestamp without an offset as UTC.
-  return Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires) < Date.now();
-}
-
 const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
 
 /** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
-const parkedThrough = ({ exchange = '', headers = {} }: KeptLetter, queue: string): string =>
-  deadLetteringOf(headers, queue) || hasFrameworkError(headers) ? '' : originalExchangeOf(exchange);
+function parkedThrough(letter: KeptLetter, queue: string): string {
+  const message = messageOfKept(letter);
+  return deadLetteringOf(message.headers, queue) || frameworkReportOf(message)
+    ? ''
+    : originalExchangeOf(message.exchange);
+}
 
 /** Lists the exchanges that bring the letter to its queue and to no other, best first. */
 function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefined): Through[] {

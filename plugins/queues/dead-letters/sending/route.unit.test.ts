@@ -3,6 +3,7 @@ import { type Described, surveyLike } from '../../../../rabbitmq/survey.fixture.
 import type { View } from '../../../../rabbitmq/survey.ts';
 import { deathOf } from '../reading/death.ts';
 import type { KeptLetter } from '../kept.ts';
+import { messageOf } from '../message.ts';
 import { createPlanner } from './route.ts';
 
 const hashes = { body: '', id: undefined, death: '' };
@@ -39,7 +40,7 @@ function plan(
     down = '',
   }: { mayDeclare?: boolean; options?: object; view?: View; down?: string } = {},
 ) {
-  const death = { ...deathOf(headers, { deadLetterQueue: 'dead' }), hashes };
+  const death = { ...deathOf(messageOf({ queue: 'dead', headers }, Buffer.alloc(0))), hashes };
   const planReturn = createPlanner({
     ...{ view, major: 3 },
     depthOf(name) {

@@ -4,11 +4,13 @@ import type { SendingBack } from '../../../../messages/from.ts';
 import { metadataOf } from '../../../../messages/received.ts';
 import { listOf } from '../../../../rabbitmq/hazards/hazard.ts';
 import { CHOOSE_QUEUE, type Depth } from '../../../../rabbitmq/hazards/sending.ts';
-import { deadLetterRouteOf, matchesTopic, routeOf } from '../../../../rabbitmq/routing.ts';
+import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
-import { deadLetteringOf, deathOf, isNamedByFramework, lastDeathIn, recordedRouteOf } from '../reading/death.ts';
+import { recordedRouteOf } from '../frameworks/handmade.ts';
+import { boundByKey, type Inference, inferQueue, reachedBy, routeAfterDelay } from '../inference.ts';
 import type { KeptLetter } from '../kept.ts';
-import { isRedriveExchange, originalExchangeOf } from '../../../../rabbitmq/redrive-exchange.ts';
+import { messageOfKept } from '../message.ts';
+import { deadLetteringOf, deathOf, frameworkReportOf, lastDeathOf } from '../reading/death.ts';
 
 export interface Refused {
   refusal: string;
@@ -53,17 +55,21 @@ export async function targetOf(
     return { refusal: `returnTo names ${returnTo}, but it has once failed in ${recorded.queue}. ${CHOOSE}` };
   const origin: Origin = typeof later === 'object' ? later : await pastDelayQueue(recorded, letter, broker);
   const fixed = typeof returnTo === 'string' && !(await isCertain(origin, broker)) ? returnTo : undefined;
-  const reached = reachedBy(origin, letter, broker.survey);
-  const queue: unknown = chosen ?? fixed ?? origin.queue ?? (origin.delayedIn && (await onlyServed(reached, broker)));
+  const reached = reachedBy(origin, messageOfKept(letter), broker.survey);
+  const given: unknown = chosen ?? fixed ?? origin.queue;
+  const { queue: inferred, candidates = [] } = given === undefined ? await inferFor(origin, letter, broker) : {};
+  const queue = given ?? inferred;
 
-  const hint = reached?.length ? `, but its route leads to ${listOf(reached)}` : '';
-  const refuse = (why: string) => ({ refusal: `${why}. ${CHOOSE_QUEUE}` });
+  const hint = candidates.length > 0 ? `, which may be ${listOf(candidates)}` : '';
+  const refuse = (why: string) => ({ refusal: `${why}. ${CHOOSE_QUEUE}`, ...(hint && { candidates }) });
   if (queue === undefined && origin.delayedIn !== undefined)
-    return refuse(`it expired in ${origin.delayedIn}, which has no consumer and may be a delay queue${hint}`);
+    return refuse(
+      `it expired in ${origin.delayedIn}, which has no consumer and may be a delay queue before its own${hint}`,
+    );
   if (queue === undefined) return refuse(`its headers do not name the queue in which it died${hint}`);
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
-  const others = queue === fixed ? (reached ?? boundByKey(letter, queue, broker.survey)) : undefined;
+  const others = queue === fixed ? (reached ?? boundByKey(messageOfKept(letter), queue, broker.survey)) : undefined;
   if (others && !others.some((other) => leadsTo(other, queue, broker.survey)))
     return { refusal: `returnTo names ${queue}, but its route leads to ${listOf(others) || 'no queue'}. ${CHOOSE}` };
 
@@ -74,14 +80,30 @@ export async function targetOf(
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
 }
 
-/** Earlier releases stored less of the route, so the rest is read from the headers. */
-function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader }: SendingBack): Origin {
-  if (death.routingKey === undefined) {
-    const recorded = recordedRouteOf(headers);
-    return death.queue === undefined ? recorded : { ...recorded, queue: death.queue, basis: death.basis ?? 'named' };
+/** The survey of today decides. A queue that has since been deleted would make another look like the only one, so the earlier answer must agree. */
+async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings): Promise<Inference> {
+  const { inferredQueue: earlier } = letter.death;
+  const { queue, candidates } = inferQueue(messageOfKept(letter), origin, broker.survey);
+  if (!broker.survey && earlier !== undefined) return { queue: earlier, candidates };
+  if (queue === undefined) return { candidates };
+  if (earlier !== undefined && earlier !== queue) return { candidates: [earlier, queue] };
+  return origin.delayedIn === undefined || (await isServed(queue, broker)) ? { queue, candidates } : { candidates };
+}
+
+/** Earlier releases stored less of the route and knew fewer frameworks, so the rest is read from the message. */
+function originOf(letter: KeptLetter, { errorHeader }: SendingBack): Origin {
+  const { death, headers = {} } = letter;
+  const readAgain = () => deathOf(messageOfKept(letter), { errorHeader });
+  if (death.queue === undefined) {
+    const found = readAgain();
+    // Only a survey shows that the letter has just waited in the queue where it expired.
+    if (found.queue !== undefined && found.basis !== 'expiry') return found;
+    return death.routingKey === undefined ? recordedRouteOf(headers) : death;
   }
+  if (death.routingKey === undefined)
+    return { ...recordedRouteOf(headers), queue: death.queue, basis: death.basis ?? 'named' };
   if (death.basis) return death;
-  const found = deathOf(headers, { deadLetterQueue: queue, errorHeader });
+  const found = readAgain();
   return found.queue === death.queue ? { ...found, ...death } : { ...death, basis: 'named' };
 }
 
@@ -96,15 +118,16 @@ function laterOrigin(
   survey: Survey | undefined,
 ) {
   const { headers = {} } = letter;
-  if (queue === undefined || deadLetteringOf(headers, queue) !== 'rejected' || isNamedByFramework(headers))
-    return undefined;
-  const last = survey?.queues.get(lastDeathIn(headers) ?? '');
+  const message = messageOfKept(letter);
+  if (queue === undefined || deadLetteringOf(headers, queue) !== 'rejected') return undefined;
+  if (frameworkReportOf(message)?.queue !== undefined) return undefined;
+  const last = survey?.queues.get(String(lastDeathOf(headers)?.queue));
   const route = survey && last ? deadLetterRouteOf(survey, last, {}) : 'unknown';
   const isParked =
     route === 'unknown' || route.length === 0 ? errorHeader in headers : !route.includes(letter.queue ?? '');
   if (!isParked) return undefined;
   const recorded = recordedRouteOf(headers);
-  const reached = recorded.queue === undefined ? reachedBy(recorded, letter, survey) : [recorded.queue];
+  const reached = recorded.queue === undefined ? reachedBy(recorded, message, survey) : [recorded.queue];
   if (!reached?.length) return 'unknown';
   return reached.some((name) => leadsTo(name, queue, survey)) ? undefined : recorded;
 }
@@ -116,7 +139,7 @@ const isServed = async (queue: string, { depthOf }: Surroundings): Promise<boole
 
 /** If a letter has only waited for a retry in the queue where it expired, returns the route by which it left that queue. */
 async function pastDelayQueue(origin: Origin, letter: KeptLetter, broker: Surroundings): Promise<Origin> {
-  const { queue: name, basis, routingKey, cc } = origin;
+  const { queue: name, basis } = origin;
   if (basis !== 'expiry' || !isShortText(name) || (await isServed(name, broker))) return origin;
   const { survey } = broker;
   const queue = survey?.queues.get(name);
@@ -124,13 +147,7 @@ async function pastDelayQueue(origin: Origin, letter: KeptLetter, broker: Surrou
   const route = deadLetterRouteOf(survey, queue, { keys: keysOf({ ...origin, queue: name }) });
   if (!queue.deadLettering || route === 'unknown' || route.length === 0 || route.includes(letter.queue ?? ''))
     return origin;
-  const { exchange, routingKey: fixedKey } = queue.deadLettering;
-  return { delayedIn: name, exchange, ...(fixedKey === undefined ? { routingKey, cc } : { routingKey: fixedKey }) };
-}
-
-async function onlyServed(queues: readonly string[] | undefined, broker: Surroundings): Promise<string | undefined> {
-  const [only, other] = queues ?? [];
-  return only !== undefined && other === undefined && (await isServed(only, broker)) ? only : undefined;
+  return { delayedIn: name, ...routeAfterDelay(origin, survey) };
 }
 
 /**
@@ -140,31 +157,6 @@ async function onlyServed(queues: readonly string[] | undefined, broker: Surroun
 async function isCertain({ queue, basis }: Origin, broker: Surroundings): Promise<boolean> {
   if (!isShortText(queue)) return false;
   return basis === 'routingKey' ? (await broker.depthOf(queue)) !== 'missing' : basis !== 'guess';
-}
-
-/** The queues that the letter's recorded route leads to today. Undefined if we cannot tell. */
-function reachedBy({ exchange, routingKey, cc }: Origin, letter: KeptLetter, survey: Survey | undefined) {
-  if (!survey || exchange === undefined || routingKey === undefined) return undefined;
-  // We have chosen the route of a letter that came through our own exchange.
-  if (isRedriveExchange(exchange) || (exchange !== '' && !survey.exchanges.has(exchange))) return undefined;
-  const route = routeOf(survey, exchange, { keys: [routingKey, ...(cc ?? [])], headers: letter.headers ?? {} });
-  return route === 'unknown' ? undefined : route.filter((name) => name !== letter.queue);
-}
-
-/** Many services park a message with its original routing key. Returns the queues that are bound with it beside `queue`, if any. */
-function boundByKey(
-  { exchange, routingKey = '', queue: readFrom }: KeptLetter,
-  queue: string,
-  survey: Survey | undefined,
-) {
-  if (!exchange || routingKey === readFrom) return undefined;
-  const sources = new Set(survey?.queues.get(queue)?.bindings.map(({ source }) => originalExchangeOf(source)));
-  const matching = [...sources]
-    .flatMap((name) => survey?.exchanges.get(name) ?? [])
-    .flatMap(({ type, bindings }) => bindings.filter((one) => type === 'fanout' || matchesTopic(one, routingKey)))
-    // A queue that gets everything says nothing about a key.
-    .filter(({ destination, key }) => destination === queue || (key !== '#' && destination !== readFrom));
-  return matching.length > 0 ? matching.map(({ destination }) => destination) : undefined;
 }
 
 /** A message may have reached its queue through a delay queue. */

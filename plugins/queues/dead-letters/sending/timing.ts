@@ -1,8 +1,10 @@
 // How long a letter may stay in its service's queues before it expires or fails.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fieldsOf } from '../../../../messages/body.ts';
+import { waysOutOf } from '../../../../rabbitmq/dead-lettering.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import type { KeptLetter } from '../kept.ts';
+import { messageOfKept } from '../message.ts';
 import type { Broker } from './broker.ts';
 
 export const mayHaveExpired = (queue: string): string =>
@@ -27,10 +29,20 @@ export async function isTakenInTime(queue: string, dropsAt: number, { depthOf, d
 /** A letter may also have expired from a dead-letter queue after days. In milliseconds. */
 const LONGEST_DETOUR = 3_600_000;
 
+/** The TTL of the queue to which this one dead-letters, in milliseconds. */
+function delayAfterRejection(name: string, survey: Survey | undefined): number {
+  const queue = survey?.queues.get(name);
+  const next =
+    survey && queue ? waysOutOf(survey, queue).flatMap(({ route }) => (route === 'unknown' ? [] : route)) : [];
+  return Math.max(0, ...next.map((one) => survey?.queues.get(one)?.ttl ?? 0));
+}
+
 /** How many milliseconds the letter has spent in the delay queues of its service. Its next failure may take as long to reach us. */
-export function detourOf({ headers }: KeptLetter, queue: string, survey: Survey | undefined): number {
-  let total = 0;
-  for (const death of Object.values(fieldsOf(headers?.['x-death'])).map(fieldsOf)) {
+export function detourOf(letter: KeptLetter, queue: string, survey: Survey | undefined): number {
+  const { headers, wrapper } = messageOfKept(letter);
+  // A wrapper has no `x-death` of its own.
+  let total = Math.max(0, (wrapper?.report.deliveries ?? 1) - 1) * delayAfterRejection(queue, survey);
+  for (const death of Object.values(fieldsOf(headers['x-death'])).map(fieldsOf)) {
     if (death.reason !== 'expired' || death.queue === queue) continue;
     const ttl = death['original-expiration'] ?? survey?.queues.get(String(death.queue))?.ttl;
     total += Math.max(0, Number(death.count) * Number(ttl) || 0);

@@ -1,0 +1,82 @@
+// What we can ask about a framework. Each framework has one file, and `all.ts` lists them. Kind definitions import these files, so they
+// must not import a driver.
+import type { QueueDelivery } from '../../../../messages/from.ts';
+import type { Survey, SurveyedQueue } from '../../../../rabbitmq/survey.ts';
+
+export type Headers = QueueDelivery['headers'];
+
+/** A message in a dead-letter queue. All of it is another program's input, so check the type of each value. */
+export interface FailedMessage extends QueueDelivery {
+  body: Buffer;
+  /** The parsed body, or undefined if that is not JSON. */
+  readonly data: unknown;
+  /** Set if this is the message inside a wrapper. Its route is still that of the wrapper, which is either in the body or in a header. */
+  wrapper?: Unwrapped & { framework: Framework; isInBody: boolean };
+}
+
+/** What a service has recorded about a failure. */
+export interface Report {
+  /** Becomes the letter's cause. */
+  error?: string | undefined;
+  stack?: string | undefined;
+  /** In epoch milliseconds. */
+  time?: number | undefined;
+  /** The queue in which the message has failed. */
+  queue?: string | undefined;
+  /** `routingKey` if `queue` is only the key of a message that came through the default exchange, and `guess` if it is less certain. */
+  basis?: 'named' | 'routingKey' | 'guess' | undefined;
+  /** How the message had reached that queue. */
+  exchange?: string | undefined;
+  routingKey?: string | undefined;
+  /** How often the service had received it. */
+  deliveries?: number | undefined;
+}
+
+/** The message inside a wrapper. */
+export interface Unwrapped {
+  body: Buffer;
+  properties: Partial<Record<keyof QueueDelivery['properties'], unknown>>;
+  /** The values are in wire format, see `wireValueOf`. */
+  headers: [name: string, value: Buffer][];
+  report: Report;
+}
+
+export interface Identity {
+  /** Stays the same from one failure to the next, and differs between messages. */
+  id?: string | undefined;
+  /** The part of the body that does not change when the message fails. */
+  content?: Buffer | undefined;
+}
+
+/** Every answer is optional. If a function throws, the message is an ordinary letter without that answer. */
+export interface Framework {
+  name: string;
+  /** Returns the message inside the framework's wrapper, or undefined if this is not one. */
+  unwrap?: (message: FailedMessage) => Unwrapped | undefined;
+
+  /** Whether the framework has sent or handled the message. The rest of this group applies to those, and to the ones that it has wrapped. */
+  recognizes?: (message: FailedMessage) => boolean;
+  identityOf?: (message: FailedMessage) => Identity | undefined;
+  /** The name of its task or class, for the title. The message has `data`, but may lack its `body`. */
+  typeOf?: (message: FailedMessage) => unknown;
+  reportOf?: (message: FailedMessage) => Report | undefined;
+  /** Lists the queues in which the message may have failed, if its report names none. A single one is where it goes back to. */
+  queuesOf?: (message: FailedMessage, survey: Survey | undefined) => string[];
+  /** What a rejection means: the framework never wants the message again, or it has kept a copy of its own. */
+  rejectionOf?: (message: FailedMessage) => 'given up' | 'copied' | undefined;
+  /** The headers that describe a failure. We remove them from each message that we send back. */
+  failureHeaders?: RegExp;
+  /** Returns the value that a counter of retries has after a redrive, or undefined for other headers. Both values are in wire format. */
+  resetHeader?: (name: string, value: Buffer) => Buffer | undefined;
+  /** Returns the body after a redrive. `mark` differs for each redrive. */
+  resetBody?: (message: FailedMessage, mark: string) => Buffer;
+  /** Says why the framework would not process the message properly, and what to do instead. */
+  whyUseless?: (message: FailedMessage) => string | undefined;
+
+  /** If the framework would park its failures in this queue, returns the pattern that takes such queues. */
+  errorQueuePattern?: (queue: SurveyedQueue) => string | undefined;
+  /** The names of the queues in which its messages wait for a retry. */
+  delayQueues?: RegExp;
+  /** Returns the advice for one of its services' queues, if a dead-letter policy would be wrong there. */
+  adviceOn?: (queue: SurveyedQueue, survey: Survey) => string | undefined;
+}

@@ -1,0 +1,81 @@
+// The headers that services without a framework usually write, in any case and with any separators.
+import { fieldsOf } from '../../../../messages/body.ts';
+import type { FailedMessage, Framework, Headers, Report } from './framework.ts';
+import { errorIn, joined, parsed, textOf, zeroed } from './values.ts';
+
+/** A service that parks a message sets this header to `true` to ask for our retries. */
+export const RETRY_HEADER = 'x-ingestion-retry';
+
+export const asksForRetry = (headers: Headers): boolean =>
+  [true, 'true', 1, '1'].includes(headers[RETRY_HEADER] as never);
+
+/** These match a name in lowercase and without separators. The best source of an error comes first. */
+const ERRORS = [
+  /^x?(last)?(error|exception|failure)(message|msg)$/,
+  /^x?(last)?(error|exception|failure)$/,
+  /^x?(last)?(error|exception|failure|fail|failed|death|deadletter|dlq|reject|rejection)reason$/,
+  /^x?(last)?(error|exception|failure|deadletter)(details?|description)$/,
+  // A consumer of AMQP 1.0 can add annotations with the outcome `modified`, which reach us as headers.
+  /^xopt(deadletter|error|failure|reject|rejection)?(reason|error|message|description)$/,
+];
+const TYPE = /^x?(last)?(error|exception|failure)(type|class|name)$/;
+const STACK = /^x?(last)?((error|exception)(stack|stacktrace|traceback)|stacktrace|traceback)$/;
+const QUEUE = /^x?(original|origin|source|failed)queue(name)?$/;
+const COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-(retry-)?attempts?)$/i;
+
+const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '');
+
+const valuesOf = (headers: Headers, pattern: RegExp): unknown[] =>
+  Object.keys(headers).flatMap((name) => (pattern.test(spelled(name)) ? [headers[name]] : []));
+
+const firstText = (headers: Headers, pattern: RegExp): string | undefined =>
+  valuesOf(headers, pattern).map(textOf).find(Boolean);
+
+export const isErrorHeader = (name: string): boolean =>
+  [...ERRORS, TYPE, STACK].some((pattern) => pattern.test(spelled(name)));
+
+/** Reads the route that Spring and many services record. It only names the queue if the message came through the default exchange. */
+export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {
+  const [key] = valuesOf(headers, /^x?originalroutingkey$/);
+  const [exchange] = valuesOf(headers, /^x?originalexchange$/);
+  const routingKey = typeof key === 'string' ? key : undefined;
+  return {
+    queue: firstText(headers, QUEUE) ?? (exchange === '' ? textOf(routingKey) : undefined),
+    basis: 'routingKey',
+    exchange: textOf(exchange),
+    routingKey,
+  };
+}
+
+/** Reads the value of a header with an error. That is a text, or an object with a message, which may be written as JSON. */
+export function errorOfHeader(value: unknown): Pick<Report, 'error' | 'stack'> {
+  const { name, message, stack } = fieldsOf(typeof value === 'string' && value.startsWith('{') ? parsed(value) : value);
+  if (typeof message === 'string') return { error: joined(name, errorIn(message).error), stack: textOf(stack) };
+  return errorIn(textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value));
+}
+
+function reportOf({ headers }: Pick<FailedMessage, 'headers'>): Report {
+  const found = ERRORS.flatMap((pattern) => valuesOf(headers, pattern)).map(errorOfHeader);
+  const trace = firstText(headers, STACK);
+  const { error, stack } = found.find((one) => one.error !== undefined) ?? errorIn(trace);
+  const type = firstText(headers, TYPE);
+  return {
+    error: type !== undefined && error?.startsWith(type) ? error : joined(type, error),
+    stack: trace ?? stack,
+    ...recordedRouteOf(headers),
+  };
+}
+
+/** Some services put their error or their count into the body when they park a message. */
+const FAILURE_FIELD = /^_*(last)?(error|exception|failure|failed|retry|retries|attempts?)(message|reason|at|count)?$/;
+
+export const hasFailureInBody = ({ data }: FailedMessage): boolean =>
+  Object.keys(fieldsOf(data)).some((name) => FAILURE_FIELD.test(spelled(name)));
+
+export const handmade = {
+  name: 'handmade',
+  recognizes: () => true,
+  reportOf,
+  failureHeaders: new RegExp(`^(${RETRY_HEADER}$|x-opt-dead-letter-)`),
+  resetHeader: (name, value) => (COUNTER.test(name) ? zeroed(value) : undefined),
+} satisfies Framework;

@@ -1,0 +1,23 @@
+// Watermill's middleware `PoisonQueue` records the topic of a failed message. The config of the subscriber has turned that into a queue.
+import type { Framework } from './framework.ts';
+import { errorIn, textOf } from './values.ts';
+
+export const watermill: Framework = {
+  name: 'Watermill',
+  recognizes: ({ headers }) => '_watermill_message_uuid' in headers || 'reason_poisoned' in headers,
+  identityOf: ({ headers }) => ({ id: textOf(headers._watermill_message_uuid) }),
+  reportOf: ({ headers }) => errorIn(textOf(headers.reason_poisoned)),
+  queuesOf({ headers }, survey) {
+    const topic = textOf(headers.topic_poisoned);
+    if (topic === undefined) return [];
+    if (!survey) return [topic];
+    // A topic is the name of a queue, of an exchange with a queue for each group of subscribers, or a routing key.
+    return [...survey.queues.values()]
+      .filter(
+        ({ name, bindings }) => name === topic || bindings.some(({ source, key }) => [source, key].includes(topic)),
+      )
+      .map(({ name }) => name);
+  },
+  failureHeaders: /^(reason|topic|handler|subscriber)_poisoned$/,
+  errorQueuePattern: ({ name }) => (/^poison([_.-]|$)/i.test(name) ? name : undefined),
+};
