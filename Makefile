@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-matrix test-all test-docker servers servers-stop lint format docs docs-serve bench soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-frameworks test-matrix test-all test-docker servers servers-stop lint format docs docs-serve bench soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -38,10 +38,13 @@ test: ## installs missing requirements, then runs the unit tests, the integratio
 test-more: ## runs the other tests of CI: features, processes, the installed package, old releases, every page, random faults
 	@npm run --silent test-more
 
-test-matrix: ## runs the fault matrix, the frameworks and Celery, and repeats tests on other brokers and another Node
+test-frameworks: ## runs the desk against real Symfony, Spring, Celery, Dramatiq and Watermill; RECORD=1 renews their recordings
+	@npm run --silent test-frameworks
+
+test-matrix: ## runs the fault matrix, NestJS, Next.js and the examples for retries, and repeats tests on other brokers and another Node
 	@npm run --silent test-matrix
 
-test-all: ## runs test, test-more and test-matrix; use it after a change of the protocol
+test-all: ## runs test, test-more, test-frameworks and test-matrix; use it after a change of the protocol
 	@npm run --silent test-all
 
 test-docker: ## builds and runs the demonstration and a new project in Docker; needs an engine

@@ -29,7 +29,7 @@ const TOOLING = [
 const THIRD_PARTY = [
   'test/package/frameworks.e2e.test.ts',
   'test/package/light-sources.e2e.test.ts',
-  'plugins/queues/dead-letters/frameworks/{celery,services}.e2e.test.ts',
+  'plugins/queues/dead-letters/frameworks/services.e2e.test.ts',
   'test/e2e/bun.e2e.test.ts',
 ];
 
@@ -77,6 +77,7 @@ export default defineConfig({
         exclude: [...CORE, ...THIRD_PARTY],
       }),
       project('third-party', THIRD_PARTY, PROCESSES),
+      project('frameworks', ['test/frameworks/*.frameworks.test.ts'], { ...PROCESSES, maxConcurrency: 3 }),
       project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
       project('random-faults', [RANDOM_FAULTS], FAULTS),
       project('faults', ['test/faults/*.faults.test.ts'], { ...FAULTS, exclude: [RANDOM_FAULTS] }),

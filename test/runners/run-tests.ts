@@ -13,6 +13,7 @@ import { withoutSettings } from '../harness/environment.ts';
 export const PROJECTS = {
   test: ['unit', 'integration'],
   'test-more': ['e2e', 'random-faults'],
+  'test-frameworks': ['frameworks'],
   'test-matrix': ['third-party', 'other-brokers', 'faults'],
   'test-docker': ['docker'],
 } as const;

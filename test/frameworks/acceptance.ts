@@ -1,0 +1,106 @@
+// The acceptance test of a framework. It asks the same of each one, and counts at the handler of its service.
+import type { Static } from 'typebox';
+import { expect } from 'vitest';
+import type { Letter } from '../../apis/web/dead-letters/letter.ts';
+import type { Queue } from '../../apis/web/dead-letters/queues.ts';
+import type { Operation } from '../../cli/desk/operations.ts';
+import { eventually } from '../harness/eventually.ts';
+import { messagesIn } from '../harness/vhosts.ts';
+import { openDesk } from './desk.ts';
+import type { Expectations } from './recording.ts';
+import type { Run, Service, World } from './world.ts';
+
+export const PROMISE = 'its failures are found, shown, bounded, redriven once and given back';
+
+const RETRY = ['50ms', '50ms'];
+/** No watch ends during the test, so a slow machine cannot make a canary pass. */
+const WATCH = '1h';
+
+export async function checkFramework(world: World, service: Service, expected: Expectations): Promise<void> {
+  const { queue, errorQueue, take, error, attempts = 1, getsRetries = expected.failsBy === 'rejecting' } = expected;
+  const desk = await openDesk(world);
+  /** Waits for a check, unless the service has a complaint, which would otherwise only show as a timeout. */
+  async function until<T>(check: () => Promise<T>): Promise<T> {
+    const result = await eventually(async () => (service.faults.length > 0 ? undefined : check()));
+    if (service.faults.length > 0) throw service.faults[0];
+    return result as T;
+  }
+  const runsThat = async (outcome: Run['outcome']) => countsOf(await service.runs(), outcome);
+  const others = (await world.list('queues')).flatMap(({ name }) => ([queue, errorQueue].includes(name) ? [] : name));
+  const countElsewhere = async () =>
+    (await Promise.all(others.map((name) => messagesIn(world.url, name)))).reduce((sum, count) => sum + count, 0);
+
+  // The plan finds the error queue.
+  await service.send(0, 1);
+  await until(async () => expect(await runsThat('failed'), 'runs before the desk').toEqual([attempts, attempts]));
+  const plan = await until(async () => {
+    const found = await desk.plan();
+    // `*` only takes a queue that is certain, which it is once RabbitMQ's statistics show the service.
+    const listed = found.dead_letter_queues.find((one) => one.queue === errorQueue);
+    if (take === '*') expect(listed, 'the queue in the plan').toMatchObject({ obstacle: null });
+    return found;
+  });
+  expect(namesIn([...plan.dead_letter_queues, ...plan.error_queues]), 'the queues of the plan').toContain(errorQueue);
+  expect(namesIn(plan.losing), 'the queues that lose messages').not.toContain(errorQueue);
+
+  // The desk takes the letters, and retries only those of a framework that has left that to us.
+  const api = await desk.take({ take: [take], retry: RETRY, watch: WATCH });
+  const list = async (state = 'dead') =>
+    (await api.get<{ dead_letters: Static<typeof Letter>[] }>('/v0/dead-letters', { state })).dead_letters;
+  const untilDead = (count: number) =>
+    until(async () => {
+      const { queues } = await api.get<{ queues: Queue[] }>('/v0/queues');
+      const busy = queues.filter(({ dead, retrying }) => dead + retrying > 0);
+      expect(busy, 'the queues at the desk').toMatchObject([{ queue, dead: count, retrying: 0 }]);
+      return list();
+    });
+  await untilDead(2);
+  // This message fails while the desk runs. It must not be mistaken for one of the others.
+  await service.send(2);
+  const letters = await untilDead(3);
+  const failures = attempts + (getsRetries ? RETRY.length : 0);
+  expect(await runsThat('failed'), 'runs with --retry').toEqual(thrice(failures));
+  for (const letter of letters) expect(letter.error_message, 'the error').toContain(error ?? 'rejected');
+  expect(new Set(letters.map((letter) => letter.cause_key)).size, 'the number of causes').toBe(1);
+  const elsewhere = await countElsewhere();
+
+  // A canary stops at its first letter, for which the framework makes all its attempts again. One letter stays behind, to be given back.
+  const selection = { message_ids: letters.slice(0, 2).map((letter) => letter.message_id) };
+  const redrive = (more = {}) => api.post<Operation>('/v0/dead-letters/redrive', { selection, ...more });
+  const read = ({ id }: Operation) => api.get<Operation>(`/v0/operations/${id}`);
+  const canary = await redrive({ canary: { max_dead_share: 0 } });
+  await until(async () => expect((await read(canary)).state, 'the canary').toBe('stopped'));
+  const { stopped_by: stop } = await read(canary);
+  expect(stop?.reasons, 'why the canary was not sent').toBeUndefined();
+  expect(stop, 'the step of the canary').toMatchObject({ sent: 1, dead_again: 1 });
+  await api.post(`/v0/operations/${canary.id}/cancel`);
+  await untilDead(3);
+  const afterCanary = [failures, failures, failures + attempts];
+  expect(await runsThat('failed'), 'runs after the canary').toEqual(afterCanary);
+
+  // After the fix, each letter reaches its own service once.
+  await service.fix();
+  await redrive();
+  await until(async () => expect(await runsThat('succeeded'), 'runs after the redrive').toEqual([1, 1]));
+  await api.stop();
+
+  // The framework's own tools work with a letter that we give back.
+  expect(await desk.giveBack(), 'the letters that were not given back').toEqual([]);
+  expect(await messagesIn(world.url, errorQueue), 'the letters that were given back').toBe(1);
+  await service.recover();
+  await until(async () => expect(await runsThat('succeeded'), 'runs in the end').toEqual(thrice(1)));
+  expect(await runsThat('failed'), 'failed runs in the end').toEqual(afterCanary);
+  expect(await messagesIn(world.url, queue), 'the backlog in the end').toBe(0);
+  expect(await countElsewhere(), 'the messages in other queues').toBeLessThanOrEqual(elsewhere);
+  expect(Math.max(...(await runsThat('elsewhere'))), 'the runs of a message in other services').toBeLessThan(2);
+}
+
+const thrice = (count: number) => [count, count, count];
+const namesIn = (queues: readonly (string | { queue: string })[]) =>
+  queues.map((one) => (typeof one === 'string' ? one : one.queue));
+
+/** Counts the runs of each message. The smallest count comes first. */
+function countsOf(runs: readonly Run[], outcome: Run['outcome']): number[] {
+  const messages = runs.flatMap((run) => (run.outcome === outcome ? run.message : []));
+  return [...new Set(messages)].map((one) => messages.filter((other) => other === one).length).sort((a, b) => a - b);
+}

@@ -1,0 +1,43 @@
+// The command `desk`, inside the test's worker. A process for each step of each framework would take several times as long.
+import { expect } from 'vitest';
+import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { definitionOf, type DeskFlags } from '../../cli/desk-config.ts';
+import { KIND, settingsIn } from '../../cli/desk-settings.ts';
+import { createWebClient } from '../../cli/desk/client.ts';
+import { defineConfig, startConsumer, startWeb } from '../../index.ts';
+import { findUnmatched, giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';
+import { addOperator, createEndput } from '../harness/databases.ts';
+import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import type { World } from './world.ts';
+
+export async function openDesk({ url, broker, onTestFinished }: World) {
+  const database = await addOperator(await createEndput());
+  onTestFinished(database.drop);
+  const brokerSettings = { RABBITMQ_URL: url, RABBITMQ_MANAGEMENT_URL: broker.managementUrl };
+  const login = { DESK_OPERATOR_NAME: OPERATOR.name, DESK_OPERATOR_PASSWORD: OPERATOR.password };
+  const env = {
+    ...{ ...brokerSettings, ...login, DESK_SIGNING_SECRET: SIGNING_SECRET, WEB_HTTP_PORT: '0' },
+    ...{ DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
+  };
+  return {
+    /** `desk --json` */
+    plan: () => readPlan(settingsIn(brokerSettings)),
+    /** `desk --take`. Resolves with a client of its API. */
+    async take(flags: DeskFlags) {
+      expect(await findUnmatched(env, flags.take ?? []), 'the patterns that match no queue').toEqual([]);
+      const config = defineConfig(definitionOf(flags, {}));
+      const consumer = await startConsumer(config, { env, logger: silent });
+      onTestFinished(() => consumer.stop());
+      const web = await startWeb(config, { env, logger: silent });
+      onTestFinished(() => web.stop());
+      return { ...createWebClient(login, web.url), stop: () => web.stop().then(() => consumer.stop()) };
+    },
+    /** `desk --give-back --yes`. Resolves with the letters that stay. */
+    giveBack: () =>
+      giveLettersBack(settingsIn(env), {
+        databaseUrl: database.url,
+        deskKind: KIND,
+        confirm: () => Promise.resolve(true),
+      }),
+  };
+}
