@@ -54,19 +54,16 @@ export async function checkFramework(world: World, service: Service, expected: E
       expect(busy, 'the queues at the desk').toMatchObject([{ queue, dead: count, retrying: 0 }]);
       return list();
     });
-  await untilDead(2);
-  // This message fails while the desk runs. It must not be mistaken for one of the others.
-  await service.send(2);
-  const letters = await untilDead(3);
+  const letters = await untilDead(2);
   const failures = attempts + (getsRetries ? RETRY.length : 0);
-  expect(await runsThat('failed'), 'runs with --retry').toEqual(thrice(failures));
+  expect(await runsThat('failed'), 'runs with --retry').toEqual([failures, failures]);
   for (const letter of letters) expect(letter.error_message, 'the error').toContain(error ?? 'rejected');
   expect(new Set(letters.map((letter) => letter.cause_key)).size, 'the number of causes').toBe(1);
   const elsewhere = await countElsewhere();
 
-  // A canary stops at its first letter, for which the framework makes all its attempts again. One letter stays behind, to be given back.
-  const selection = { message_ids: letters.slice(0, 2).map((letter) => letter.message_id) };
-  const redrive = (more = {}) => api.post<Operation>('/v0/dead-letters/redrive', { selection, ...more });
+  // A canary stops at its first letter, for which the framework makes all its attempts again.
+  const redrive = (more = {}) =>
+    api.post<Operation>('/v0/dead-letters/redrive', { selection: { filter: { queue } }, ...more });
   const read = ({ id }: Operation) => api.get<Operation>(`/v0/operations/${id}`);
   const canary = await redrive({ canary: { max_dead_share: 0 } });
   await until(async () => expect((await read(canary)).state, 'the canary').toBe('stopped'));
@@ -74,28 +71,33 @@ export async function checkFramework(world: World, service: Service, expected: E
   expect(stop?.reasons, 'why the canary was not sent').toBeUndefined();
   expect(stop, 'the step of the canary').toMatchObject({ sent: 1, dead_again: 1 });
   await api.post(`/v0/operations/${canary.id}/cancel`);
-  await untilDead(3);
-  const afterCanary = [failures, failures, failures + attempts];
-  expect(await runsThat('failed'), 'runs after the canary').toEqual(afterCanary);
+  await untilDead(2);
+  expect(await runsThat('failed'), 'runs after the canary').toEqual([failures, failures + attempts]);
 
-  // After the fix, each letter reaches its own service once.
-  await service.fix();
-  await redrive();
+  // After the fix, each letter reaches its own service once, and no other queue.
+  await service.setFixed(true);
+  const redriven = await redrive();
   await until(async () => expect(await runsThat('succeeded'), 'runs after the redrive').toEqual([1, 1]));
+  expect(await countElsewhere(), 'the messages in other queues').toBeLessThanOrEqual(elsewhere);
+
+  // A third message fails while we watch for the others. It is a letter of its own, even if its body is the same.
+  await service.setFixed(false);
+  await service.send(2);
+  await untilDead(1);
+  expect((await read(redriven)).messages, 'the redrive').toMatchObject({ sent: 2, dead_again: 0 });
   await api.stop();
 
   // The framework's own tools work with a letter that we give back.
   expect(await desk.giveBack(), 'the letters that were not given back').toEqual([]);
   expect(await messagesIn(world.url, errorQueue), 'the letters that were given back').toBe(1);
+  await service.setFixed(true);
   await service.recover();
-  await until(async () => expect(await runsThat('succeeded'), 'runs in the end').toEqual(thrice(1)));
-  expect(await runsThat('failed'), 'failed runs in the end').toEqual(afterCanary);
+  await until(async () => expect(await runsThat('succeeded'), 'runs in the end').toEqual([1, 1, 1]));
+  expect(await runsThat('failed'), 'failed runs in the end').toEqual([failures, failures, failures + attempts]);
   expect(await messagesIn(world.url, queue), 'the backlog in the end').toBe(0);
-  expect(await countElsewhere(), 'the messages in other queues').toBeLessThanOrEqual(elsewhere);
   expect(Math.max(...(await runsThat('elsewhere'))), 'the runs of a message in other services').toBeLessThan(2);
 }
 
-const thrice = (count: number) => [count, count, count];
 const namesIn = (queues: readonly (string | { queue: string })[]) =>
   queues.map((one) => (typeof one === 'string' ? one : one.queue));
 

@@ -47,7 +47,7 @@ export async function prepareService(world: World, real: RealService) {
       return [...lines].map(([, outcome, message]) => ({ outcome, message }) as Run);
     },
     faults: [],
-    fix: () => writeFile(join(cwd, 'fixed'), ''),
+    setFixed: (isFixed) => (isFixed ? writeFile(join(cwd, 'fixed'), '') : rm(join(cwd, 'fixed'))),
     recover: async () =>
       commands.requeue ? runToEnd(commandOf(commands.requeue)) : shovel(world, await world.take(errorQueue), queue),
   };

@@ -90,8 +90,8 @@ export async function startStandIn(world: World, recording: Recording): Promise<
     },
     runs: () => Promise.resolve([...runs]),
     faults,
-    fix() {
-      isFixed = true;
+    setFixed(value) {
+      isFixed = value;
       return Promise.resolve();
     },
     // The framework's tools are not here, so it has to be enough that they would get the letter that they know.

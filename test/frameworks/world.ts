@@ -20,7 +20,7 @@ export interface Service {
   runs: () => Promise<Run[]>;
   /** Collects the errors that the test should fail with, such as a delivery that the service cannot read. */
   faults: unknown[];
-  fix: () => Promise<void>;
+  setFixed: (isFixed: boolean) => Promise<void>;
   /** Has the only letter in the error queue handled again, without the desk. */
   recover: () => Promise<void>;
 }
