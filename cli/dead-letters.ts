@@ -116,6 +116,7 @@ changing('redrive', 'runs dead letters again, each with a new set of attempts')
       .preset('0')
       .argParser(readShare),
   )
+  .option('--to <queue>', "sends other programs' letters to this queue instead of their own", readFilter)
   .option('--rate <count>', 'redrives at most this many per second', readCount)
   .option(
     '--again',

@@ -46,18 +46,33 @@ export interface WebPart {
     env: NodeJS.ProcessEnv,
   ): (deadLetterQueues: readonly string[], named: readonly string[]) => Promise<QueueFacts[]>;
   /** Returns undefined unless the plugin sends the letters of this kind back to another program. */
-  foreignLetters?(kind: AnyKind, env: NodeJS.ProcessEnv): (LetterEditor & { check: RedriveChecker }) | undefined;
+  foreignLetters?(kind: AnyKind, env: NodeJS.ProcessEnv, kinds: Kinds): ForeignLetters | undefined;
+}
+
+/** The asynchronous members reject with `Unavailable` if a server is down. */
+export interface ForeignLetters extends LetterEditor {
+  check: RedriveChecker;
+  /** Lists the queues that an operator can choose, as far as we can see them. */
+  targets(): Promise<string[]>;
+  /** Resolves with why an operator cannot choose this queue, and with the remedy. */
+  faultOfTarget(queue: string): Promise<string | undefined>;
+  /** Returns the body with which a letter goes to this queue in the redrive that begins `cycle`, or undefined if it cannot be sent. */
+  redirect(envelope: unknown, queue: string, cycle: number): Buffer | undefined;
 }
 
 /**
  * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. `isGuess` is true unless the letter itself
  * names that queue. A brief check skips the permissions, because
- * probing them leaves errors in the broker's log. Rejects if a server is unavailable.
+ * probing them leaves errors in the broker's log. `to` is the queue that an operator has chosen, and `candidates` are those that the
+ * evidence leaves open. Rejects if a server is unavailable.
  */
 export type RedriveChecker = (
   body: unknown,
-  options: { isCanary?: boolean; isBrief?: boolean },
-) => Promise<{ refusal: string } | { queue: string; consumers: number | null; hazards: Hazard[]; isGuess: boolean }>;
+  options: { isCanary?: boolean; isBrief?: boolean; to?: string | undefined },
+) => Promise<
+  | { refusal: string; candidates?: string[] }
+  | { queue: string; consumers: number | null; hazards: Hazard[]; isGuess: boolean }
+>;
 
 export interface QueueReport {
   state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
@@ -108,7 +123,9 @@ export const webPartsOf = (kinds: Kinds): Promise<WebPart[]> =>
 export const foreignLettersIn = (kinds: Kinds, env: NodeJS.ProcessEnv | undefined) =>
   rememberingAll(async (name: string) => {
     const kind = kinds.get(name);
-    return kind && env && (await webPartsOf(kinds)).map((part) => part.foreignLetters?.(kind, env)).find(Boolean);
+    return (
+      kind && env && (await webPartsOf(kinds)).map((part) => part.foreignLetters?.(kind, env, kinds)).find(Boolean)
+    );
   });
 
 export const receivingSourcesOf = async (kinds: Kinds): Promise<ReceivingSource[]> =>

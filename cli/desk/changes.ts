@@ -4,10 +4,11 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
-import { EXIT } from './client.ts';
+import { EXIT, WebError } from './client.ts';
 import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
+import { flagsFor } from './foreign-letter.ts';
 import { jsonIn, type LetterDetails } from './letters.ts';
 import { mistake, readId } from './lists.ts';
 import { type Operation, reportChange } from './operations.ts';
@@ -23,6 +24,7 @@ export interface ChangeOptions extends FilterOptions, WaitOptions {
   canary?: number;
   rate?: number;
   again?: boolean;
+  to?: string;
 }
 
 export type Action = 'redrive' | 'discard' | 'restore';
@@ -33,7 +35,7 @@ export async function changeLetters(
   given: readonly string[],
   options: ChangeOptions,
 ): Promise<number> {
-  const { all, dryRun, comment, canary, rate, again } = options;
+  const { all, dryRun, comment, canary, rate, again, to } = options;
   const ids = readIds(given, options);
   if (ids.length === 0 && !hasFilter(options) && !all && !dryRun)
     throw mistake(`Say which letters to ${action}: give their IDs, a filter such as --kind or --cause, or --all.`);
@@ -49,18 +51,26 @@ export async function changeLetters(
     ...(canary !== undefined && { canary: { max_dead_share: canary } }),
     rate,
     again,
+    to,
     dry_run: dryRun,
   };
-  const path = `/v0/dead-letters/${action}`;
-  if (dryRun) return printDryRun(terminal, action, await terminal.web.post(path, command));
+  const post = <Answer>() => terminal.web.post<Answer>(`/v0/dead-letters/${action}`, command).catch(explainOlderWeb);
+  if (dryRun) return printDryRun(terminal, action, await post());
 
-  const operation = await terminal.web.post<Operation>(path, command);
+  const operation = await post<Operation>();
   const missing = ids.length - operation.messages.total;
   const state = action === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
   if (missing > 0)
     terminal.note(`The ${action} leaves out ${number(missing)} of these IDs: they are not ${state} letters.`);
   const code = await reportChange(terminal, operation, options);
   return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
+}
+
+/** A web process of release 1.7.0 or earlier refuses the field `to`, like any field that it does not know. */
+function explainOlderWeb(error: unknown): never {
+  if (error instanceof WebError && error.message.includes('"to" is not known here'))
+    throw mistake('The web process is too old for --to, so nothing was redriven. Upgrade it first.');
+  throw error;
 }
 
 function printDryRun({ print, width }: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
@@ -106,7 +116,10 @@ function printDryRun({ print, width }: Terminal, action: Action, answer: Static<
     ...section('NOTES', linesOf('go on')),
     ...section(
       'CANNOT BE SENT BACK',
-      refusals.map(({ reason, count }) => `${counted(count, 'letter')}: ${reason}`),
+      refusals.flatMap(({ reason, candidates, count }) => [
+        `${counted(count, 'letter')}: ${reason}`,
+        ...(candidates ? [`  Select only the letters of one service, and add ${flagsFor(candidates)}`] : []),
+      ]),
     ),
     ...(unchecked > 0
       ? [`${counted(unchecked, 'letter')} could not be checked: they are too many, or their broker is unavailable.`]

@@ -4,6 +4,7 @@ import { type DeathOrSend, deathsAndSendsOf } from '../../apis/web/dead-letters/
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
+import { shellWord } from '../../runtime/shell.ts';
 import { awaitedBy, queuePositionOf } from './messages.ts';
 import { type Column, type fields, moment, section, table } from './text.ts';
 
@@ -37,6 +38,9 @@ export function foreignFields({
     ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
   ];
 }
+
+export const flagsFor = (candidates: readonly string[]): string =>
+  candidates.map((queue) => `--to ${shellWord(queue)}`).join(' or ');
 
 export function forecastIn({
   redrive: { queue, consumers = null, refusal, hazards = [] } = {},

@@ -9,7 +9,7 @@ import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
-import { deathsAndSends, factFields, FATE_NAMES, forecastIn, foreignFields } from './foreign-letter.ts';
+import { deathsAndSends, factFields, FATE_NAMES, flagsFor, forecastIn, foreignFields } from './foreign-letter.ts';
 import { list, mistake, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
@@ -101,7 +101,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
     return EXIT.ok;
   }
   const letter = await web.get<LetterDetails>(`/v0/dead-letters/${id}`);
-  const { body, received, died_at: died, cause_key: cause } = letter;
+  const { body, received, died_at: died, cause_key: cause, redrive: { candidates } = {} } = letter;
   const whole = terminal.command(`dead-letters show ${id} --body`);
   terminal.print(letter, () => [
     ...fields(
@@ -117,6 +117,8 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
       ],
       width,
     ),
+    // A field would wrap in the middle of a flag.
+    ...(candidates ? ['', `To choose its queue, redrive it with ${flagsFor(candidates)}`] : []),
     '',
     ...stackLines(letter.error_stack),
     ...(letter.sends_back ? deathsAndSends(letter, width) : attemptLines(letter.timeline, width)),
@@ -148,6 +150,7 @@ const ownFields = (letter: LetterDetails): Parameters<typeof fields>[0] => [
 const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [
   { title: 'time', of: ({ at }) => moment(at) },
   { title: 'action', of: ({ action }) => action },
+  { title: 'to', of: ({ to }) => to, isOptional: true },
   { title: 'by', of: ({ actor }) => actor, isOptional: true },
   { title: 'comment', of: ({ comment }) => comment, isText: true, isOptional: true },
 ];

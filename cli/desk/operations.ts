@@ -81,6 +81,7 @@ export const OPERATION_COLUMNS: Column<Operation>[] = [
   { title: 'ID', of: ({ id }) => id },
   { title: 'started', of: ({ started_at: at }) => ago(at), isRight: true },
   { title: 'action', of: ({ kind }) => kind },
+  { title: 'to', of: ({ to }) => to, isOptional: true },
   { title: 'state', of: stateOf },
   { title: 'messages', of: (operation) => `${countsOf(operation)} (by ${operation.actor})`, isText: true },
 ];
@@ -121,6 +122,7 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
         ['action', `${kind}, by ${actor} at ${moment(started)}`],
         ['comment', operation.comment],
         ['kinds', kinds.join(', ')],
+        ['to queue', operation.to],
         ['filter', filter && describeFilter(filter)],
         [
           'canary',

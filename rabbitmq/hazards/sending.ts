@@ -13,6 +13,8 @@ export interface Sending extends Address {
   expiration?: number | undefined;
   /** How the broker has dead-lettered it from this queue. Undefined if a program has parked it. */
   death?: 'rejected' | 'expired' | undefined;
+  /** Whether an operator has chosen this queue for a letter that the broker has dead-lettered, perhaps from another one. */
+  isRedirected?: boolean;
   /** Whether the queue or the routing key comes from the config or from the bindings, and not from the letter. */
   isGuess?: boolean;
   /** The dead-letter queue that we read, and whether the letter was imported from another one. */
@@ -100,7 +102,8 @@ function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: Surv
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
 
-export const CHOOSE_QUEUE = 'Edit the letter to choose the queue of its service. With a config, returnTo can choose it';
+export const CHOOSE_QUEUE =
+  'Choose the queue of its service with redrive --to, or in the redrive dialog. With a config, returnTo can choose it';
 
 /** A letter that goes through a delay queue would reach the next queue unchecked. */
 function ofDelay(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
@@ -193,7 +196,7 @@ function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending, firstRea
 
 function ofNextFailure(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
   const { name, deadLettering } = queue;
-  const { death, isGuess, isImported, keys = [] } = sending;
+  const { death, isGuess, isImported, isRedirected, keys = [] } = sending;
   const fate = fateOf(survey, queue, sending, 'rejected');
   const dropsByKey =
     // A headers exchange may route only some reasons for dying, which has nothing to do with the key.
@@ -209,8 +212,10 @@ function ofNextFailure(survey: Survey, queue: SurveyedQueue, sending: Sending): 
         `Bind the dead-letter queue with the key "${keys[0] ?? ''}", or give ${name} a dead-letter routing key`,
       ),
     ];
-  if (death && fate === 'dropped') return [blindCanary(sending, `be dropped by queue ${name}`)];
-  if ((death && fate === 'elsewhere') || (isImported && fate !== 'returns'))
+  // The service of the chosen queue probably leaves its failures to the broker, too.
+  const mayBeRejected = death !== undefined || isRedirected === true;
+  if (mayBeRejected && fate === 'dropped') return [blindCanary(sending, `be dropped by queue ${name}`)];
+  if ((mayBeRejected && fate === 'elsewhere') || (isImported && fate !== 'returns'))
     return [blindCanary(sending, 'go to a queue that we do not read')];
   return [];
 }

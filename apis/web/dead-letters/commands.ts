@@ -3,6 +3,7 @@ import {
   type Command,
   type Edit,
   type EditRefusal,
+  previewCommand,
   readStates,
   type Selection,
   startEdit,
@@ -37,6 +38,7 @@ import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
+import { requireTarget } from './redirect.ts';
 
 export const MAX_IDS = 1_000;
 const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
@@ -84,6 +86,15 @@ export const RedriveCommand = strict('RedriveCommand', {
       description:
         'Selects among the letters that were sent back to another program and count as stored, instead of the dead letters. ' +
         'The times of a filter then apply to when they were stored.',
+    }),
+  ),
+  to: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: 255,
+      description:
+        'Sends the letters to this queue instead of their own. They must all belong to other programs. ' +
+        'The response is 400 if the queue does not exist, is one of ours, or holds dead letters.',
     }),
   ),
   comment,
@@ -159,6 +170,7 @@ export function registerCommands(
         rate: 'rate' in asked ? (asked.rate ?? null) : null,
         maxDeadShare: 'canary' in asked ? (asked.canary.max_dead_share ?? 0) : null,
         again: 'again' in asked && asked.again,
+        to: 'to' in asked ? plainText('to', asked.to) : null,
       };
       if (command.again && (command.selection.filter?.cause_key ?? command.selection.filter?.reason))
         throw invalidRequest(
@@ -174,10 +186,15 @@ export function registerCommands(
         );
         command.selection = { messageIds: found?.message_ids ?? [] };
       }
-      if (asked.dry_run !== true) return reply.code(202).send(await start(command));
       const givenUp = new AbortController();
       reply.raw.once('close', () => givenUp.abort());
-      return onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, givenUp.signal));
+      if (asked.dry_run === true)
+        return onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, givenUp.signal));
+      if (command.to !== null) {
+        const selected = await onDestination(() => previewCommand(pool, command, givenUp.signal));
+        await requireTarget(command.to, selected.kinds, services);
+      }
+      return reply.code(202).send(await start(command));
     });
   }
 

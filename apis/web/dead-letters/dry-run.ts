@@ -17,7 +17,8 @@ import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { foreignLettersIn } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
-import { Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
+import { Candidates, Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
+import { requireTarget } from './redirect.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
   count: Type.Integer({ description: 'Number of selected dead letters.' }),
@@ -44,9 +45,15 @@ export const DryRunAnswer = named('DryRunAnswer', {
     }),
   ),
   refusals: Type.Optional(
-    Type.Array(Type.Object({ reason: Type.String(), count: Type.Integer() }), {
+    Type.Array(Type.Object({ reason: Type.String(), candidates: Type.Optional(Candidates), count: Type.Integer() }), {
       description:
         'Why letters of other programs could not be sent back, and would stay dead. The 20 most frequent reasons.',
+    }),
+  ),
+  queues: Type.Optional(
+    Type.Array(Type.String(), {
+      description:
+        'The queues that `to` can name for these letters. Missing if we cannot list them, as without the management API.',
     }),
   ),
   unchecked: Type.Optional(
@@ -74,6 +81,7 @@ const PAGE_SIZE = 100;
 export async function dryRun(command: Command, context: Context, givenUp: AbortSignal): Promise<Answer> {
   const { kinds, pool } = context;
   const { causes, ...counted } = await previewCommand(pool, command, givenUp);
+  if (command.to) await requireTarget(command.to, counted.kinds, context);
   return {
     ...counted,
     kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
@@ -91,26 +99,28 @@ async function checkLetters(
   selected: Preview['kinds'],
   { kinds, pool, env, logger }: Context,
   givenUp: AbortSignal,
-): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'unchecked'>> {
+): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'queues' | 'unchecked'>> {
   const lettersOf = foreignLettersIn(kinds, env);
   const checkers = await Promise.all(selected.map(({ kind }) => lettersOf(kind)));
   const own = selected.filter((_, index) => checkers[index]);
   if (own.length === 0) return {};
   const forecastOf = createForecaster(kinds, env);
-  const isCanary = command.maxDeadShare !== null;
+  const options = { isCanary: command.maxDeadShare !== null, to: command.to ?? undefined };
   const targets = createTally<{ queue: string; consumers: number | null }>(({ queue }) => queue);
   const hazards = createTally<NonNullable<Forecast['hazards']>[number]>(({ text }) => text);
-  const refusals = createTally<{ reason: string }>(({ reason }) => reason);
+  const refusals = createTally<{ reason: string; candidates?: string[] }>((refusal) => JSON.stringify(refusal));
+  const choices: string[][] = [];
   let unchecked = sumOf(own, 'count');
   let deadline: number | undefined;
   for (const { kind: name } of own) {
     try {
+      choices.push((await (await lettersOf(name))?.targets()) ?? []);
       for await (const letter of withBodies(pool, await readSelected(pool, command, name, MAX_CHECKED))) {
         if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;
-        const { queue, consumers = null, refusal, ...found } = (await forecastOf(letter, { isCanary })) ?? {};
+        const { queue, consumers = null, refusal, candidates, ...found } = (await forecastOf(letter, options)) ?? {};
         deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
         if (queue !== undefined) targets.add({ queue, consumers });
-        if (refusal !== undefined) refusals.add({ reason: refusal });
+        if (refusal !== undefined) refusals.add({ reason: refusal, ...(candidates && { candidates }) });
         for (const hazard of found.hazards ?? []) hazards.add(hazard);
         unchecked -= 1;
       }
@@ -120,7 +130,13 @@ async function checkLetters(
     }
   }
   const frequent = { targets: targets.top(Infinity), hazards: hazards.top(20), refusals: refusals.top(20) };
-  return { ...frequent, unchecked: Math.max(0, unchecked) };
+  const queues = commonTo(choices);
+  return { ...frequent, ...(queues.length > 0 && { queues }), unchecked: Math.max(0, unchecked) };
+}
+
+function commonTo([first = [], ...others]: readonly string[][]): string[] {
+  const sets = others.map((list) => new Set(list));
+  return first.filter((item) => sets.every((set) => set.has(item)));
 }
 
 function createTally<T>(keyOf: (item: T) => string) {

@@ -9,7 +9,7 @@ export const LetterChanges = Type.Object(
     headers: Type.Optional(
       Type.Record(Type.String(), nullable(Type.String(), 'A header keeps its type. Null removes it.')),
     ),
-    queue: Type.Optional(Type.String({ minLength: 1, description: 'One of the queues of the draft.' })),
+    queue: Type.Optional(Type.String({ minLength: 1, description: 'Sends it to this queue, like `to` in a redrive.' })),
   },
   {
     additionalProperties: false,

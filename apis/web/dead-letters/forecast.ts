@@ -21,11 +21,16 @@ export const Caveat = {
   text: Type.String({ description: 'Includes the remedy.' }),
 };
 
+export const Candidates = Type.Array(Type.String(), {
+  description: 'The queues that a letter may have come from, if we cannot tell which. Pass one as `to` in a redrive.',
+});
+
 export const Forecast = Type.Partial(
   Type.Object({
     ...Target,
     hazards: Type.Array(Type.Object(Caveat)),
-    refusal: Type.String({ description: 'Why it would stay dead. The other fields are then absent.' }),
+    refusal: Type.String({ description: 'Why it would stay dead. The fields above are then absent.' }),
+    candidates: Candidates,
   }),
   { description: "Predicts the redrive of another program's dead letter. It does not check permissions." },
 );
@@ -43,7 +48,11 @@ export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefine
     const found = await letters?.check(body && parsedOfKept(letter.messageId, body), options);
     if (!found) return undefined;
     const mask = maskOfMessage(letter, kinds) ?? String;
-    if ('refusal' in found) return { refusal: mask(found.refusal) };
+    if ('refusal' in found) {
+      // A name with a hidden value must not be shown, and would be useless with a mask.
+      const candidates = found.candidates?.filter((queue) => mask(queue) === queue) ?? [];
+      return { refusal: mask(found.refusal), ...(candidates.length > 0 && { candidates }) };
+    }
     const hazards = found.hazards.map((one) => ({
       verdict: one.verdict === 'wait' ? one.verdict : ('go on' as const),
       text: mask(describeHazard(one)),

@@ -7,6 +7,7 @@ import {
 import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { fieldsOf, MAX_BODY_BYTES } from '../../../messages/body.ts';
+import { maskOfMessage } from '../../../messages/content.ts';
 import { SEND_STATES } from '../../../messages/letter-facts.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -77,6 +78,7 @@ export const LetterEvent = named('LetterEvent', {
     description: 'updated: the row changed at its source.',
   }),
   operation_id: nullable(Type.String(), 'The operation that did it.'),
+  to: Type.Optional(Type.String({ description: 'The queue that the user has chosen for a redrive.' })),
   comment: nullable(Type.String(), "The user's comment."),
   before: Type.Object(Death, { description: 'The failure before this action.' }),
   body_before: nullable(Type.String(), 'The body before an edit or update, as text. At most its first megabyte.'),
@@ -300,8 +302,9 @@ function shownDetails(
     type: letter.kind,
     headers: traceparent === undefined ? {} : { traceparent },
     template: kinds.get(letter.kind)?.template?.(letter.messageId, letter.source) ?? null,
-    history: events.map(({ bodyBefore, bodyAfter, ...event }) => ({
+    history: events.map(({ bodyBefore, bodyAfter, to, ...event }) => ({
       ...shown(event),
+      ...(to !== null && { to: (maskOfMessage(letter, kinds) ?? String)(to) }),
       action: ACTIONS[event.act],
       before: shown(event),
       body_before: textOf(bodyBefore),

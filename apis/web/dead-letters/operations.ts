@@ -83,6 +83,7 @@ export const Operation = named('Operation', {
   sends_back: Type.Optional(
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
   ),
+  to: Type.Optional(Type.String({ description: 'The queue that was chosen for its letters. Otherwise missing.' })),
   filter: nullable(LetterFilter, 'Null if messages were selected by ID, or with `q`, `fate` or `again`.'),
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
@@ -276,7 +277,7 @@ export function shownOperation(
   fates = NO_FATES,
   step: Step = NO_FATES,
 ): Static<typeof Operation> {
-  const { waitsForQueue, ...rest } = operation;
+  const { waitsForQueue, to, ...rest } = operation;
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const hasOnlyLetters = operation.kinds.length > 0 && operation.kinds.every((name) => isForeign(kinds, name));
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
@@ -285,6 +286,7 @@ export function shownOperation(
     ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
+    ...(to && { to }),
     ...(hasOnlyLetters && { sends_back: true }),
     filter: filter && { ...askedFilter(filter), ...(filter.product !== undefined && titled(filter.product)) },
     started_at: operation.orderedAt.toISOString(),

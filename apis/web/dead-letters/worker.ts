@@ -28,6 +28,7 @@ import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { findUncheckedSend } from './forecast.ts';
 import { placementsOf } from './placements.ts';
+import { redirectLetters } from './redirect.ts';
 import type { DeskTransport } from '../transport/transport.ts';
 
 /** Each process loads up to `MAX_RUNNING` running operations, and works on `AT_ONCE` of them concurrently. */
@@ -107,7 +108,7 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
   while (!isStopped() && performance.now() - begunAt < TIME_SLICE) {
     const operation = await readOperation(pool, id);
     if (operation?.state !== 'running') return;
-    const { act, rate, body } = operation;
+    const { act, rate, body, to } = operation;
     let purgedAt: string | undefined;
     const ifUnchanged = <T>(write: (client: PoolClient) => Promise<T>) =>
       lock.transaction(async (client) =>
@@ -129,20 +130,22 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
         await ifUnchanged((client) => finishOperation(client, id));
         return;
       }
-      const unchecked = act === 'redrive' && (await findUncheckedSend(letters, { ...context, pool }));
+      const redirected = to ? await redirectLetters(letters, to, operation, { ...context, pool }) : undefined;
+      const taken = redirected ?? letters;
+      const unchecked = act === 'redrive' && (await findUncheckedSend(taken, { ...context, pool }));
       if (unchecked) {
         await lock.transaction((client) => noteWaiting(client, id, unchecked.why, unchecked.queue));
         await pause(UPGRADE_INTERVAL, stop);
         return;
       }
-      await saveBefore(operation, letters, context);
+      await saveBefore(operation, taken, context);
       // An edit may change the source.
       const source = body === null ? undefined : claimedSource(parseBody(body, MAX_KEPT_BYTES));
-      const ownIds = ownIdsOf(act === 'redrive' ? letters : [], context.kinds);
+      const ownIds = ownIdsOf(act === 'redrive' ? taken : [], context.kinds);
       await context.locate?.();
-      const placements = await placementsOf(isSentAgain(act) ? letters : [], { body, ownIds }, context);
+      const placements = await placementsOf(isSentAgain(act) ? taken : [], { body, ownIds }, context);
       const changed = await ifUnchanged((client) =>
-        actOn(client, operation, letters, source ?? null, ownIds, placements),
+        actOn(client, operation, letters, source ?? null, ownIds, placements, redirected),
       );
       if (!changed) return;
       metrics.acts.inc({ act }, act === 'rebuild' ? letters.length : changed.length);

@@ -3,6 +3,7 @@ import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import { hasRow, type Pool, type PoolClient } from '../../pool.ts';
 import { firstLetters } from './dead-letters.ts';
 import { lookAgain } from '../scheduler/pending.ts';
+import { rewriteBodies } from '../messages/bodies.ts';
 import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
@@ -54,18 +55,19 @@ const TRANSITIONS = { redrive, edit, discard, restore };
 /**
  * Applies an operation and resolves with the dead letters it changed, skipping any modified since they were read. `ownIds` restores the
  * sender's ID of messages that were stored under a hash. `placements` assigns new lanes and groups. Both are keyed by current message ID.
- * Call it in a transaction.
+ * If the operation has `to`, only the letters in `redirected` change, and get these bodies. Call it in a transaction.
  */
 export async function actOn(
   client: PoolClient,
-  { id, act, body, again = false }: Operation,
+  { id, act, body, again = false, to = null }: Operation,
   letters: readonly TakenLetter[],
   source: string | null,
   ownIds: ReadonlyMap<string, string> = new Map(),
   placements: ReadonlyMap<string, Placement> = new Map(),
+  redirected: readonly TakenLetter[] = [],
 ): Promise<{ id: string; cycle: number }[]> {
   async function apply(transition: typeof redrive) {
-    const selected = letters.map(({ messageId, revision }) => ({
+    const selected = (to === null ? letters : redirected).map(({ messageId, revision }) => ({
       messageId,
       revision,
       operation: id,
@@ -87,6 +89,7 @@ export async function actOn(
     if (again) await resetSending(client, ids);
     if (act === 'edit' && body !== null)
       await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1)', [ids, body]);
+    await rewriteBodies(client, changedAmong(redirected, changed));
     if (!mayMove) return changed;
     const placed = ids
       .map((messageId) => ({ messageId, placement: placements.get(messageId) }))
@@ -105,8 +108,15 @@ export async function actOn(
   const last = letters.at(-1);
   await client.query({
     name: 'note_taken',
-    text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4 where id = $1`,
-    values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
+    text: `update ingestion.operations set taken = taken + $2, redirected = redirected + $5, after_died_at = $3, after_message_id = $4
+            where id = $1`,
+    values: [
+      id,
+      act === 'rebuild' ? letters.length : changed.length,
+      last?.diedAt,
+      last?.messageId,
+      to === null ? 0 : changed.length,
+    ],
   });
   return changed;
 }

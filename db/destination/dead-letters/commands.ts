@@ -21,6 +21,8 @@ export interface Command {
   body?: Buffer;
   /** Selects dead letters that were already sent back to another program and now count as stored. */
   again?: boolean;
+  /** The queue that gets the letters, which must all belong to other programs. */
+  to?: string | null;
 }
 
 /** An operation lists only its most frequent kinds, because senders can make up any number of kind names. */
@@ -47,7 +49,7 @@ async function insertOperation(
   command: Command,
   asked = command.selection.filter,
 ): Promise<Operation | undefined> {
-  const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false } = command;
+  const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false, to = null } = command;
   const { filter = null, messageIds = null } = selection;
   const { sql, values } = conditionFor(act, selection);
   const count = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1`;
@@ -65,8 +67,8 @@ async function insertOperation(
   const stored =
     filter?.queue === undefined ? filter : { ...filter, message_ids: ['this needs a release after 1.6.0'] };
   await client.query(
-    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12)`,
+    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue)
+     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13)`,
     [
       id,
       act,
@@ -80,6 +82,7 @@ async function insertOperation(
       total,
       kinds,
       again,
+      to,
     ],
   );
   const given = Object.entries({
@@ -88,6 +91,7 @@ async function insertOperation(
     rate,
     max_dead_share: maxDeadShare,
     again: again || null,
+    to,
   }).filter(([, value]) => value !== null);
   await writeAudit(client, { actor, action: act, detail: { operation: id, total, ...Object.fromEntries(given) } });
   return readOperation(client, id);

@@ -287,6 +287,8 @@ export interface LetterEvent extends Death {
   /** An `update` is not an operator's action. It means that the row changed at its source. */
   act: 'redrive' | 'edit' | 'discard' | 'restore' | 'update';
   operationId: string | null;
+  /** The queue that the operator has chosen for a redrive. */
+  to: string | null;
   comment: string | null;
   diedAt: Date;
   /** Both bodies are truncated to `MAX_SHOWN_BYTES`. */
@@ -337,8 +339,8 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     rowsOf<LetterEvent>(pool, {
       name: 'read_letter_events',
       text: `
-        select a.at, coalesce(o.actor, '') as actor, coalesce(o.act, 'update') as act, o.id as "operationId", o.comment, a.cycle, a.attempt, a.reason,
-               a.error_kind as "errorKind", a.error_message as "errorMessage", a.died_at as "diedAt",
+        select a.at, coalesce(o.actor, '') as actor, coalesce(o.act, 'update') as act, o.id as "operationId", o.to_queue as "to", o.comment,
+               a.cycle, a.attempt, a.reason, a.error_kind as "errorKind", a.error_message as "errorMessage", a.died_at as "diedAt",
                substring(a.body_before from 1 for ${MAX_SHOWN_BYTES}) as "bodyBefore",
                substring(o.body from 1 for ${MAX_SHOWN_BYTES}) as "bodyAfter"
           from ingestion.acts a left join ingestion.operations o on o.id = a.operation where a.message_id = $1::uuid order by a.at, o.ordered_at`,

@@ -54,6 +54,8 @@ export interface Operation {
   body: Buffer | null;
   /** Whether the operation resends dead letters that were already sent back to another program. */
   again?: boolean;
+  /** The queue that an operator has chosen for the letters of other programs. */
+  to?: string | null;
   /** Messages per second. */
   rate: number | null;
   /** A canary redrive sends ever larger batches, and stops if more than this fraction of a batch is dead-lettered again. Null for other operations. */
@@ -77,7 +79,7 @@ export interface Operation {
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
 const SELECT = `
   select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.message_ids as "messageIds", o.body,
-         o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
+         o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",

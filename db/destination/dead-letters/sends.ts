@@ -23,6 +23,8 @@ export interface Send extends SendKey, Position {
   canaryDetour?: number | undefined;
   /** The letter's queue drops it after this many milliseconds. */
   dropsAfter?: number | undefined;
+  /** Replaces the body of a letter that fails or is given back, to undo the choice of a queue that it has never reached. */
+  restoredBody?: Buffer | undefined;
 }
 
 /** The encoding of the database may lack the characters of a queue's name. */
@@ -143,12 +145,17 @@ export async function startSends<Some extends NewSend>(query: Query, sends: read
 }
 
 const SENDS = bulkOf(SEND);
+const ENDING: Columns<Send> = { ...SEND, restored_body: ['bytea', ({ restoredBody }) => restoredBody] };
+const CONFIRMED_SENDS = bulkOf(ENDING);
 
 // A letter that has already died again has ended its send.
 const CONFIRM = `
-  with given as materialized (select * from ${SENDS.unnest()}), returned as (
+  with given as materialized (select * from ${CONFIRMED_SENDS.unnest()}), returned as (
     ${updateOf(giveBack, 'm.message_id = i.message_id', `(select * from given where origin = 'return' order by message_id) i`)}
-    returning m.message_id, m.lane
+    returning m.message_id, m.lane, i.restored_body
+  ), restored as (
+    update ingestion.message_bodies b set body = r.restored_body from returned r
+     where b.message_id = any (array(select message_id from returned where restored_body is not null)) and b.message_id = r.message_id
   ), confirmed as (
     update ingestion.letter_sends s
        set sent_at = now(), state = case when i.origin = 'return' then 'given_back' else 'queued' end, ended_at = case when i.origin = 'return' then now() end
@@ -158,7 +165,7 @@ const CONFIRM = `
 
 /** Records that the broker has taken the letters. That starts their watch, or ends those that we have given back. */
 export async function confirmSends(query: Query, sends: readonly Send[]): Promise<void> {
-  if (sends.length > 0) await query(CONFIRM, SENDS.values(sends));
+  if (sends.length > 0) await query(CONFIRM, CONFIRMED_SENDS.values(sends));
 }
 
 const WITHDRAW = `
@@ -191,7 +198,7 @@ export interface FailedSend extends Send {
 }
 
 const FAILED_SENDS = bulkOf<FailedSend>({
-  ...SEND,
+  ...ENDING,
   ...returnToDesk.input,
   end_state: ['text', ({ state }) => state],
   why: ['text', ({ why }) => why],
@@ -203,7 +210,9 @@ const FAIL = `
     ${updateOf(returnToDesk, 'm.message_id = i.message_id', `(select * from ${FAILED_SENDS.unnest()} order by message_id) i`)}
     returning i.*, m.kind, m.operation
   ), reset as (
-    update ingestion.message_bodies set progress = null where message_id = any (array(select message_id from changed)) and progress is not null
+    update ingestion.message_bodies b set progress = null, body = coalesce(c.restored_body, b.body) from changed c
+     where b.message_id = any (array(select message_id from changed)) and b.message_id = c.message_id
+       and (b.progress is not null or c.restored_body is not null)
   )
   ${insertOf('changed', { state: 'end_state', why: 'why', ended_at: 'now()' })} ${overwriting('state', 'why', 'ended_at')}
   returning message_id as id`;

@@ -277,7 +277,7 @@ for (const { title, broker } of eachBroker()) {
       await Promise.all([system.redrive('lost'), system.redrive('brief.dlq')]);
       const dead = (why: string) => ({ state: 'dead', why: expect.stringContaining(why) as string });
       await system.untilLetters('lost', [dead('lost.full is too low'), dead('lost.missing does not exist')]);
-      await system.untilLetters('brief.dlq', [dead('Edit the letter')]);
+      await system.untilLetters('brief.dlq', [dead('redrive --to')]);
     });
 
     test('have the user_id of another user in a header, because the broker would refuse it', async () => {

@@ -14,6 +14,8 @@ export interface KeptLetter extends Metadata {
   retry?: { cycle: number; dueAt: number } | undefined;
   /** The queue that an operator has chosen for it. */
   sendTo?: string | undefined;
+  /** Set if the redrive of this cycle has chosen that queue. `before` is the value that `sendTo` had until then. */
+  redirect?: { cycle: number; before?: string | undefined } | undefined;
   death: Omit<Route, 'queue'> & {
     queue?: string | undefined;
     inferredQueue?: string | undefined;

@@ -4,18 +4,21 @@ import { textOf, Unavailable } from '../../../messages/failure.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
 import { hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { standingHazards } from '../../../rabbitmq/hazards/sending.ts';
+import { realName } from '../../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
-import { targetsIn } from '../plan/candidates.ts';
-import { deadLetterQueueOf } from '../queue.ts';
+import { brokerUrlOf, deadLetterQueueOf, isSameVirtualHost, queuesOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
 import { noticesOfCopies } from './discarded-copies.ts';
+import { choicesIn, faultOfChoice, type KnownQueues } from './editing/chosen-queue.ts';
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
+import { redirect } from './editing/redirect.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { createPlanner, type Lookups } from './sending/route.ts';
 import { createBrokerAccess } from './sending/broker.ts';
+import { isShortText } from './sending/target.ts';
 
 /** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
 const TIMEOUT = 10_000;
@@ -34,7 +37,7 @@ const OFFLINE = { ...BRIEF, depthOf: () => Promise.resolve(undefined) };
 export const deadLettersPart: WebPart = {
   describeQueues,
   noticesOfQueues: noticesOfCopies,
-  foreignLetters(kind, env) {
+  foreignLetters(kind, env, kinds) {
     const { reads, sendsBack } = kind;
     if (!reads || !sendsBack) return undefined;
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
@@ -44,9 +47,25 @@ export const deadLettersPart: WebPart = {
       const deadLetterQueue = deadLetterQueueOf(reads.queue, rabbitmq, letter.queue);
       return createPlanner(lookups)(letter, { ...sendsBack, deadLetterQueue, isCanary });
     };
-    const check: RedriveChecker = async (body, { isCanary, isBrief = false }) => {
-      const letter = keptLetterOf(body);
-      if (!letter) return { refusal: 'it was not read from a queue' };
+    const knownTo = ({ view }: Lookups): KnownQueues => ({
+      survey: view.survey,
+      prefix: isSameVirtualHost(brokerUrlOf(reads.queue, rabbitmq), rabbitmq.url) ? rabbitmq.prefix : undefined,
+      deadLetterQueues: queuesOf(kinds)
+        .filter((one) => one.kind.sendsBack && one.queue.url === reads.queue.url)
+        .flatMap(({ queue }) => queue.patterns ?? realName(rabbitmq, queue.name)),
+    });
+    async function faultOfTarget(queue: string): Promise<string | undefined> {
+      if (!isShortText(queue)) return 'the name of a queue has at most 255 bytes. Check it';
+      // The operator may just have declared the queue.
+      sender.forget();
+      const broker = await sender.begin();
+      const depth = await broker.depthOf(queue);
+      return faultOfChoice(queue, depth === undefined ? undefined : depth !== 'missing', knownTo(broker));
+    }
+    const check: RedriveChecker = async (body, { isCanary, isBrief = false, to }) => {
+      const kept = keptLetterOf(body);
+      if (!kept) return { refusal: 'it was not read from a queue' };
+      const letter = { ...kept, sendTo: to ?? kept.sendTo };
       try {
         const broker = await sender.begin();
         const plan = await planFor(letter, isBrief ? { ...broker, ...BRIEF } : broker, isCanary);
@@ -65,17 +84,19 @@ export const deadLettersPart: WebPart = {
     };
     return {
       check,
+      faultOfTarget,
+      redirect,
+      targets: async () => choicesIn(knownTo(await sender.begin())),
       async draft(envelope) {
         const [letter, broker] = [letterIn(envelope), await sender.begin()];
         const queues: string[] = [];
-        for (const sendTo of targetsIn(broker.view.survey))
+        for (const sendTo of choicesIn(knownTo(broker)))
           if (!('refusal' in (await planFor({ ...letter, sendTo }, { ...broker, ...OFFLINE })))) queues.push(sendTo);
         return { ...draftOf(kind, envelope), queues };
       },
       async apply(message, envelope, changes) {
-        const { queue } = changes;
-        if (queue !== undefined && !targetsIn((await sender.begin()).view.survey).includes(queue))
-          throw new BodyError(`the management API lists no queue ${queue}, or it is ours, or holds dead letters`);
+        const fault = changes.queue === undefined ? undefined : await faultOfTarget(changes.queue);
+        if (fault !== undefined) throw new BodyError(fault);
         const body = applyChanges(kind, message, envelope, changes);
         const found = await check(parsedOfKept(message.messageId, body), { isBrief: true });
         if ('refusal' in found) throw new BodyError(`it could not be sent, because ${found.refusal}`);

@@ -101,7 +101,9 @@ for (const { title, broker } of eachBroker()) {
         [{ headers: { nested: 'a' } }, 'only be removed'],
         [{ headers: { CC: 'mail' } }, 'a redrive changes it'],
         [{ headers: { typo: null } }, 'no header typo'],
-        ...['nowhere', 'billing.dlq', 'primary_queue'].map((queue) => [{ queue }, `no queue ${queue}`] as const),
+        [{ queue: 'nowhere' }, 'does not exist'],
+        [{ queue: 'billing.dlq' }, 'holds dead letters'],
+        [{ queue: 'primary_queue' }, 'one of our own'],
       ] as const)
         expect((await plain.edit(changes)).message).toContain(why);
 

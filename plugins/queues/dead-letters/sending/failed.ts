@@ -9,6 +9,7 @@ import { type Failure, storableError } from '../../../../messages/failure.ts';
 import { maskOfBody } from '../../../../messages/hide.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import type { Query } from '../../../../messages/steps.ts';
+import { undoRedirect } from '../editing/redirect.ts';
 import { errorOfKept } from '../reading/error.ts';
 
 export interface Failed extends Pick<FailedSend, 'state' | 'why'> {
@@ -33,7 +34,8 @@ export async function returnFailed(query: Query, kind: AnyKind, letters: readonl
     const ofHeaders = errorOfKept(kind, body).error;
     const message = error?.message ?? before.get(send.messageId) ?? ofHeaders.message;
     const mask = (kind.hide && maskOfBody(kind.hide, body)) ?? String;
-    return { ...send, state, why: storableError(mask(why)), error: { ...ofHeaders, message } };
+    const restoredBody = state === 'not_sent' ? undoRedirect(body, send.cycle) : undefined;
+    return { ...send, state, restoredBody, why: storableError(mask(why)), error: { ...ofHeaders, message } };
   });
   return failSends(query, failed);
 }

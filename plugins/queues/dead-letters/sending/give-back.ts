@@ -19,6 +19,7 @@ import { ConfigurationError } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';
 import { type Look, withDatabase, withSurvey } from '../../plan/read.ts';
 import { findKindsWithLetters, heldLetters, lettersOf } from './held.ts';
+import { undoRedirect } from '../editing/redirect.ts';
 import type { KeptLetter } from '../kept.ts';
 import { isDeliveryCount, ORIGINAL_USER, returnHashOf } from '../letter.ts';
 import {
@@ -100,9 +101,10 @@ async function returnLetters(pool: Pool, kinds: readonly string[], planned: Plan
     return answers;
   }
   for await (const batch of lettersOf(pool, planned.ids)) {
-    const sends = batch.map(({ row: { messageId, cycle, attempt }, letter }): Returned => {
+    const sends = batch.map(({ row: { messageId, cycle, attempt, state }, envelope, letter }): Returned => {
       const send = { messageId, cycle, attempt, origin: 'return', queue, deadLetterQueue: undefined } as const;
-      return { ...send, ...returnOf(letter, queue) };
+      const restoredBody = state === 'waiting' ? undoRedirect(envelope, cycle) : undefined;
+      return { ...send, restoredBody, ...returnOf(letter, queue) };
     });
     const answers = [...(await transmit(sends, { query: queryOf(pool), keepFor: Infinity, publish })).values()];
     planned.letters -= answers.filter((answer) => 'isConfirmed' in answer).length;

@@ -5,7 +5,7 @@ import { parsedOfKept } from '../../../../messages/body.ts';
 import type { KeptMessage } from '../../../../messages/message.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
 
-export type Batch = { row: KeptMessage; letter: KeptLetter }[];
+export type Batch = { row: KeptMessage; envelope: unknown; letter: KeptLetter }[];
 
 const AT_ONCE = 100;
 
@@ -42,8 +42,9 @@ export async function* lettersOf(pool: Pool, ids: readonly string[]): AsyncGener
     const batch: Batch = [];
     for (const row of await withClient(pool, (client) => selectMessages(client, page, values))) {
       const body = (await withLargeBody(pool, row)).body();
-      const letter = body && keptLetterOf(parsedOfKept(row.messageId, body));
-      if (letter) batch.push({ row, letter });
+      const envelope = body && parsedOfKept(row.messageId, body);
+      const letter = keptLetterOf(envelope);
+      if (letter) batch.push({ row, envelope, letter });
       if (row.largeBytes !== undefined) yield batch.splice(0);
     }
     yield batch;
