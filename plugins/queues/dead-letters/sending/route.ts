@@ -86,6 +86,7 @@ export function createPlanner(lookups: Lookups) {
       propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
       expiration: Number.isNaN(expiration) ? undefined : expiration,
       death: deadLetteringOf(headers, queue),
+      isRedirected: letter.sendTo !== undefined && deadLetteringOf(headers, letter.death.queue ?? '') !== undefined,
       isGuess: isInferred,
       deadLetterQueue: options.deadLetterQueue,
       isImported: letter.queue !== options.deadLetterQueue,
