@@ -1,5 +1,5 @@
 // The form that corrects another program's dead letter, or sends it to another queue.
-import { html, nothing } from 'lit-html';
+import { html } from 'lit-html';
 import { commandTexts } from '../text/command-texts.js';
 import { field, openForm } from '../view/forms.js';
 import { foreignText, icon } from '../view/html.js';
@@ -57,11 +57,7 @@ export function openForeignEdit(page, { message_id: id, cycle }) {
       ...{ ...CODE, value: JSON.stringify(headers, null, 2), rows: 5 },
       ...{ hint: text('edit.headers.hint'), fault: faults.headers },
     })}
-    ${
-      queues.length === 0
-        ? nothing
-        : field('queue', text('edit.queue'), { hint: text('edit.queue.hint'), list: 'queues', autocomplete: 'off' })
-    }
+    ${field('queue', text('edit.queue'), { hint: text('edit.queue.hint'), list: 'queues', autocomplete: 'off' })}
     <datalist id="queues">${queues.map((queue) => html`<option .value=${queue}></option>`)}</datalist>
     ${field('comment', text('comment'), { hint: text('comment.hint'), rows: 2, maxlength: 1000 })}
   `;

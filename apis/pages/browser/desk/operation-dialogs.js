@@ -17,6 +17,9 @@ import { extension } from './extension.js';
 /** Errors that no edit can resolve. @type {Set<string | undefined>} */
 const PERMANENT_ERRORS = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
 
+/** The preview follows the name of a queue once the user has stopped typing for this many milliseconds. */
+const TYPING_PAUSE = 500;
+
 /** @param {Desk} page @param {unknown} error */
 export function whyNotStarted({ text: texts }, error) {
   // The command may have been accepted even though no response arrived, so a retry could run it twice.
@@ -36,20 +39,73 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   let failure = '';
   let hasCanary = kind === 'redrive';
 
+  /** The queue that the user has chosen. @type {string | undefined} */
+  let to;
+  let faultOfQueue = '';
+  /** The preview without a chosen queue, which lists the choices. @type {DryRunAnswer | undefined} */
+  let plain;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let typing;
+
   async function preview() {
+    const asked = to;
     failure = '';
     form.draw();
     try {
       // The API requires a discard reason even for a dry run. The user has not entered one yet, so send a placeholder.
-      const wanted = { selection, again, dry_run: true, ...(isDiscard && { reason: '–' }) };
-      counted = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
+      const wanted = { selection, again, to, dry_run: true, ...(isDiscard && { reason: '–' }) };
+      const answer = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
+      if (asked !== to) return;
+      counted = answer;
+      if (to === undefined) plain = answer;
     } catch (error) {
-      failure = text('dry-run.failed', { why: whyItFailed(error, page.text) });
+      if (asked !== to) return;
+      const why = whyItFailed(error, page.text);
+      if (error instanceof RequestFailed && error.code === 'QUEUE_REFUSED') faultOfQueue = why;
+      else failure = text('dry-run.failed', { why });
     }
     form.draw();
   }
 
+  /** The form cannot be submitted until the preview is about this queue. @param {string} queue @param {number} delay */
+  function choose(queue, delay) {
+    to = queue || undefined;
+    counted = undefined;
+    failure = '';
+    faultOfQueue = '';
+    clearTimeout(typing);
+    typing = setTimeout(() => void preview(), delay);
+  }
+
+  function queueChoice() {
+    if (kind !== 'redrive' || !plain?.count || !plain.kinds.every((of) => of.sends_back)) return nothing;
+    const candidates = [...new Set(plain.refusals?.flatMap((of) => of.candidates ?? []))];
+    const queues = [...new Set([...candidates, ...(plain.queues ?? [])])];
+    const candidateButton = (/** @type {string} */ queue) => html`
+      <button
+        type="button"
+        class="button is-small ${queue === to ? 'is-primary' : ''}"
+        aria-pressed=${queue === to}
+        @click=${() => choose(queue === to ? '' : queue, 0)}
+      >
+        ${foreignText(queue)}
+      </button>
+    `;
+    return html`
+      <div class="cluster" role="group" aria-labelledby="candidates" ?hidden=${candidates.length === 0}>
+        <span id="candidates">${text('redrive.candidates')}</span> ${candidates.map(candidateButton)}
+      </div>
+      ${field('to', text('edit.queue'), {
+        ...{ value: to ?? '', hint: text('redrive.to.hint'), list: 'targets', maxlength: 255 },
+        ...{ autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' },
+        'aria-invalid': faultOfQueue !== '' && 'true',
+      })}
+      <datalist id="targets">${queues.map((queue) => html`<option .value=${queue}></option>`)}</datalist>
+    `;
+  }
+
   function dryRun() {
+    if (faultOfQueue !== '') return html`<p class="fault firm">${foreignText(faultOfQueue)}</p>`;
     if (failure !== '')
       return html`<p>${failure}</p>
         ${button(text('message.again'), preview, 'button is-small')}`;
@@ -112,6 +168,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
         ${inWords.map((said) => html`<li class="pill chip" data-tone="info">${foreignText(said)}</li>`)}
       </ul>
       <p>${text(`${kind}.lead`)}</p>
+      ${queueChoice()}
       <section class="dry-run well stack" aria-live="polite" aria-label=${text('dry-run.title')}>${dryRun()}</section>
       ${kind === 'redrive' ? redriveOptions(faults) : nothing}
       ${field('comment', text(isDiscard ? 'filter.reason' : 'comment'), {
@@ -128,6 +185,9 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
         ${icon(SYMBOLS[kind])}<span>${counted ? count(`${kind}.submit`, counted.count) : text(`action.${kind}`)}</span>
       </button>
     `,
+    onInput(name, value) {
+      if (name === 'to') choose(value, TYPING_PAUSE);
+    },
     check: ({ comment }, isInvalid) => ({
       share: hasCanary && isInvalid('share') ? text('redrive.share.wrong') : '',
       rate: isInvalid('rate') ? text('redrive.rate.wrong') : '',
@@ -137,6 +197,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       await page.startOperation(path, {
         selection,
         again,
+        to,
         [isDiscard ? 'reason' : 'comment']: comment?.trim() || undefined,
         rate: rate ? Number(rate) : undefined,
         canary: hasCanary ? { max_dead_share: Number(share) / 100 } : undefined,

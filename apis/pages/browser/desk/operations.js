@@ -218,6 +218,7 @@ export function createOperations(page, filter) {
         </div>
         <p class="note">${foreignText(actor)} · <time datetime=${startedAt}>${formats.dateTime(startedAt)}</time></p>
         <p class="small">${foreignText(inWords(operation))}</p>
+        ${operation.to ? html`<p class="small firm">${foreignText(text('operation.to', { queue: operation.to }))}</p>` : nothing}
         <p class="note">${kindsOf(operation)}</p>
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>

@@ -23,7 +23,7 @@ export const changes = (page, events = []) =>
         </ol>`;
 
 /** @param {Desk} page @param {LetterEvent} event */
-function historyEntry(page, { action, actor, at, comment, before, ...event }) {
+function historyEntry(page, { action, actor, at, comment, to, before, ...event }) {
   const { text, known } = page.text;
   const said = text('event.before', { reason: known(`reason.${before.reason}`, before.reason) });
   return html`
@@ -34,6 +34,7 @@ function historyEntry(page, { action, actor, at, comment, before, ...event }) {
         <span class="small toned firm">${foreignText(actor === '' ? text('event.system') : actor)}</span>
         <time class="note" datetime=${at}>${page.formats.dateTime(at)}</time>
       </p>
+      ${to ? html`<p class="small firm">${foreignText(text('operation.to', { queue: to }))}</p>` : nothing}
       ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
       <p class="note">${said} ${foreignText(before.error_message.slice(0, 500))}</p>
       ${event.body_after === null ? nothing : diff(page, event.body_before ?? '', event.body_after)}

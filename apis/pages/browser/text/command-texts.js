@@ -28,6 +28,11 @@ export const commandTexts = {
   ],
   'redrive.would': ['will be redriven.', '{será reenviada|serão reenviadas}.'],
   'redrive.submit': ['Redrive {n}', 'Reenviar {n}'],
+  'redrive.candidates': ['Possible queues:', 'Filas possíveis:'],
+  'redrive.to.hint': [
+    'All selected letters go there. Leave this empty to send each one back to its own queue.',
+    'Todas as mensagens selecionadas vão para ela. Deixe em branco para devolver cada uma à sua fila.',
+  ],
   'redrive.canary': ['Start with a canary', 'Começar com um canário'],
   'redrive.canary.hint': [
     'Sends 1 message and waits for its outcome, then 10, then 100, and so on. Stops if too many die again.',

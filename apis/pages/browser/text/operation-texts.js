@@ -31,6 +31,7 @@ export const operationTexts = {
   'operation.total': ['Total', 'Total'],
   'operation.messages': ['{n} {message|messages}', '{n} {mensagem|mensagens}'],
   'operation.canary': ['canary batch of {step}, stops above {share}', 'lote do canário: {step}, para acima de {share}'],
+  'operation.to': ['To queue {queue}', 'Para a fila {queue}'],
   'operation.rate': ['at most {rate}/s', 'no máximo {rate}/s'],
   'operation.died-again': [
     '{dead} of {sent} {message|messages} in this batch died again ({share}, limit {most})',
