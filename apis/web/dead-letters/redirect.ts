@@ -3,16 +3,19 @@ import type { TakenLetter } from '../../../db/destination/dead-letters/act.ts';
 import type { Preview } from '../../../db/destination/dead-letters/commands.ts';
 import type { Operation } from '../../../db/destination/dead-letters/operations.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
+import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { diedReading } from '../../../messages/content.ts';
 import { Unavailable } from '../../../messages/failure.ts';
-import { isForeign } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import { ApiError } from '../../http/errors.ts';
 import { foreignLettersIn } from '../plugin.ts';
-import type { Services } from '../services.ts';
 
-type Context = Pick<Services, 'kinds' | 'env'>;
+interface Context {
+  kinds: Kinds;
+  env?: NodeJS.ProcessEnv | undefined;
+}
 
 const refused = (message: string) => new ApiError(400, 'QUEUE_REFUSED', message);
 
@@ -42,7 +45,7 @@ export async function redirectLetters(
   letters: readonly TakenLetter[],
   queue: string,
   operation: Pick<Operation, 'kinds'>,
-  { kinds, env, pool }: Context & Pick<Services, 'pool'>,
+  { kinds, env, pool }: Context & { pool: Pool },
 ): Promise<TakenLetter[]> {
   const lettersOf = foreignLettersIn(kinds, env);
   const redirected: TakenLetter[] = [];

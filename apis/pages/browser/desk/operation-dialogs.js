@@ -78,7 +78,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   }
 
   function queueChoice() {
-    if (kind !== 'redrive' || !plain?.count || !plain.kinds.every((of) => of.sends_back)) return nothing;
+    if (kind !== 'redrive' || !plain?.kinds.some((of) => of.sends_back)) return nothing;
     const candidates = [...new Set(plain.refusals?.flatMap((of) => of.candidates ?? []))];
     const queues = [...new Set([...candidates, ...(plain.queues ?? [])])];
     const candidateButton = (/** @type {string} */ queue) => html`
