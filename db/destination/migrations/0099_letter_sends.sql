@@ -1,6 +1,6 @@
 -- Consumers queue up behind a waiting lock, so give way early. The migration is retried.
 set local lock_timeout = '500ms';
-lock table ingestion.messages;
+lock table ingestion.messages, ingestion.operations;
 
 -- Why the last death of another program's letter has led to no automatic retry. `messages/letter-facts.ts` lists the codes.
 alter table ingestion.messages add not_retried text;

@@ -84,7 +84,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     const candidateButton = (/** @type {string} */ queue) => html`
       <button
         type="button"
-        class="button is-small ${queue === to ? 'is-primary' : ''}"
+        class="button is-small"
         aria-pressed=${queue === to}
         @click=${() => choose(queue === to ? '' : queue, 0)}
       >
