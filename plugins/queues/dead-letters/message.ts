@@ -1,5 +1,4 @@
 // A letter as its framework sees it. We store and give back a wrapper as we have read it, but show, identify and send the message inside.
-import type { QueueDelivery } from '../../../messages/from.ts';
 import type { Payload } from '../../../messages/incoming.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 import type { Metadata } from '../../../messages/received.ts';
@@ -24,8 +23,7 @@ function plainMessageOf(metadata: Metadata, body: Buffer, known?: { data: unknow
   const { queue = '', exchange = '', routingKey = '', headers = {}, properties = {} } = metadata;
   let json = known;
   return {
-    ...{ queue, exchange, routingKey, headers, body },
-    properties: properties as QueueDelivery['properties'],
+    ...{ queue, exchange, routingKey, headers, properties, body },
     get data() {
       return (json ??= { data: parsed(body) }).data;
     },

@@ -24,7 +24,7 @@ const NUMBERS: Partial<Record<number, string>> = {
 };
 const [BYTES, LIST, TABLE, BINARY] = [14, 15, 16, 17];
 
-const bytesIn = (base64: unknown): Buffer => Buffer.from(String(textOf(base64) ?? ''), 'base64');
+const bytesIn = (base64: unknown): Buffer => Buffer.from(textOf(base64) ?? '', 'base64');
 
 const entriesIn = (table: unknown): [string, Buffer][] =>
   Object.entries(fieldsOf(table)).flatMap(([name, value]) => (name === '$type' ? [] : [[name, wireValueIn(value)]]));
