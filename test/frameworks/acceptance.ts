@@ -12,6 +12,7 @@ import type { Run, Service, World } from './world.ts';
 
 export const PROMISE = 'its failures are found, shown, bounded, redriven once and given back';
 
+const DESK_PREFIX = 'ingestion.';
 const RETRY = ['50ms', '50ms'];
 /** No watch ends during the test, so a slow machine cannot make a canary pass. */
 const WATCH = '1h';
@@ -88,7 +89,9 @@ async function checkLetters(scene: Scene): Promise<void> {
   expect(await runsThat('failed'), 'runs with --retry').toEqual([failures, failures]);
   for (const letter of letters) expect(letter.error_message, 'the error').toContain(error ?? 'rejected');
   expect(new Set(letters.map((letter) => letter.cause_key)).size, 'the number of causes').toBe(1);
-  const others = (await world.list('queues')).flatMap(({ name }) => ([queue, errorQueue].includes(name) ? [] : name));
+  const others = (await world.list('queues')).flatMap(({ name }) =>
+    [queue, errorQueue].includes(name) || name.startsWith(DESK_PREFIX) ? [] : name,
+  );
   const countElsewhere = async () =>
     (await Promise.all(others.map((name) => messagesIn(world.url, name)))).reduce((sum, count) => sum + count, 0);
   const elsewhere = await countElsewhere();

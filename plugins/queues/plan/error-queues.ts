@@ -23,6 +23,12 @@ function isNamedLikeErrorQueue(name: string): boolean {
 export const isErrorQueue = (queue: SurveyedQueue): boolean =>
   !isServed(queue) && (isNamedLikeErrorQueue(queue.name) || errorQueuePatternOf(queue) !== undefined);
 
-/** Whether a pattern says that this queue holds failed messages. `*_error` does, but `billing*` also matches the queues of services. */
-export const namesErrorQueue = (pattern: string, name: string): boolean =>
-  matchesPattern(pattern, name) && isNamedLikeErrorQueue(pattern);
+/**
+ * Whether a pattern answers that this queue holds failed messages, which `*` never does. For a framework's error queue, any narrower one is
+ * enough. Otherwise, it has to say so, as `*.failed` does, because `orders.*` also matches the queue of a service that handles failed orders.
+ */
+export function namesErrorQueue(pattern: string, queue: SurveyedQueue): boolean {
+  if (!matchesPattern(pattern, queue.name)) return false;
+  const isNarrow = /[\p{L}\p{N}]/u.test(pattern);
+  return isNamedLikeErrorQueue(pattern) || (isNarrow && errorQueuePatternOf(queue) !== undefined);
+}

@@ -75,7 +75,7 @@ function judge(survey: Survey, candidate: Candidate, selection: Selection, evide
   const { desk, patterns, retriesOf, isForbidden } = selection;
   const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf), evidenceOf(name)];
   const isExact = patterns.includes(name);
-  const isConventional = patterns.some((pattern) => namesErrorQueue(pattern, name));
+  const isConventional = patterns.some((pattern) => namesErrorQueue(pattern, queue));
   const objection = objectionTo(survey, candidate, verdict, { ...evidence, isExact, isConventional });
   const hazards = [
     isForbidden?.(name) &&
