@@ -55,8 +55,10 @@ export function recognize<Letter extends Candidate>(seen: Seen, letters: readonl
 
   const alike = letters.filter((letter) => hasSameId(letter) && hasSameBody(letter) && isInSameQueue(letter));
   const repeated = alike.find((letter) => letter.hashes.death === hashes.death);
-  // A new failure can look identical to the previous one if the headers have no time, or if a retry dies within the same second.
-  const mayBeNew = !death.hasTime || (seen.isFirstDelivery === true && repeated?.isOfOperator === false);
+  // A new failure can look identical to the previous one if the headers have no time, if a retry dies within the same second, or if the
+  // service keeps the time of the first failure.
+  const mayKeepTime = repeated?.isOfOperator === false || death.isParked === true;
+  const mayBeNew = !death.hasTime || (seen.isFirstDelivery === true && mayKeepTime);
   if (repeated) return { is: isSentBack(repeated) && mayBeNew ? 'dead again' : 'duplicate', letter: repeated };
   if (isStored) return undefined;
   const [letter, other] = alike.filter(isSentBack);
