@@ -11,6 +11,7 @@ declare const mailer: {
 };
 declare const welcome: typeof import('./reader-config.ts').welcome;
 declare const config: typeof import('./reader-config.ts').config;
+declare const charge: (data: unknown) => Promise<void>;
 declare const app: import('fastify').FastifyInstance;
 
 /** The parts of Prisma's client that examples use. */

@@ -37,3 +37,19 @@ test.each<[string, Partial<Seen>, Candidate, string | undefined]>([
 ])('a letter that was sent back arrives %s', (_, changes, candidate, expected) => {
   expect(recognize({ ...seen, ...changes }, [candidate])?.is).toBe(expected);
 });
+
+const watched: Candidate = letter('waiting');
+const parked = (queue?: string) => ({ ...unmarked, death: { queue, hasTime: true, isParked: true } });
+const changed = (more: Partial<Seen['hashes']>) => ({ hashes: { ...seen.hashes, ...more } });
+
+test.each<[string, Partial<Seen>, Candidate, string | undefined]>([
+  ['without its ID', { ...parked(), ...changed({ id: undefined }) }, watched, 'dead again'],
+  ['without its ID, after the watch', { ...parked(), ...changed({ id: undefined }) }, letter('stored'), undefined],
+  ['with another body', { ...parked('work'), ...changed({ body: 'b' }) }, watched, 'dead again'],
+  ['with another body, from an unknown queue', { ...parked(), ...changed({ body: 'b' }) }, watched, undefined],
+  ['as another task with its body', { ...parked(), ...changed({ id: 'i' }), hasOwnId: true }, watched, undefined],
+  ['with the time of its first failure', { ...parked(), hashes, isFirstDelivery: true }, watched, 'dead again'],
+  ['as a redelivery of its first failure', { ...parked(), hashes, isFirstDelivery: false }, watched, 'duplicate'],
+])('a service parks a letter that was sent back %s', (_, changes, candidate, expected) => {
+  expect(recognize({ ...seen, ...changes }, [candidate])?.is).toBe(expected);
+});

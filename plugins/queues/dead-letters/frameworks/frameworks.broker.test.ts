@@ -1,0 +1,108 @@
+// What the acceptance test in `test/frameworks` does not ask: handmade services, tasks that look alike, and private data in wrappers.
+import type { ConsumeMessage } from 'amqplib';
+import { describe, expect, test } from 'vitest';
+import { deadLettersOf } from '../../../../index.ts';
+import { eventually } from '../../../../test/harness/eventually.ts';
+import { eachBroker } from '../../../../test/harness/vhosts.ts';
+import { systemFor } from '../../hazards.fixture.ts';
+import type { DeadLettersOptions } from '../options.ts';
+
+const RETRIES = { attempts: 3, delays: ['20ms'] };
+const IBAN = 'DE02120300000000202051';
+const PAYMENT = JSON.stringify({ customer: 'acme-corp', iban: IBAN });
+const base64 = (text: string) => Buffer.from(text).toString('base64');
+
+const WRAPPERS = {
+  EasyNetQ: {
+    ...{ Queue: 'billing', Exception: `Declined: ${IBAN}`, Message: PAYMENT },
+    BasicProperties: { Headers: { iban: { Type: 14, Value: base64(IBAN) } } },
+  },
+  Sneakers: {
+    ...{ error: `Declined: ${IBAN}`, num_attempts: 1, failed_at: '', payload: base64(PAYMENT) },
+    properties: base64(
+      JSON.stringify({ headers: { iban: IBAN, 'x-death': [{ queue: 'billing', reason: 'rejected' }] } }),
+    ),
+  },
+};
+
+for (const { title, broker } of eachBroker()) {
+  describe.skipIf(broker === undefined)(`${title}, what we know of frameworks`, () => {
+    /** `fail` is the handler of the queue `billing`. */
+    async function start(options: DeadLettersOptions, fail: 'reject' | ((delivery: ConsumeMessage) => object)) {
+      const system = await systemFor(broker, { kinds: [deadLettersOf('billing.dlq', { watch: '0s', ...options })] });
+      const { channel } = system;
+      const deliveries: ConsumeMessage[] = [];
+      await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
+      await channel.consume('billing', (delivery) => {
+        if (!delivery) return;
+        deliveries.push(delivery);
+        if (fail === 'reject') return channel.reject(delivery, false);
+        channel.sendToQueue('billing.dlq', delivery.content, { headers: fail(delivery) });
+        return channel.ack(delivery);
+      });
+      return { ...system, deliveries };
+    }
+
+    test.each([
+      ['passes on its headers', ({ properties }: ConsumeMessage) => properties.headers],
+      ['drops its headers', () => ({})],
+    ])('a service that %s has both a reason and bounded retries if it asks for them', async (_, headersOf) => {
+      const failure = { 'x-error': 'declined', 'x-original-queue': 'billing', 'x-ingestion-retry': true };
+      const system = await start({ watch: '1h', retries: RETRIES }, (one) => ({ ...headersOf(one), ...failure }));
+      system.channel.sendToQueue('billing', Buffer.from(PAYMENT));
+      await system.untilLetters('', [{ state: 'dead', cycle: 2, error_message: 'declined' }]);
+      expect(system.deliveries).toHaveLength(3);
+      expect(Object.keys(system.deliveries[2]?.properties.headers ?? {}).sort()).toEqual([
+        'x-ingestion-letter',
+        'x-original-queue',
+      ]);
+    });
+
+    test('different tasks of Celery with the same body each get their retries', async () => {
+      const system = await start({ retries: RETRIES }, 'reject');
+      const fail = (id: string) =>
+        system.channel.sendToQueue('billing', Buffer.from('[[], {}, {}]'), { headers: { task: `tasks.${id}`, id } });
+      const dead = { state: 'dead', cycle: 2, not_retried: null };
+      fail('a');
+      await system.untilLetters('', [dead]);
+      for (const id of ['b', 'c']) fail(id);
+      await system.untilLetters('', [dead, dead, dead]);
+      expect(
+        system.deliveries
+          .map(({ properties }) => String(properties.headers?.id))
+          .sort()
+          .join(''),
+      ).toBe('aaabbbccc');
+    });
+
+    test("status says that we have discarded Symfony's rejections, which get no retry", async () => {
+      const system = await start({ retries: RETRIES }, 'reject');
+      const headers = { 'X-Message-Stamp-Symfony\\Component\\Messenger\\Stamp\\BusNameStamp': '[]' };
+      system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { headers });
+      await system.untilLetters('', [{ state: 'discarded', send: null }]);
+      await eventually(async () =>
+        expect(JSON.stringify(await system.get('/v0/status'))).toContain('discarded 1 rejection of queue billing'),
+      );
+      expect(system.deliveries).toHaveLength(1);
+    });
+
+    test.each(Object.entries(WRAPPERS))('hide, search and erasure reach into the wrapper of %s', async (_, wrapper) => {
+      const system = await start({ hide: ['iban'] }, 'reject');
+      system.channel.sendToQueue('billing.dlq', Buffer.from(JSON.stringify(wrapper)));
+      await system.untilLetters('', [{ state: 'dead' }]);
+      const [{ message_id: id } = { message_id: '' }] = await system.letters('');
+      const found = await system.get('/v0/dead-letters?search=acme-corp');
+      expect(found).toMatchObject({ dead_letters: [{ message_id: id }] });
+      expect(await system.get(`/v0/dead-letters?search=${IBAN}`)).toMatchObject({ dead_letters: [] });
+      const shown = JSON.stringify([found, await system.get(`/v0/dead-letters/${id}`)]);
+      expect(shown).toContain('acme-corp');
+      for (const secret of [IBAN, ...(JSON.stringify(wrapper).match(/[\w+/]{28,}/g) ?? [])])
+        expect(shown).not.toContain(secret);
+
+      await system.post('/v0/erasures', { selection: { filter: { search: 'acme-corp' } }, reason: 'asked' });
+      const { rows } = await system.pool.query(`
+        select state, m::text ~ 'acme|DE02' as has_data, body from ingestion.messages m left join ingestion.message_bodies using (message_id)`);
+      expect(rows).toEqual([{ state: 'discarded', has_data: false, body: null }]);
+    });
+  });
+}

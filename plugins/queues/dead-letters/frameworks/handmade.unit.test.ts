@@ -1,0 +1,48 @@
+import { expect, test } from 'vitest';
+import { messageOf } from '../message.ts';
+import { deathOf } from '../reading/death.ts';
+import { headersAfterRedrive } from '../sending/properties.ts';
+
+const messageWith = (headers: Record<string, unknown>) => messageOf({ queue: 'dead', headers }, Buffer.alloc(0));
+const deathBy = (headers: Record<string, unknown>) => deathOf(messageWith(headers));
+const REJECTED = { 'x-death': [{ queue: 'billing', reason: 'rejected', 'routing-keys': ['billing'] }] };
+
+test.each([
+  ...['x-error', 'X-Error', 'error', 'x_error', 'x-exception', 'x-error-message', 'errorMessage', 'x-last-error'],
+  ...['x-failure-reason', 'x-death-reason', 'x-dead-letter-reason'],
+])('the header %s has the error, and does not go back', (name) => {
+  expect(deathBy({ [name]: 'declined' })).toMatchObject({ message: 'declined', last: 'reported' });
+  expect(headersAfterRedrive(messageWith({ [name]: 'declined', tenant: 'a' }), undefined)).toEqual({ tenant: 'a' });
+});
+
+test.each(['x-original-queue', 'x-originalQueue', 'original_queue', 'x-source-queue'])(
+  'the header %s names the queue',
+  (name) => expect(deathBy({ [name]: 'billing' }).queue).toBe('billing'),
+);
+
+test('an error can be an object, or have its class in another header', () => {
+  const error = { name: 'TypeError', message: 'no account', stack: 'at charge' };
+  for (const value of [error, JSON.stringify(error)])
+    expect(deathBy({ 'x-error': value })).toMatchObject({ message: 'TypeError: no account', stack: 'at charge' });
+  expect(deathBy({ 'x-error': 'no account', 'x-error-type': 'TypeError' }).message).toBe('TypeError: no account');
+});
+
+test.each([
+  [true, 'rejected'],
+  ['true', 'rejected'],
+  [false, 'reported'],
+  ['false', 'reported'],
+])('with x-ingestion-retry set to %j, a parked message counts as %s', (value, last) => {
+  expect(deathBy({ 'x-error': 'declined', 'x-ingestion-retry': value })).toMatchObject({ message: 'declined', last });
+});
+
+test('a rejection stays one if the message has a reason, as after the outcome modified', () => {
+  for (const name of ['x-opt-dead-letter-reason', 'x-error'])
+    expect(deathBy({ ...REJECTED, [name]: 'declined' })).toMatchObject({ message: 'declined', last: 'rejected' });
+});
+
+test('the header error of a rejected message belongs to that message', () => {
+  const headers = { ...REJECTED, error: 'disk full' };
+  expect(deathBy(headers).message).toBe('a consumer of queue billing rejected it');
+  expect(headersAfterRedrive(messageWith(headers), undefined)).toEqual({ error: 'disk full' });
+});
