@@ -29,16 +29,15 @@ export interface DeadLettersOptions {
    */
   source?: string;
   /**
-   * The header in which the other program writes its error, such as `x-error`. You don't need it for common frameworks, whose headers are
-   * recognized. If a message has both, this header wins.
+   * The header in which the other program writes its error. You don't need it for common frameworks, or for usual names such as `x-error`.
+   * If a message has several, this header wins.
    *
-   * The first line of the error becomes the cause, or the last line of a Python traceback. For Dramatiq, the cause is the error of its last
-   * retry.
+   * The first line of the error becomes the cause, or the error at the end of a Python traceback.
    */
   errorHeader?: string;
   /**
    * Where a redrive sends a message if its headers do not reliably name its queue. If the bindings show that the message came from another
-   * queue, it stays dead.
+   * queue, it stays dead. Without this option, we use the only queue that its route leads to, or that feeds its dead-letter queue.
    *
    * To choose a queue for each message, pass a function. It is called for every dead letter, and gets the queue that the headers name as
    * `diedIn`. Return undefined to use that queue.
@@ -61,7 +60,8 @@ export interface DeadLettersOptions {
    * including the first. Fields that you omit have the same defaults as for other kinds.
    *
    * A message is not retried if it has expired, overflowed its queue or reached a delivery limit, or if its framework has given up. Neither
-   * is one that was imported, rejected over an hour before we read it, or redriven by an operator.
+   * is one that was imported, rejected over an hour before we read it, or redriven by an operator. A service that publishes a failed
+   * message to the dead-letter queue asks for retries with the header `x-ingestion-retry`.
    *
    * @defaultValue no retries
    */
