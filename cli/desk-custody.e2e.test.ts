@@ -123,8 +123,8 @@ test('a desk without letters moves to another virtual host, but not while it run
   });
   expect(again.ok, await again.text()).toBe(true);
   await old.untilStates('dead');
-  expect(await queryOnce(old.database.url, 'select error_message from ingestion.messages')).toEqual([
-    { error_message: expect.stringContaining('came from another broker or virtual host') as string },
+  expect(await queryOnce(old.database.url, `select why from ingestion.letter_sends where state = 'not_sent'`)).toEqual([
+    { why: expect.stringContaining('came from another broker or virtual host') as string },
   ]);
   expect(service.counts()).toEqual({});
 });

@@ -45,6 +45,7 @@ test('each queue that a pattern has accepted or names exactly has its backlog an
       { source: 'queue:full.dlq', queues: [{ name: 'full.dlq', state: 'readable', backlog: 1, hazards: [] }] },
       { source: 'queue:read.dlq', queues: [{ state: 'readable', hazards: [{ verdict: 'wait' }] }] },
       { source: 'queue:self_error', queues: [{ state: 'readable', hazards: [] }] },
+      { source: 'queue:unfed.dlq', queues: [{ state: 'readable', hazards: [] }] },
     ]),
   );
   expect(await read(`${broker.managementUrl}/off`)).toMatchObject([

@@ -227,7 +227,7 @@ const CASES: Record<string, Case> = {
     changes: from(['dead', 'discarded'], { error_message: 'new', cause_key: causeOf('new'), not_retried: 'old' }),
     unless: ['revision = 8', `reason = 'canceled'`],
   },
-  discardCopy: { run: apply(transitions.discardCopy), changes: { dead: { state: 'discarded' } } },
+  discardCopy: { run: apply(transitions.discardCopy), changes: { dead: { ...REVISED, state: 'discarded' } } },
   reuseKey: { run: apply(transitions.reuseKey), changes: from(STATES, { reused_as: NEW }) },
   adopt: {
     run: apply(transitions.adopt),

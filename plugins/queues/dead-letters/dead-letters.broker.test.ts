@@ -267,7 +267,7 @@ for (const { title, broker } of eachBroker()) {
         const headers = { 'NServiceBus.ExceptionInfo.Message': 'failed', 'NServiceBus.FailedQ': queue };
         system.channel.sendToQueue('brief.dlq', Buffer.from('{}'), { headers });
       }
-      system.channel.sendToQueue('brief.dlq', Buffer.from('{}'));
+      system.channel.sendToQueue('brief.dlq', Buffer.from('{}'), { headers: { 'x-original-queue': 'brief.dlq' } });
       await system.untilLetters('lost', [{ state: 'dead' }, { state: 'dead' }]);
       await system.untilLetters('brief.dlq', [{ state: 'dead' }]);
       expect(await system.requestRedrive('lost', { dry_run: true })).toMatchObject({

@@ -140,7 +140,7 @@ for (const { title, broker } of eachBroker()) {
         'crash its service': diedIn('billing', 'delivery_limit'),
         'over an hour': diedIn('billing', 'rejected', 4_000),
         'already given up': { ...diedIn('billing', 'rejected'), 'x-exception-message': 'no such account' },
-        'has already given': { ...diedIn('billing', 'rejected'), error: 'no such account' },
+        'has already given': { error: 'no such account' },
         'not recorded a rejection': {},
       };
       for (const [why, headers] of Object.entries(letters))
