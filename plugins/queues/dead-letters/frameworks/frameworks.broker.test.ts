@@ -81,7 +81,7 @@ for (const { title, broker } of eachBroker()) {
       system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { headers });
       await system.untilLetters('', [{ state: 'discarded', send: null }]);
       await eventually(async () =>
-        expect(JSON.stringify(await system.get('/v0/status'))).toContain('discarded 1 rejection of queue billing'),
+        expect(JSON.stringify(await system.get('/v0/overview'))).toContain('discarded 1 rejection of queue billing'),
       );
       expect(system.deliveries).toHaveLength(1);
     });
@@ -91,15 +91,15 @@ for (const { title, broker } of eachBroker()) {
       system.channel.sendToQueue('billing.dlq', Buffer.from(JSON.stringify(wrapper)));
       await system.untilLetters('', [{ state: 'dead' }]);
       const [{ message_id: id } = { message_id: '' }] = await system.letters('');
-      const found = await system.get('/v0/dead-letters?search=acme-corp');
+      const found = await system.get('/v0/dead-letters?q=acme-corp');
       expect(found).toMatchObject({ dead_letters: [{ message_id: id }] });
-      expect(await system.get(`/v0/dead-letters?search=${IBAN}`)).toMatchObject({ dead_letters: [] });
+      expect(await system.get(`/v0/dead-letters?q=${IBAN}`)).toMatchObject({ dead_letters: [] });
       const shown = JSON.stringify([found, await system.get(`/v0/dead-letters/${id}`)]);
       expect(shown).toContain('acme-corp');
       for (const secret of [IBAN, ...(JSON.stringify(wrapper).match(/[\w+/]{28,}/g) ?? [])])
         expect(shown).not.toContain(secret);
 
-      await system.post('/v0/erasures', { selection: { filter: { search: 'acme-corp' } }, reason: 'asked' });
+      await system.post('/v0/erasures', { selection: { message_ids: [id] }, reason: 'asked' });
       const { rows } = await system.pool.query(`
         select state, m::text ~ 'acme|DE02' as has_data, body from ingestion.messages m left join ingestion.message_bodies using (message_id)`);
       expect(rows).toEqual([{ state: 'discarded', has_data: false, body: null }]);
