@@ -4,7 +4,7 @@ import { expect, type TestContext } from 'vitest';
 import { closeQuietly } from '../../rabbitmq/connection.ts';
 import { eventually } from '../harness/eventually.ts';
 import { callManagement } from '../harness/management.ts';
-import { createVhost, installedBroker } from '../harness/vhosts.ts';
+import { createVhost, type RunningBroker } from '../harness/vhosts.ts';
 import type { Topology } from './recording.ts';
 
 /** `elsewhere` is a run of another service's handler. */
@@ -28,8 +28,8 @@ export interface Service {
 export type World = Awaited<ReturnType<typeof openWorld>>;
 
 /** The tests run concurrently, so each one has to pass its own context. */
-export async function openWorld({ onTestFinished }: TestContext) {
-  const broker = installedBroker();
+export async function openWorld({ onTestFinished }: TestContext, broker: RunningBroker | undefined) {
+  if (!broker) throw new Error('this broker is not available');
   const vhost = await createVhost(broker);
   onTestFinished(async () => {
     await vhost.delete();

@@ -107,7 +107,8 @@ async function runTests(form: Form): Promise<number> {
   };
   const file = env.TEST_RESULT_FILE;
   const projects = form === 'check' ? ['unit'] : PROJECTS[form];
-  let hasPassed = await passes(process.execPath, { projects }, form === 'test-matrix' ? env : withOneBroker, file);
+  const usesAllBrokers = form === 'test-matrix' || form === 'test-frameworks';
+  let hasPassed = await passes(process.execPath, { projects }, usesAllBrokers ? env : withOneBroker, file);
   const node = stoppedBy ? undefined : await otherNode;
   if (node === '') console.log(`\nnpm could not install Node ${OTHER_NODE}, so the tests on it are SKIPPED.`);
   if (node) {

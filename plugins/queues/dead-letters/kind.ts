@@ -32,7 +32,8 @@ const CONCURRENCY = 200;
  * the queue is full, it waits without using up attempts.
  *
  * Each dead letter's title contains its queue, its task or type, and its ID. A delivery counts as a duplicate only if it has a message ID,
- * and its body, properties and routing keys all match. So messages that only share an ID, as after a fanout, stay separate.
+ * and its body, properties and routing keys all match. So messages that only share an ID, as after a fanout, stay separate. So do identical
+ * ones that several services may have published.
  *
  * If your messages came through the default exchange, the RabbitMQ user only needs to read the dead-letter queue and write to
  * `amq.default`. If their exchange also routes to other queues, we declare an exchange such as `billing.ingestion-redrive.events`, so that

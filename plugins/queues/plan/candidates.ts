@@ -28,7 +28,7 @@ export function queuesIn(survey: Survey): { queues: SurveyedQueue[]; fed: Candid
 }
 
 /** Each installation marks its virtual host with an exchange that has its prefix. */
-function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
+export function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
   const prefixes = [...exchanges.keys()].flatMap((name) =>
     name.endsWith(MARKER) ? name.slice(0, -MARKER.length) : [],
   );

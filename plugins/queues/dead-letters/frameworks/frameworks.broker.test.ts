@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { deadLettersOf } from '../../../../index.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
-import { systemFor } from '../../hazards.fixture.ts';
+import { fill, systemFor } from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 const RETRIES = { attempts: 3, delays: ['20ms'] };
@@ -56,6 +56,22 @@ for (const { title, broker } of eachBroker()) {
         'x-ingestion-letter',
         'x-original-queue',
       ]);
+    });
+
+    test('two services that park the same message with the same error each get a letter', async () => {
+      const system = await systemFor(broker, {
+        kinds: [deadLettersOf('billing.dlq')],
+        async prepare(channel) {
+          for (const queue of ['billing', 'shipping']) {
+            await channel.assertQueue(queue);
+            await channel.bindQueue(queue, 'events', 'paid');
+          }
+          return undefined;
+        },
+      });
+      const headers = { 'x-error': 'timeout', 'x-original-exchange': 'events', 'x-original-routing-key': 'paid' };
+      for (let n = 0; n < 2; n += 1) await fill(system.channel, 'billing.dlq', ['a'], { headers });
+      await system.untilLetters('', [{ state: 'dead' }, { state: 'dead' }]);
     });
 
     test('different tasks of Celery with the same body each get their retries', async () => {

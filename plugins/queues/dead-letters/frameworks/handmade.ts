@@ -6,8 +6,8 @@ import { errorIn, joined, parsed, textOf, zeroed } from './values.ts';
 /** A service that parks a message sets this header to `true` to ask for our retries. */
 export const RETRY_HEADER = 'x-ingestion-retry';
 
-export const asksForRetry = (headers: Headers): boolean =>
-  [true, 'true', 1, '1'].includes(headers[RETRY_HEADER] as never);
+export const asksForRetry = ({ [RETRY_HEADER]: value }: Headers): boolean =>
+  value === true || /^(true|1)$/i.test(textOf(value) ?? '');
 
 /** These match a name in lowercase and without separators. The best source of an error comes first. */
 const ERRORS = [
@@ -25,14 +25,18 @@ const COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?coun
 
 const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '');
 
+/** The header `x-last-death-reason` is the broker's own, and only says "rejected" or "expired". */
+const isNamed = (name: string, pattern: RegExp): boolean =>
+  name !== 'x-last-death-reason' && pattern.test(spelled(name));
+
 const valuesOf = (headers: Headers, pattern: RegExp): unknown[] =>
-  Object.keys(headers).flatMap((name) => (pattern.test(spelled(name)) ? [headers[name]] : []));
+  Object.keys(headers).flatMap((name) => (isNamed(name, pattern) ? [headers[name]] : []));
 
 const firstText = (headers: Headers, pattern: RegExp): string | undefined =>
   valuesOf(headers, pattern).map(textOf).find(Boolean);
 
 export const isErrorHeader = (name: string): boolean =>
-  [...ERRORS, TYPE, STACK].some((pattern) => pattern.test(spelled(name)));
+  [...ERRORS, TYPE, STACK].some((pattern) => isNamed(name, pattern));
 
 /** Reads the route that Spring and many services record. It only names the queue if the message came through the default exchange. */
 export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {

@@ -5,7 +5,11 @@ import { headersAfterRedrive } from '../sending/properties.ts';
 
 const messageWith = (headers: Record<string, unknown>) => messageOf({ queue: 'dead', headers }, Buffer.alloc(0));
 const deathBy = (headers: Record<string, unknown>) => deathOf(messageWith(headers));
-const REJECTED = { 'x-death': [{ queue: 'billing', reason: 'rejected', 'routing-keys': ['billing'] }] };
+const REJECTED = {
+  'x-death': [{ queue: 'billing', reason: 'rejected', 'routing-keys': ['billing'] }],
+  ...{ 'x-first-death-reason': 'rejected', 'x-first-death-queue': 'billing', 'x-first-death-exchange': '' },
+  ...{ 'x-last-death-reason': 'rejected', 'x-last-death-queue': 'billing', 'x-last-death-exchange': '' },
+};
 
 test.each([
   ...['x-error', 'X-Error', 'error', 'x_error', 'x-exception', 'x-error-message', 'errorMessage', 'x-last-error'],
@@ -29,7 +33,7 @@ test('an error can be an object, or have its class in another header', () => {
 
 test.each([
   [true, 'rejected'],
-  ['true', 'rejected'],
+  ['True', 'rejected'],
   [false, 'reported'],
   ['false', 'reported'],
 ])('with x-ingestion-retry set to %j, a parked message counts as %s', (value, last) => {

@@ -18,6 +18,8 @@ export interface Death extends Omit<Route, 'queue'> {
   queue?: string | undefined;
   /** Set if nothing names that queue, but the survey leaves only one. It is for lists and filters, and a send checks it again. */
   inferredQueue?: string | undefined;
+  /** Set if several queues are possible. Their services may each have parked the same message. */
+  isAmbiguous?: boolean;
   /** Whether its service has published it to the dead-letter queue. It may then lack any header or property of the delivery. */
   isParked: boolean;
   /** The original `expiration` property, which the broker removes when it dead-letters a message. */
@@ -148,11 +150,13 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   const queue = report.queue ?? textOf(entry?.queue);
   const hasGivenUp = meaning === 'given up' || (isParked && (report.error !== undefined || (latest && !entry)));
   const ofService = asksForRetry(headers) ? 'rejected' : hasGivenUp ? 'reported' : undefined;
+  const inference = queue === undefined && survey ? inferQueue(message, route ?? {}, survey) : undefined;
   return {
     message: report.error ?? (entry ? describe(entry) : unexplained(options)),
     stack: report.stack,
     queue,
-    inferredQueue: queue === undefined && survey ? inferQueue(message, route ?? {}, survey).queue : undefined,
+    inferredQueue: inference?.queue,
+    isAmbiguous: inference !== undefined && inference.candidates.length > 1,
     isParked,
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
     routingKey: route?.routingKey,

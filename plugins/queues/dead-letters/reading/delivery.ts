@@ -36,8 +36,8 @@ export function letterOf(delivery: Message, options: StoreOptions): Letter {
   const death = deathOf(message, { errorHeader: kind.sendsBack?.errorHeader, survey: options.survey });
   const hashes = hashesOf(delivery, message);
   // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
-  // because two identical deliveries may be separate messages.
-  const key = hashes.id === undefined ? undefined : hashes.death;
+  // because two identical deliveries may be separate messages. So may those that could be the failures of different services.
+  const key = hashes.id === undefined || death.isAmbiguous ? undefined : hashes.death;
   incoming.key = key;
   return {
     delivery,

@@ -59,7 +59,7 @@ export async function storeLetters(
   return {
     // One wake-up makes the lane set its timer for all of them.
     due: retried.slice(-1),
-    isRepeatable: letters.every(({ hashes }) => hashes.id !== undefined),
+    isRepeatable: letters.every(({ incoming }) => incoming.key !== undefined),
     received: receipts.filter(({ status }) => status === 'new').length,
     deadAgain: letters.length - receipts.length,
   };

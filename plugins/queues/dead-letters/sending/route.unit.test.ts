@@ -75,6 +75,16 @@ test.each([
   expect(await plan(headers)).toMatchObject({ route: { queue }, through: '' });
 });
 
+test.each(['ingestion.primary_queue', 'audit'])(
+  "a header cannot send a letter to %s, which is a desk's",
+  async (queue) => {
+    const queues = { ...BROKER.queues, 'ingestion.primary_queue': {} };
+    const exchanges = { 'ingestion.ingestion_destination': 'fanout' };
+    const view = { survey: surveyLike({ queues, exchanges, claims: [['ingestion.', 'audit']] }) };
+    expect(await plan({ 'x-original-queue': queue }, {}, { view, options: {} })).toEqual(refused('belongs to a desk'));
+  },
+);
+
 test('a letter goes to returnTo if release 1.3.0 mistook its routing key for its queue', async () => {
   const death = { queue: 'invoice.paid', routingKey: 'invoice.paid', hashes };
   expect(await plan(spring('invoice.paid'), { death })).toMatchObject({

@@ -2,10 +2,12 @@
 import type { Route } from '../../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../../messages/from.ts';
 import { metadataOf } from '../../../../messages/received.ts';
+import { claimsIn } from '../../../../rabbitmq/claims.ts';
 import { listOf } from '../../../../rabbitmq/hazards/hazard.ts';
 import { CHOOSE_QUEUE, type Depth } from '../../../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
+import { ownQueuesIn } from '../../plan/candidates.ts';
 import { recordedRouteOf } from '../frameworks/handmade.ts';
 import { boundByKey, type Inference, inferQueue, reachedBy, routeAfterDelay } from '../inference.ts';
 import type { KeptLetter } from '../kept.ts';
@@ -69,6 +71,10 @@ export async function targetOf(
   if (queue === undefined) return refuse(`its headers do not name the queue in which it died${hint}`);
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
+  const isNamedByService =
+    queue === origin.queue && chosen === undefined && !deadLetteringOf(letter.headers ?? {}, queue);
+  if (isNamedByService && broker.survey && isOfDesk(queue, broker.survey))
+    return refuse(`its headers name queue ${queue}, which belongs to a desk or holds dead letters`);
   const others = queue === fixed ? (reached ?? boundByKey(messageOfKept(letter), queue, broker.survey)) : undefined;
   if (others && !others.some((other) => leadsTo(other, queue, broker.survey)))
     return { refusal: `returnTo names ${queue}, but its route leads to ${listOf(others) || 'no queue'}. ${CHOOSE}` };
@@ -79,6 +85,8 @@ export async function targetOf(
   const isOtherAddress = routingKey === recorded.queue && exchange === undefined && basis !== 'routingKey';
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
 }
+
+const isOfDesk = (queue: string, survey: Survey): boolean => claimsIn(survey).has(queue) || ownQueuesIn(survey)(queue);
 
 /** The survey of today decides. A queue that has since been deleted would make another look like the only one, so the earlier answer must agree. */
 async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings): Promise<Inference> {
