@@ -70,7 +70,8 @@ const columnsOf = (hashes: readonly LetterHashes[]) => [
 
 /**
  * Finds sent-back dead letters of the given kinds, either by the IDs in `marked` or by the hashes of their AMQP message ID and body.
- * For `parked`, one of these hashes is enough, but only if we still watch the letter. `givenBack` has those of `ownIds` that we have given back.
+ * For `parked`, one of these hashes is enough, but only if we still watch the letter. `closed` has those of `ownIds` that we have given back,
+ * and those of `newIds` that an operator has discarded, but not erased.
  */
 export async function readKnownLetters(
   pool: Pool,
@@ -80,8 +81,9 @@ export async function readKnownLetters(
     alike,
     parked,
     ownIds,
-  }: Record<'marked' | 'ownIds', readonly string[]> & Record<'alike' | 'parked', readonly LetterHashes[]>,
-): Promise<{ sent: SentLetter[]; givenBack: Set<string> }> {
+    newIds,
+  }: Record<'marked' | 'ownIds' | 'newIds', readonly string[]> & Record<'alike' | 'parked', readonly LetterHashes[]>,
+): Promise<{ sent: SentLetter[]; closed: Set<string> }> {
   const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean, boolean]>(pool, {
     rowMode: 'array',
     text: `
@@ -98,15 +100,16 @@ export async function readKnownLetters(
                  limit cardinality($7) * 2) s) s
         join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) and not ${IS_GIVEN_BACK}
        union all
-      select message_id, null, null, null, null, null, null, null from ingestion.messages m where message_id = any ($5::uuid[]) and ${IS_GIVEN_BACK}
+      select message_id, null, null, null, null, null, null, null from ingestion.messages m
+       where message_id = any ($5::uuid[]) and (${IS_GIVEN_BACK} or message_id = any ($8::uuid[]) and state = 'discarded' and erased_cycle is null)
        order by message_id`,
-    values: [kinds, marked, ...columnsOf(alike), ownIds, ...columnsOf(parked)],
+    values: [kinds, marked, ...columnsOf(alike), ownIds, ...columnsOf(parked), newIds],
   });
-  const known = { sent: new Array<SentLetter>(), givenBack: new Set<string>() };
+  const known = { sent: new Array<SentLetter>(), closed: new Set<string>() };
   for (const [messageId, cycle, body, id, death, route, isOfOperator, isUnknown] of rows) {
     const hashes = { body, id: id ?? undefined, death };
     if (route) known.sent.push({ messageId, isOfOperator, isUnknown, cycle, hashes, route: routeIn(route) });
-    else known.givenBack.add(messageId);
+    else known.closed.add(messageId);
   }
   return known;
 }

@@ -52,10 +52,7 @@ for (const { title, broker } of eachBroker()) {
       system.channel.sendToQueue('billing', Buffer.from(PAYMENT));
       await system.untilLetters('', [{ state: 'dead', cycle: 2, error_message: 'declined' }]);
       expect(system.deliveries).toHaveLength(3);
-      expect(Object.keys(system.deliveries[2]?.properties.headers ?? {}).sort()).toEqual([
-        'x-ingestion-letter',
-        'x-original-queue',
-      ]);
+      expect(Object.keys(system.deliveries[2]?.properties.headers ?? {})).toEqual(['x-ingestion-letter']);
     });
 
     test('two services that park the same message with the same error each get a letter', async () => {
@@ -72,6 +69,19 @@ for (const { title, broker } of eachBroker()) {
       const headers = { 'x-error': 'timeout', 'x-original-exchange': 'events', 'x-original-routing-key': 'paid' };
       for (let n = 0; n < 2; n += 1) await fill(system.channel, 'billing.dlq', ['a'], { headers });
       await system.untilLetters('', [{ state: 'dead' }, { state: 'dead' }]);
+    });
+
+    test('a message that fails again after its letter was discarded returns to the desk', async () => {
+      const system = await start({}, 'reject');
+      const park = () => fill(system.channel, 'billing.dlq', ['a'], { headers: { 'x-error': 'timeout' } });
+      await park();
+      await system.untilLetters('', [{ state: 'dead' }]);
+      await system.post('/v0/dead-letters/discard', { selection: { filter: {} }, reason: 'a test' });
+      await system.untilLetters('', [{ state: 'discarded' }]);
+      await park();
+      await eventually(async () =>
+        expect((await system.letters('')).map(({ state }) => state).sort()).toEqual(['dead', 'discarded']),
+      );
     });
 
     test('different tasks of Celery with the same body each get their retries', async () => {

@@ -35,8 +35,9 @@ const valuesOf = (headers: Headers, pattern: RegExp): unknown[] =>
 const firstText = (headers: Headers, pattern: RegExp): string | undefined =>
   valuesOf(headers, pattern).map(textOf).find(Boolean);
 
-export const isErrorHeader = (name: string): boolean =>
-  [...ERRORS, TYPE, STACK].some((pattern) => isNamed(name, pattern));
+/** A service may pass its headers on to the next one, whose failure would then name the wrong queue. So that name does not go back either. */
+export const describesFailure = (name: string): boolean =>
+  [...ERRORS, TYPE, STACK, QUEUE].some((pattern) => isNamed(name, pattern));
 
 /** Reads the route that Spring and many services record. It only names the queue if the message came through the default exchange. */
 export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {

@@ -20,8 +20,11 @@ test.each([
 });
 
 test.each(['x-original-queue', 'x-originalQueue', 'original_queue', 'x-source-queue'])(
-  'the header %s names the queue',
-  (name) => expect(deathBy({ [name]: 'billing' }).queue).toBe('billing'),
+  'the header %s names the queue, and does not go back',
+  (name) => {
+    expect(deathBy({ [name]: 'billing' }).queue).toBe('billing');
+    expect(headersAfterRedrive(messageWith({ [name]: 'billing' }), undefined)).toEqual({});
+  },
 );
 
 test('an error can be an object, or have its class in another header', () => {

@@ -154,11 +154,14 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   if (marked.length + alike.length + parked.length === 0) return { ...round, unknown: [...letters] };
   const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
   const ownIds = letters.flatMap(idsOf);
-  const { sent, givenBack } = await readKnownLetters(pool, namesOf(kind), { marked, alike, parked, ownIds });
-  if (givenBack.size > 0) {
-    // Release 1.7.0 has given such a letter back, or it has changed since. It would count as a duplicate of its old row, so it gets another key.
+  // Without a time in its headers, a new failure looks like the old one. It is not a repeat of ours, because that would be a redelivery.
+  const newIds = letters.filter(({ death, delivery }) => !death.hasTime && !delivery.fields.redelivered).flatMap(idsOf);
+  const { sent, closed } = await readKnownLetters(pool, namesOf(kind), { marked, alike, parked, ownIds, newIds });
+  if (closed.size > 0) {
+    // Such a letter would count as a duplicate of its old row, so it gets another key. A letter that was given back only gets here if
+    // release 1.7.0 has done that, or if it has changed since.
     for (const one of letters)
-      if (idsOf(one).some((id) => givenBack.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
+      if (idsOf(one).some((id) => closed.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
     return { ...round, open: [...letters] };
   }
   if (sent.length === 0) return { ...round, unknown: [...letters] };

@@ -4,7 +4,7 @@ import { headerValueOf, wireNameOf, wireValueOf } from '../../../../rabbitmq/fie
 import type { SplitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
 import type { FailedMessage } from '../frameworks/framework.ts';
-import { isErrorHeader } from '../frameworks/handmade.ts';
+import { describesFailure } from '../frameworks/handmade.ts';
 import { isDeliveryCount, LETTER_HEADER, ORIGINAL_USER } from '../letter.ts';
 import { lastDeathOf } from '../reading/death.ts';
 
@@ -30,7 +30,7 @@ function rulesFor(message: FailedMessage, errorHeader = '') {
   const isRejected = lastDeathOf(message.headers)?.reason === 'rejected';
   const isFailure = (name: string) =>
     frameworks.some(({ failureHeaders }) => failureHeaders?.test(name)) ||
-    (isErrorHeader(name) && (!isRejected || name.startsWith('x-opt-')));
+    (describesFailure(name) && (!isRejected || name.startsWith('x-opt-')));
   const configured = [errorHeader, wireNameOf(errorHeader)];
   return {
     isKept: (name: string) =>
