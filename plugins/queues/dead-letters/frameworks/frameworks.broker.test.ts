@@ -36,9 +36,12 @@ for (const { title, broker } of eachBroker()) {
       await channel.consume('billing', (delivery) => {
         if (!delivery) return;
         deliveries.push(delivery);
-        if (fail === 'reject') return channel.reject(delivery, false);
+        if (fail === 'reject') {
+          channel.reject(delivery, false);
+          return;
+        }
         channel.sendToQueue('billing.dlq', delivery.content, { headers: fail(delivery) });
-        return channel.ack(delivery);
+        channel.ack(delivery);
       });
       return { ...system, deliveries };
     }
