@@ -6,6 +6,7 @@ import { OWN_RELATIONS, SHARED_OBJECTS } from './own-objects.ts';
 import { SEND, SENDER_GRANTS } from './senders.ts';
 import { dollarQuoted } from './steps.ts';
 import { changesOf, type TableShape } from './table.ts';
+import { triggerFunctionsOf } from './triggers.ts';
 
 /**
  * SQL that lists the missing grants on our schema that application roles need to run `pg_dump`. It covers the database owner, owners of attached
@@ -57,14 +58,16 @@ $$;
 `;
 
 /**
- * The part of `GRANT_TO_OWNERS` that keeps dumps working after another table is attached, without examining all tables. The new list
- * becomes readable for the owners of the database and of the table, if they can use our schema.
+ * The part of `GRANT_TO_OWNERS` that keeps dumps and clones working after another table is attached, without examining all tables. The new
+ * list becomes readable for the owners of the database and of the table, if they can use our schema.
  */
 export const grantListSql = (table: TableShape): string => `
 do ${dollarQuoted(`
 declare
   reader regrole;
 begin
+  execute format('grant execute on function ${triggerFunctionsOf(table).join(', ')} to %s',
+                 (select relowner::regrole from pg_class where oid = ${pg.escapeLiteral(table.name)}::regclass));
   for reader in select datdba from pg_database where datname = current_database()
                  union select relowner from pg_class where oid = ${pg.escapeLiteral(table.name)}::regclass
   loop

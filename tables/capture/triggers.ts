@@ -9,6 +9,9 @@ type Stem = Pick<TableShape, 'stem'>;
 
 const noteOf = ({ stem }: Stem, what: string): string => `ingestion.note_${what}_${stem}`;
 
+export const triggerFunctionsOf = (table: Stem): string[] =>
+  ['new', 'gone', 'truncated'].map((what) => `${noteOf(table, what)}()`);
+
 /** Names the function that lets a source update a change list and a mark that it does not own. */
 export const adapterOf = ({ stem }: Stem): string => `ingestion.adapt_list_${stem}()`;
 

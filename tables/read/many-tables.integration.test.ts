@@ -64,3 +64,16 @@ test('the work for one table does not grow with the number of other tables', asy
   // Attaching looks for clones once, which reads the four triggers of each table.
   expect(after.attach - before.attach).toBeLessThan(5 * TABLES);
 });
+
+test('the owner of a further table may clone its triggers as soon as it is attached', async () => {
+  const shop = await createAttached(create(['a', 'fresh']), {});
+  await shop.attach('a');
+  await inTransaction(shop.application, async (client) => {
+    // Roles belong to the whole server, so this borrows a built-in one.
+    await client.query('alter table fresh owner to pg_database_owner');
+    for (const { sql } of await planAnother(client, await describeTable(client, 'fresh'))) await client.query(sql);
+    const text = `select distinct has_function_privilege('pg_database_owner', tgfoid, 'execute') as may_use
+                    from pg_trigger where tgrelid = 'fresh'::regclass`;
+    expect(await rowsOf(client, text)).toEqual([{ may_use: true }]);
+  });
+});
