@@ -22,12 +22,19 @@ export function ordersInlet(context: SourceContext, watch: TableWatch, redis: Ru
   const { system, pool } = context;
   const inlet = tablesInlet(context, watch);
 
-  /** Requests a snapshot if the cursor is missing or ahead of the database, as happens after a restore. */
+  /** The cursor is ahead of the database after a restore. */
+  async function hasValidCursor(): Promise<boolean> {
+    const { document } = await redis.read();
+    return document !== undefined && (document.last_version ?? 0) <= (await latestVersion(pool));
+  }
+
+  /** Requests a snapshot if rows have been published, and the cursor is missing or invalid. */
   async function checkCursor(): Promise<void> {
     const { tables } = await watch.open();
-    const { document } = await redis.read();
-    if (document && (document.last_version ?? 0) <= (await latestVersion(pool))) return;
-    for (const table of tables) if (await hasPublished(pool, table)) await requestSnapshot(pool, table);
+    if (await hasValidCursor()) return;
+    // Another process may have begun the first run meanwhile. It writes the cursor before it publishes.
+    for (const table of tables)
+      if ((await hasPublished(pool, table)) && !(await hasValidCursor())) await requestSnapshot(pool, table);
   }
 
   return {
