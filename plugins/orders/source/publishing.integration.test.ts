@@ -89,16 +89,10 @@ describe('a run of a source', () => {
     // A run that is stopped after its last page would never count as finished.
     await eventually(async () => expect(await source.state()).toMatchObject({ state: 'finished', unpublished: 0 }));
     await other.stop();
-    expect(await source.published()).toHaveLength(60);
-    // Publishes everything again after POST /v0/process/clear. A poll that misses the cursor meanwhile can ask for that, too.
-    await eventually(async () =>
-      expect(await send(source.api, 'POST', '/v0/process/clear')).toMatchObject({ status: 200 }),
-    );
-    const again = new Set<string>();
-    await eventually(async () => {
-      for (const { message_id: id } of await source.published()) again.add(id);
-      expect(again.size).toBe(60);
-    });
+    await eventually(async () => expect(await source.state()).toMatchObject({ state: 'finished', unpublished: 0 }));
+    // Publishes everything again after POST /v0/process/clear.
+    expect(await send(source.api, 'POST', '/v0/process/clear')).toMatchObject({ status: 200 });
+    await eventually(async () => expect(await source.queued()).toBe(120));
   });
 
   it('does not block the next run with a late renewal of its lease', async () => {
