@@ -96,7 +96,7 @@ async function checkLetters(scene: Scene): Promise<void> {
     (await Promise.all(others.map((name) => messagesIn(world.url, name)))).reduce((sum, count) => sum + count, 0);
   const elsewhere = await countElsewhere();
 
-  // A canary stops at its first letter, for which the framework makes all its attempts again.
+  // A canary stops at its first letter. The framework makes all its attempts again for that one.
   const stop = await scene.tryCanary();
   expect(stop?.reasons, 'why the canary was not sent').toBeUndefined();
   expect(stop, 'the step of the canary').toMatchObject({ sent: 1, dead_again: 1 });
@@ -109,7 +109,7 @@ async function checkLetters(scene: Scene): Promise<void> {
   await until(async () => expect(await runsThat('succeeded'), 'runs after the redrive').toEqual([1, 1]));
   expect(await countElsewhere(), 'the messages in other queues').toBeLessThanOrEqual(elsewhere);
 
-  // A third message fails while we watch for the others. It is a letter of its own, even if its body is the same.
+  // A third message fails while we watch for the others. It becomes a separate letter, even if its body is the same.
   await service.setFixed(false);
   await service.send(2);
   await untilDead(1);

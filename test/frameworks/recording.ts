@@ -23,7 +23,7 @@ export interface Topology {
   bindings: { source: string; destination: string; destination_type: string; routing_key: string; arguments: Table }[];
 }
 
-/** What the acceptance test expects of a framework. */
+/** The acceptance test expects these results of a framework. */
 export interface Expectations {
   name: string;
   /** The queue of the service. */
@@ -39,7 +39,7 @@ export interface Expectations {
   attempts?: number;
   /** Whether `--retry` applies to its letters. Default: true if it fails by rejecting. */
   getsRetries?: boolean;
-  /** Set if it also rejects the attempts for which it has scheduled a retry. */
+  /** Set if it also rejects an attempt after it has scheduled a retry. */
   rejectsEachAttempt?: boolean;
 }
 

@@ -133,7 +133,7 @@ function foreignHeadersOf({ properties }: Message, { published, letter }: Story)
 const wordsOf = (message: RecordedMessage) =>
   new Set(`${bodyOf(message).toString()} ${JSON.stringify(message.properties)}`.split(/[^\w-]+/));
 
-/** A body can change on its way, so this looks for the words, such as IDs, that only one of the messages has. */
+/** A body can change on its way, so this looks for IDs and other words that only one of the messages has. */
 function storyOf(received: RecordedMessage, stories: readonly Story[]): Story {
   const words = [...wordsOf(received)];
   const known = stories.map(({ published, letter }) => new Set([...wordsOf(published), ...wordsOf(letter)]));

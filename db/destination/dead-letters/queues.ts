@@ -35,6 +35,7 @@ export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFro
 /** The condition can use the index `messages_by_phase`. `$1` lists the kinds. */
 const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
   and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;
+
 /** Counts the rejections that we have discarded in the last day, because their framework has kept a copy. */
 export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
   rowsOf<{ queue: string; letters: number }>(

@@ -1,4 +1,4 @@
-// What the acceptance test in `test/frameworks` does not ask: handmade services, tasks that look alike, and private data in wrappers.
+// These tests add to the acceptance test in `test/frameworks`: handmade services, tasks that look alike, and private data in wrappers.
 import type { ConsumeMessage } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import { deadLettersOf } from '../../../../index.ts';

@@ -4,7 +4,7 @@ import type { FailedMessage, Framework, Headers, Report } from './framework.ts';
 import { errorIn, joined, parsed, textOf, zeroed } from './values.ts';
 
 /** A service that parks a message sets this header to `true` to ask for our retries. */
-export const RETRY_HEADER = 'x-ingestion-retry';
+const RETRY_HEADER = 'x-ingestion-retry';
 
 export const asksForRetry = ({ [RETRY_HEADER]: value }: Headers): boolean =>
   value === true || /^(true|1)$/i.test(textOf(value) ?? '');
