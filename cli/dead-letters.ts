@@ -17,7 +17,7 @@ import {
 } from './web-command.ts';
 
 export const deadLetters = refusingMistakes(
-  new Command('dead-letters').description('lists, shows, exports, redrives and discards dead letters'),
+  new Command('dead-letters').description('lists, explains, shows, exports, redrives and discards dead letters'),
 ).addHelpText('afterAll', EXIT_CODES);
 
 /** Rejects a filter option that is repeated or empty (often an unset shell variable), because it would select the wrong dead letters. */
@@ -41,27 +41,42 @@ function readShare(text: string): number {
 
 const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text));
 
-const selecting = (usage: string, description: string): Command =>
+const addCondition = (text: string, earlier: string[] = []): string[] => [...earlier, readFilter(text, undefined)];
+
+/** The filters that do not look into the letters. */
+const narrowing = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
     .option('--kind <name>', 'only this kind, including its aliases', readFilter)
     .option('--queue <name>', "only other programs' letters that died in this queue", readFilter)
-    .addOption(
-      new Option(
-        '--fate <fate>',
-        "only other programs' letters that we could not send, or whose next death we could have missed",
-      ).choices(['not_sent', 'unknown']),
-    )
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
-    .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
-    .option('--title <words>', 'only titles with words that begin like these', readFilter)
-    .option('--search <words>', 'only dead letters with these words in their title, error or data', readFilter)
     .option(
       '--since <time>',
       'only jobs that died since then: a duration such as 1h, a day in UTC, or a time such as 2026-01-31T12:00Z',
       readTime,
     )
     .option('--until <time>', 'only jobs that died before then', readTime);
+
+const selecting = (usage: string, description: string): Command =>
+  narrowing(usage, description)
+    .addOption(
+      new Option(
+        '--fate <fate>',
+        "only other programs' letters that we could not send, or whose next death we could have missed",
+      ).choices(['not_sent', 'unknown']),
+    )
+    .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
+    .option('--title <words>', 'only titles with words that begin like these', readFilter)
+    .option(
+      '--search <words>',
+      'only dead letters with these words in their title, error, body, headers or properties',
+      readFilter,
+    )
+    .option(
+      '--where <condition>',
+      "only dead letters with such a field, as in body.currency=CHF, key!=order.paid, 'body.amount<0', 'header.tenant~test' or body.email:missing. It can be repeated",
+      addCondition,
+    );
 
 const reading = (usage: string, description: string): Command =>
   selecting(usage, description).option('--discarded', 'selects discarded jobs instead of dead letters');
@@ -88,13 +103,22 @@ withLimit(reading('causes', 'counts the dead letters by cause, most frequent fir
     inTerminal(options, async (terminal) => (await letters()).listCauses(terminal, options)),
 );
 
+narrowing('explain', 'says what the dead letters of a queue or a cause have in common').action(
+  (options: FilterOptions & WebOptions) =>
+    inTerminal(options, async (terminal) => (await import('./desk/explain.ts')).explainLetters(terminal, options)),
+);
+
 withLimit(reading('list [ids...]', 'lists dead letters, newest first')).action(
   (ids: string[], options: FilterOptions & ListOptions) =>
     inTerminal(options, async (terminal) => (await letters()).listLetters(terminal, ids, options)),
 );
 
 reading('show [id]', 'shows a dead letter, or the newest one that matches, with its stack, attempts and body')
-  .addOption(new Option('--body', 'prints only its complete body').conflicts(['json', 'original']))
+  .addOption(
+    new Option('--body', "prints only its complete body, which for another program's letter is our envelope").conflicts(
+      ['json', 'original'],
+    ),
+  )
   .addOption(new Option('--original', 'prints only the payload as it arrived').conflicts('json'))
   .action((id: string | undefined, options: ShowOptions & WebOptions) =>
     inTerminal(options, async (terminal) => (await letters()).showLetter(terminal, id, options)),

@@ -14,15 +14,17 @@ export interface DeskFlags {
   retry?: string[];
   watch?: string;
   hide?: string[];
+  link?: Record<string, string>;
 }
 
 const KEEP = { stored: '30d', discarded: '90d' };
 
-const optionsOf = ({ take = [], retry, watch, hide }: DeskFlags) => ({
+const optionsOf = ({ take = [], retry, watch, hide, link }: DeskFlags) => ({
   patterns: take,
   ...(retry && { retries: { attempts: retry.length + 1, delays: retry } }),
   ...(watch && { watch }),
   ...(hide && { hide }),
+  ...(link && { links: link }),
 });
 
 /** These addresses are secrets, so they come from the environment instead of flags. */

@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
+import { faultOfLink } from '../messages/fields/links.ts';
 import { ConfigurationError, isDuration, parseDuration } from '../runtime/configuration.ts';
 import type { DeskFlags } from './desk-config.ts';
 import { print } from './output.ts';
@@ -16,6 +17,15 @@ function readDelays(text: string): string[] {
   const delays = text.split(',').map((delay) => delay.trim());
   if (delays.every(isDuration)) return delays;
   throw new InvalidArgumentError('It must be a list of durations, such as 10s,1m,10m.');
+}
+
+function addLink(text: string, earlier: Record<string, string> = {}): Record<string, string> {
+  const [, name, template = ''] = /^([^=:/]*[^=:/\s])=(.*)$/s.exec(text) ?? [];
+  if (name === undefined)
+    throw new InvalidArgumentError("It must be a name and a URL, as in 'Logs=https://logs.example/?q={traceId}'.");
+  const fault = Object.hasOwn(earlier, name) ? 'has the same name as another one' : faultOfLink(template);
+  if (fault !== undefined) throw new InvalidArgumentError(`The link ${fault}.`);
+  return { ...earlier, [name]: template };
 }
 
 function readWatch(text: string): string {
@@ -43,6 +53,11 @@ export const desk = new Command('desk')
     readWatch,
   )
   .option('--hide <name>', 'hides this field or header. It can be repeated', addName)
+  .option(
+    '--link <name=url>',
+    "adds a link to each letter, such as 'Logs=https://logs.example/?q={traceId}'. The other placeholders are {messageId}, {correlationId}, {queue} and {time}. It can be repeated",
+    addLink,
+  )
   .option('--print-config', 'prints the config that these flags stand for, and exits')
   .addOption(
     new Option('--give-back', 'returns the dead and retrying letters to their dead-letter queues, and exits').conflicts(
@@ -61,9 +76,9 @@ For notifications, set SLACK_URL, or WEBHOOK_URL and WEBHOOK_SECRET.
 If --give-back is killed, repeat it. Up to 100 letters can then be in their queue twice.`,
   )
   .action(async (flags: Flags) => {
-    const { take, retry, watch, hide, printConfig, giveBack, queue, yes, json } = flags;
-    if (!take && (retry ?? watch ?? hide ?? printConfig))
-      throw new ConfigurationError("--retry, --watch, --hide and --print-config need --take, as in --take '*'");
+    const { take, retry, watch, hide, link, printConfig, giveBack, queue, yes, json } = flags;
+    if (!take && (retry ?? watch ?? hide ?? link ?? printConfig))
+      throw new ConfigurationError("--retry, --watch, --hide, --link and --print-config need --take, as in --take '*'");
     if (yes && !giveBack) throw new ConfigurationError('--yes needs --give-back');
     if (queue !== undefined && !giveBack) throw new ConfigurationError('--queue needs --give-back');
     const env = loadProjectSettings();

@@ -19,6 +19,7 @@ import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
 import { groupOf, hasTiming, placementOfRun, textOfKey, timingOf } from './placement.ts';
 import type { Content, Dead, Deletion, Message } from './message.ts';
+import { withDecodedBody } from './fields/body.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { attemptsOf } from './retries.ts';
 import { titleOfRow } from './source-table.ts';
@@ -51,7 +52,11 @@ export type Read = typeof readContent;
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
   const content = readFields(name, parsed, kinds, isVersion);
   if ('kind' in content && content.kind.hide)
-    content.mask = maskOf(content.kind.hide, parsed, 'message' in content && content.message);
+    content.mask = maskOf(
+      content.kind.hide,
+      withDecodedBody(content.kind, parsed),
+      'message' in content && content.message,
+    );
   return content;
 }
 
@@ -178,12 +183,12 @@ function readKept(message: Message, kinds: Kinds): Content {
 
 /** Returns a mask that redacts this message's hidden values from text such as errors, or undefined if the kind has no `hide` option. */
 export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined {
-  const hide = kinds.get(message.kind)?.hide;
-  if (!hide) return undefined;
+  const kind = kinds.get(message.kind);
+  if (!kind?.hide) return undefined;
   const content = contentOf(message, kinds);
   if ('kind' in content) return content.mask;
   const body = message.asciiBody ?? message.body();
-  return maskOfBody(hide, body && parsedOfKept(message.messageId, body));
+  return maskOfBody(kind.hide, body && withDecodedBody(kind, parsedOfKept(message.messageId, body)));
 }
 
 /**

@@ -18,7 +18,7 @@ export type Mask = (text: string, only?: 'whole') => string;
 /** These paths belong to the envelope, so they stay visible even if `hide` lists a field with the same name. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
 /** Metadata that may echo payload values, such as a header containing an error message or task arguments. */
-const REPEATING = /^\.received\.(?!(?:bytes|rawproperties|type|action|queue|exchange)$)/;
+const REPEATING = /^\.received\.(?!(?:bytes|text|rawproperties|type|action|queue|exchange)$)/;
 
 /** Validates the `hide` option. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
@@ -100,6 +100,7 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
     const { error } = shown.received;
     Object.assign(shown.received, {
       bytes: undefined,
+      text: undefined,
       rawProperties: undefined,
       error: typeof error === 'string' ? maskUnknown(error) : error,
     });
@@ -147,8 +148,10 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
       const values: unknown[] = [];
       for (const form of hide.length > 0 ? forms : []) {
         replaceHidden(hide, form, (value) => values.push(value));
-        const { data } = fieldsOf(form);
-        if (typeof data === 'string') values.push(valuesOfText(data));
+        const { data, received } = fieldsOf(form);
+        // `withDecodedBody` adds the text of another program's letter.
+        for (const text of [data, fieldsOf(received).text])
+          if (typeof text === 'string') values.push(valuesOfText(text));
       }
       mask = maskOfValues(values);
     }

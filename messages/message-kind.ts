@@ -1,3 +1,4 @@
+import type { ShowingLetters } from './fields/body.ts';
 import type { TObject } from 'typebox';
 import type { RecordedContent } from './attempt-record.ts';
 import type { SendingBack } from './from.ts';
@@ -119,7 +120,7 @@ export interface KindOptions extends PassedOptions {
   /** Mistakes in the kind's definition that do not prevent a start. They appear among the warnings of the config. */
   warnings?: readonly string[];
   /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
-  sendsBack?: SendingBack & { retries?: RetryOptions };
+  sendsBack?: SendingBack & ShowingLetters & { retries?: RetryOptions };
   /** @internal The number of deliveries that another program gets, if that program makes the attempts. */
   maxDeliveries?: number;
   /** @internal Set if each automatic retry begins a cycle. A new cycle then does not mean that the ID was reused. */

@@ -112,13 +112,22 @@ export const errorAnswers = <S extends number>(when: Record<S, string>) =>
     ]),
   ) as Record<S, typeof ErrorAnswer>;
 
+/** A repeatable query parameter arrives as a string if it is given once. */
+function withLists(schema: TSchema, given: Record<string, unknown>): Record<string, unknown> {
+  const isList = (name: string) => Type.IsObject(schema) && Type.IsArray(schema.properties[name]);
+  return Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [name, isList(name) ? [value].flat() : value]),
+  );
+}
+
 /** Validates requests. Bodies are checked without type coercion. URL parameters are coerced, and their defaults are applied. */
 export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
   const validator = Compile(schema);
   const names: Record<string, string> = { querystring: 'query parameter', params: 'path parameter', headers: 'header' };
   const where = names[httpPart ?? ''] ?? 'body';
   return (given: unknown) => {
-    const value = httpPart === 'body' ? given : Value.Default(schema, readTexts(schema, given as object));
+    const value =
+      httpPart === 'body' ? given : Value.Default(schema, withLists(schema, readTexts(schema, given as object)));
     if (validator.Check(value)) return { value };
     // The validator reports each unknown property twice, as 'additionalProperties' and as 'boolean'. Drop the second error.
     const faults = withoutOtherAlternatives(validator.Errors(value))

@@ -7,6 +7,7 @@ import { registerIntake } from './accept.ts';
 import { registerBalance } from './balance/balance.ts';
 import { registerUnaccounted } from './balance/unaccounted.ts';
 import { registerDeadLetters } from './dead-letters/dead-letters.ts';
+import { registerExplanation } from './dead-letters/explanation.ts';
 import { registerErasures } from './erasure/routes.ts';
 import { type FeedServices, registerFeedSocket } from './feed/socket.ts';
 import { registerLanes } from './lanes/lanes.ts';
@@ -94,6 +95,7 @@ export async function createApp(
   registerSearch(app, desk);
   registerTotals(app, services);
   registerDeadLetters(app, desk);
+  registerExplanation(app, desk);
   registerCommands(app, desk);
   registerOperations(app, desk);
   registerErasures(app, desk);

@@ -1,3 +1,4 @@
+import type { FastifyReply } from 'fastify';
 import { isDatabaseError } from '../../db/errors.ts';
 import { ApiError, invalidRequest } from '../http/errors.ts';
 import { BodyError, BodyTooLargeError, isUuid } from '../../messages/body.ts';
@@ -26,6 +27,13 @@ export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
     const message = `The destination database is unavailable: ${reasonOf(error)}. Try again later.`;
     throw new ApiError(503, 'ENDPUT_UNAVAILABLE', message, { cause: error });
   }
+}
+
+/** Returns a signal that is aborted once the client has gone, or has its response. */
+export function abortedOnClose(reply: Pick<FastifyReply, 'raw'>): AbortSignal {
+  const closed = new AbortController();
+  reply.raw.once('close', () => closed.abort());
+  return closed.signal;
 }
 
 /** Validators for each type of cursor component. */

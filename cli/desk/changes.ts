@@ -4,13 +4,13 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
-import { EXIT, WebError } from './client.ts';
+import { EXIT } from './client.ts';
 import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
 import { flagsFor } from './foreign-letter.ts';
 import { jsonIn, type LetterDetails } from './letters.ts';
-import { mistake, readId } from './lists.ts';
+import { mistake, noteUnread, readId } from './lists.ts';
 import { type Operation, reportChange } from './operations.ts';
 import { type FilterOptions, hasFilter, readFilter, readIds, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
@@ -54,10 +54,11 @@ export async function changeLetters(
     to,
     dry_run: dryRun,
   };
-  const post = <Answer>() => terminal.web.post<Answer>(`/v0/dead-letters/${action}`, command).catch(explainOlderWeb);
+  const post = <Answer>() => terminal.web.post<Answer>(`/v0/dead-letters/${action}`, command);
   if (dryRun) return printDryRun(terminal, action, await post());
 
   const operation = await post<Operation>();
+  noteUnread(terminal, operation.unread);
   const missing = ids.length - operation.messages.total;
   const state = action === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
   if (missing > 0)
@@ -66,14 +67,9 @@ export async function changeLetters(
   return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
 }
 
-/** A web process of release 1.7.0 or earlier refuses the field `to`, like any field that it does not know. */
-function explainOlderWeb(error: unknown): never {
-  if (error instanceof WebError && error.message.includes('"to" is not known here'))
-    throw mistake('The web process is too old for --to, so nothing was redriven. Upgrade it first.');
-  throw error;
-}
-
-function printDryRun({ print, width }: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
+function printDryRun(terminal: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
+  const { print, width } = terminal;
+  noteUnread(terminal, answer.unread);
   const { count, kinds, sources, causes, targets = [], hazards = [], refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   // The letters of other programs are listed by their queues.

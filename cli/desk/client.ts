@@ -25,7 +25,7 @@ export class WebError extends CodedError {
   }
 }
 
-export type Query = Record<string, string | number | boolean | undefined>;
+export type Query = Record<string, string | number | boolean | readonly string[] | undefined>;
 
 /** All methods reject with a `WebError` on failure. Paths must start with a slash. */
 export interface WebClient {
@@ -35,6 +35,8 @@ export interface WebClient {
   /** A string body is sent verbatim, so that large numbers don't lose precision. */
   post: <Answer>(path: string, body?: unknown, options?: { timeout?: number }) => Promise<Answer>;
   download: (path: string) => Promise<Buffer>;
+  /** Logs in if it can, for a route that would otherwise give a reduced answer. Resolves with whether requests now have a token. */
+  tryLogin: () => Promise<boolean>;
 }
 
 interface Asked {
@@ -107,6 +109,10 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
     post: async <Answer>(path: string, body?: unknown, options: { timeout?: number } = {}) =>
       jsonIn(await ask({ method: 'POST', path, body, ...options }), url) as Answer,
     download: async (path) => (await ask({ method: 'GET', path })).bytes,
+    async tryLogin() {
+      if (token === undefined && env.DESK_OPERATOR_PASSWORD) token = await logIn(env.DESK_OPERATOR_PASSWORD);
+      return token !== undefined;
+    },
   };
 }
 
@@ -135,7 +141,7 @@ function readToken(text = ''): string | undefined {
 
 function searchOf(query: Query): string {
   const given = Object.entries(query).flatMap(([name, value]): [string, string][] =>
-    value === undefined ? [] : [[name, String(value)]],
+    [value ?? []].flat().map((one) => [name, String(one)]),
   );
   return given.length === 0 ? '' : `?${new URLSearchParams(given).toString()}`;
 }
@@ -186,6 +192,8 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
     return refused(
       `The web process at ${url} does not accept INGESTION_TOKEN: ${message}\nSet it to a valid token. ${create}`,
     );
+  const [, newer] = /"(to|where)" is not known here/.exec(message) ?? [];
+  if (newer) return refused(`The web process is too old for --${newer}, so nothing was changed. Upgrade it first.`);
   if (code === 'ROLE_REFUSED') return refused(`${message}\nSet INGESTION_TOKEN to a token with that role. ${create}`);
   if (code === 'NOT_FOUND')
     return refused(`${message}\nCheck the path in ${url}, and that the web process is not older than this command.`);

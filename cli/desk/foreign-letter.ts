@@ -1,12 +1,15 @@
 // Shows another program's dead letter in RabbitMQ's words.
 import type { Static } from 'typebox';
 import { type DeathOrSend, deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
+import type { LetterContent, Preview } from '../../apis/web/dead-letters/letter-content.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
+import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
+import { MAX_VALUES } from '../../messages/fields/fields.ts';
 import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
 import { awaitedBy, queuePositionOf } from './messages.ts';
-import { type Column, type fields, moment, section, table } from './text.ts';
+import { type Column, type fields, moment, number, section, table } from './text.ts';
 
 type LetterDetails = Static<typeof schemas.LetterDetails>;
 
@@ -37,6 +40,38 @@ export function foreignFields({
     ['waits for', awaitedBy(openSendOf({ state, cycle }, sends))],
     ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
   ];
+}
+
+/** In characters. */
+const LISTED_BODY = 60;
+
+export const startOfBody = ({ format, body }: Preview): string =>
+  body === null
+    ? `(${format.replace('_', ' ')})`
+    : body.length > LISTED_BODY
+      ? `${body.slice(0, LISTED_BODY - 1).toWellFormed()}…`
+      : body;
+
+const NOTES_ON_FORMATS: Partial<Record<LetterContent['format'], string>> = {
+  binary: 'It is binary. In a config, the option decode can make it readable.',
+  too_large: `It unpacks to more than ${MAX_UNPACKED_BYTES / 2 ** 20} MiB, so we neither show nor search it.`,
+  too_deep: 'It is nested too deeply to have fields.',
+  hidden: 'It is not JSON, so we cannot hide single fields, and hide all of it.',
+};
+
+/** Prints up to `longest` characters of the message's own body. */
+export function contentLines(content: LetterContent, longest: number, commandForOriginal: string): string[] {
+  const { format, text, bytes, content_type: type, compression, decode_error: error } = content;
+  const isCut = text !== null && (content.cut || text.length > longest);
+  return [
+    `BODY (${[counted(bytes, 'byte'), type, compression].filter(Boolean).join(', ')})`,
+    ...(text?.slice(0, longest).split('\n') ?? []),
+    error,
+    NOTES_ON_FORMATS[format],
+    content.too_many_values && `It has more than ${number(MAX_VALUES)} values, and therefore no fields.`,
+    isCut && 'This is only its beginning.',
+    ...((isCut || text === null) && content.downloadable ? ['To get it as it arrived:', commandForOriginal] : []),
+  ].filter((line) => typeof line === 'string');
 }
 
 export const flagsFor = (candidates: readonly string[]): string =>

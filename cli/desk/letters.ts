@@ -9,8 +9,17 @@ import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
-import { deathsAndSends, factFields, FATE_NAMES, flagsFor, forecastIn, foreignFields } from './foreign-letter.ts';
-import { list, mistake, type Page, printList } from './lists.ts';
+import {
+  contentLines,
+  deathsAndSends,
+  factFields,
+  FATE_NAMES,
+  flagsFor,
+  forecastIn,
+  foreignFields,
+  startOfBody,
+} from './foreign-letter.ts';
+import { list, mistake, noteUnread, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
   CAUSE_COLUMNS,
@@ -40,6 +49,10 @@ const noteOn = ({ not_retried: notRetried, fate }: Letter): string =>
     .filter(Boolean)
     .join('; ');
 
+/** The title of another program's letter begins with its queue, which has its own column. */
+const withoutQueue = (title: string | null, queue: string | undefined) =>
+  queue !== undefined && `${title ?? ''} `.startsWith(`${queue} `) ? title?.slice(queue.length + 1) : title;
+
 const COLUMNS: Column<Letter>[] = [
   { title: 'ID', of: ({ message_id: id }) => id },
   { title: 'died', of: ({ died_at: at }) => ago(at), isRight: true },
@@ -47,7 +60,9 @@ const COLUMNS: Column<Letter>[] = [
   { title: 'queue', of: ({ queue }) => queue, isOptional: true },
   { title: 'state', of: stateOf, isOptional: true },
   { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
-  { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+  { title: 'key', of: ({ preview, queue }) => (preview?.key === queue ? '' : preview?.key), isOptional: true },
+  { title: 'title', of: ({ title, queue }) => withoutQueue(title, queue), isText: true, isOptional: true },
+  { title: 'body', of: ({ preview }) => preview && startOfBody(preview), isText: true, isOptional: true },
   { title: 'error', of: ({ error_message: error }) => error, isText: true },
   { title: 'note', of: noteOn, isText: true, isOptional: true },
 ];
@@ -93,7 +108,9 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
   let [id] = readIds(given === undefined ? [] : [given], options);
   if (id === undefined) {
     const query = { ...(await readFilter(terminal, options)), limit: 1 };
-    id = (await web.get<Page<'dead_letters', Letter>>(LETTERS.path, query)).dead_letters[0]?.message_id;
+    const found = await web.get<Static<typeof LetterPage>>(LETTERS.path, query);
+    id = found.dead_letters[0]?.message_id;
+    noteUnread(terminal, found.unread);
     if (id === undefined) throw mistake(LETTERS.none);
   }
   if (options.body || options.original) {
@@ -101,7 +118,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
     return EXIT.ok;
   }
   const letter = await web.get<LetterDetails>(`/v0/dead-letters/${id}`);
-  const { body, received, died_at: died, cause_key: cause, redrive: { candidates } = {} } = letter;
+  const { body, content, links = [], received, died_at: died, cause_key: cause, redrive: { candidates } = {} } = letter;
   const whole = terminal.command(`dead-letters show ${id} --body`);
   terminal.print(letter, () => [
     ...fields(
@@ -125,17 +142,26 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
     ...section('HISTORY', table(HISTORY_COLUMNS, letter.history, width)),
     ...relativeLines(letter, width),
     ...section('RECEIVED', received ? [JSON.stringify({ ...received, original: undefined })] : []),
-    ...(body
-      ? [
-          `BODY (${counted(body.bytes, 'byte')}${body.encoding === 'base64' ? ', in Base64' : ''})`,
-          ...body.text.slice(0, BODY_SHOWN).split('\n'),
-          ...(body.cut || body.text.length > BODY_SHOWN
-            ? ['This is only its beginning. To get all of it:', whole]
-            : []),
-        ]
-      : ['The body is no longer kept.']),
+    ...section(
+      'LINKS',
+      links.map(({ name, url }) => `${name}: ${url}`),
+    ),
+    ...(content
+      ? contentLines(content, BODY_SHOWN, terminal.command(`dead-letters show ${id} --original`))
+      : bodyLines(body, whole)),
   ]);
   return EXIT.ok;
+}
+
+function bodyLines(body: LetterDetails['body'], commandForAll: string): string[] {
+  if (!body) return ['The body is no longer kept.'];
+  return [
+    `BODY (${counted(body.bytes, 'byte')}${body.encoding === 'base64' ? ', in Base64' : ''})`,
+    ...body.text.slice(0, BODY_SHOWN).split('\n'),
+    ...(body.cut || body.text.length > BODY_SHOWN
+      ? ['This is only its beginning. To get all of it:', commandForAll]
+      : []),
+  ];
 }
 
 const ownFields = (letter: LetterDetails): Parameters<typeof fields>[0] => [
@@ -165,14 +191,14 @@ export async function exportLetters(
   const ids = readIds(given, options);
   const queries: Filter[] =
     ids.length > 0 ? ids.map((id) => ({ message_id: id })) : [await readFilter(terminal, options)];
-  let count = 0;
+  let [count, allUnread] = [0, 0];
   for (const query of queries) {
     let after: string | undefined;
     do {
       const read = () => web.get<ExportPage>('/v0/dead-letters/export', { ...query, after });
       // Don't retry the first request, so that a wrong URL fails fast.
-      const { dead_letters: letters, next } = await (count === 0 ? read() : persist(read));
-      if (query.message_id !== undefined && letters.length === 0) throw notALetter(query.message_id);
+      const { dead_letters: letters, unread = 0, next } = await (count === 0 ? read() : persist(read));
+      if (typeof query.message_id === 'string' && letters.length === 0) throw notALetter(query.message_id);
       let lines = '';
       for (const letter of letters) {
         if (letter.body || letter.body_bytes === null) {
@@ -184,12 +210,14 @@ export async function exportLetters(
       }
       if (lines !== '') await write(lines);
       count += letters.length;
+      allUnread += unread;
       progress.show(`exported ${number(count)} letters`);
       after = next ?? undefined;
     } while (after !== undefined);
   }
   progress.clear();
   terminal.note(`Exported ${counted(count, 'letter')}.`);
+  noteUnread(terminal, allUnread);
   return EXIT.ok;
 }
 

@@ -1,6 +1,7 @@
 // Fetches and prints paginated API lists.
 import { EXIT, type Query } from './client.ts';
 import { CodedError } from '../../runtime/errors.ts';
+import { counted } from '../../runtime/progress.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, number, table } from './text.ts';
 
@@ -32,6 +33,15 @@ export interface Listed<Row> {
   rows: Row[];
   /** Whether there are more rows than the limit. */
   more: boolean;
+  /** How many further letters might match, if the server could look into their body. */
+  unread?: number;
+}
+
+export function noteUnread({ note }: Terminal, unread = 0): void {
+  if (unread > 0)
+    note(
+      `We could not look into ${counted(unread, 'letter')}. Bodies need a login, and some are binary, hidden or too large.`,
+    );
 }
 
 /** Fetches up to `limit` rows, page by page. `last` is the final response. */
@@ -41,12 +51,17 @@ export async function readList<Row, Answer = unknown>(
   onPage?: (page: Answer) => void,
 ): Promise<Listed<Row> & { last: Answer }> {
   const rows: Row[] = [];
+  let unread = 0;
   for (let after: string | undefined; ;) {
     const asked: Query = { ...query, after, limit: Math.min(PAGE, limit - rows.length) };
-    const page: Answer & { next: string | null } & Record<string, unknown> = await web.get(path, asked);
+    const page: Answer & { next: string | null; unread?: number } & Record<string, unknown> = await web.get(
+      path,
+      asked,
+    );
     onPage?.(page);
     rows.push(...(page[field] as Row[]));
-    if (page.next === null || rows.length >= limit) return { rows, more: page.next !== null, last: page };
+    unread += page.unread ?? 0;
+    if (page.next === null || rows.length >= limit) return { rows, more: page.next !== null, unread, last: page };
     after = page.next;
   }
 }
@@ -54,11 +69,14 @@ export async function readList<Row, Answer = unknown>(
 /** Prints a list as a table, or as JSON with the rows under `field`. `none` is the text for an empty list. */
 export function printList<Row>(
   terminal: Terminal,
-  { rows, more }: Listed<Row>,
+  { rows, more, unread }: Listed<Row>,
   { field, columns, none }: { field: string; columns: readonly Column<Row>[]; none: string },
 ): number {
-  terminal.print({ [field]: rows, more }, () => (rows.length === 0 ? [none] : table(columns, rows, terminal.width)));
+  terminal.print({ [field]: rows, more, ...(unread && { unread }) }, () =>
+    rows.length === 0 ? [none] : table(columns, rows, terminal.width),
+  );
   if (more) terminal.note(`These are the first ${number(rows.length)}. --limit shows more.`);
+  noteUnread(terminal, unread);
   return EXIT.ok;
 }
 

@@ -81,6 +81,7 @@ function contentLines(part: 'data' | 'result', content: JobContent | undefined):
     expired: `It was deleted after keep.${part}.`,
     erased: 'It was erased.',
     too_large: 'It was too large.',
+    binary: 'It is binary.',
     unwritable: 'It could not be kept as JSON.',
   };
   const heading = `${part.toUpperCase()}${content.cut ? ' (truncated)' : ''}`;

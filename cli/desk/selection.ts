@@ -17,13 +17,14 @@ export interface FilterOptions {
   reason?: string;
   title?: string;
   search?: string;
+  where?: string[];
   /** In ISO 8601. */
   since?: string;
   until?: string;
   discarded?: boolean;
 }
 
-export type Filter = Record<string, string | undefined>;
+export type Filter = Record<string, string | string[] | undefined>;
 export type Cause = Static<typeof LetterGroup>;
 
 /** How many causes `--cause` searches, and how many an error message lists. */
@@ -56,10 +57,11 @@ export const hasFilter = ({
   reason,
   title,
   search,
+  where,
   since,
   until,
 }: FilterOptions): boolean =>
-  [kind, queue, fate, cause, source, reason, title, search, since, until].some((value) => value !== undefined);
+  [kind, queue, fate, cause, source, reason, title, search, where, since, until].some((value) => value !== undefined);
 
 /** Validates and deduplicates the IDs. Throws if filters are also given, because the selection would be ambiguous. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
@@ -69,8 +71,10 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
-  const { kind, queue, fate, cause, source, reason, title, search, since, until, discarded } = options;
+  const { kind, queue, fate, cause, source, reason, title, search, where, since, until, discarded } = options;
   if (queue !== undefined && !discarded && !('again' in options)) await checkQueue(terminal, queue);
+  if (search !== undefined && !(await terminal.web.tryLogin()))
+    terminal.note('Without a login, a search only reads titles and errors. Set INGESTION_TOKEN.');
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
@@ -81,6 +85,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
     reason,
     title,
     q: search,
+    where,
     died_from: since,
     died_before: until,
   };

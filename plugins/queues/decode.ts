@@ -82,6 +82,10 @@ export function typeOf(
 
 type Content = Exclude<Payload, { error: string }>;
 
+/** Decodes a body with the user's function. Throws if that fails. */
+export const decodeBody = (bytes: Buffer, delivery: QueueDelivery, decode: NonNullable<Decoding['decode']>): Content =>
+  openBody(bytes, delivery, { decode }).read(delivery);
+
 /** Splits a CloudEvent into attributes and data. Other messages have only data. */
 function openBody(
   bytes: Buffer,

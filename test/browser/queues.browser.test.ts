@@ -10,8 +10,6 @@ import { expectAccessible, expectNothingCutOff, expectNoTextOverAnother } from '
 import { logIn, operation, rows } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';
 
-/** Set this to the path of a PNG file to save the README's screenshot. */
-const { SCREENSHOT } = process.env;
 const HOSTILE = `<img src=x onerror=alert(1)> a/../b?c#d ${'x'.repeat(150)}`;
 const PHONE = { viewport: { width: 390, height: 844 } };
 /** The words of jobs, tables and our own queues. */
@@ -114,7 +112,6 @@ describeInChromium('the pages of a desk for 200 queues', (chromium) => {
     await page.locator('#who').getByText(OPERATOR.name).first().waitFor();
     await eventually(async () => expect(await page.locator('#retrying li').count()).toBe(3));
     await expectTidy(page);
-    if (SCREENSHOT) await page.screenshot({ path: SCREENSHOT });
 
     const dialog = page.locator('#message-dialog');
     await page.locator('#retrying').getByRole('link', { name: 'invoice-1' }).click();

@@ -27,6 +27,7 @@ import { retentionHint } from '../../../messages/retention.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
+import { counted } from '../../../runtime/progress.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
@@ -34,7 +35,7 @@ import { dryRun, DryRunAnswer } from './dry-run.ts';
 import { LetterFilter, readLetterFilter, resolveLetterFilter } from './filter.ts';
 import { LetterChanges } from './editor.ts';
 import { registerForeignEdit } from './foreign-edit.ts';
-import { bodyOf, onDestination, plainText } from '../requests.ts';
+import { abortedOnClose, bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
@@ -151,10 +152,10 @@ export function registerCommands(
 ): void {
   const { kinds, deskPool: pool, guard, env, queues } = services;
   const onRequest = guard.requireRole('operator');
-  const start = (command: Command) =>
+  const start = (command: Command, unread = 0) =>
     onDestination(async () => {
       const operation = await startOperation(pool, command);
-      if (operation === undefined) throw await nothingFits(pool, command, kinds);
+      if (operation === undefined) throw await nothingFits(pool, command, kinds, unread);
       return shownOperation(operation, kinds);
     });
 
@@ -176,25 +177,30 @@ export function registerCommands(
         throw invalidRequest(
           'Letters that were sent back have no cause or reason. Select them by kind, title or time.',
         );
-      // The operation stores the matches of `q`. Workers of release 1.4.0 would ignore that field, and it may name a person.
-      if ('filter' in asked.selection && asked.selection.filter.q !== undefined) {
+      const signal = abortedOnClose(reply);
+      const { filter } = { filter: undefined, ...asked.selection };
+      let counts: { unread?: number } = {};
+      // The operation stores the matches of `q` and `where`. Older workers would ignore those fields, and they may name a person.
+      if (filter && (filter.q ?? filter.where) !== undefined) {
         if (command.again)
           throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
         const found = await resolveLetterFilter(
-          { ...asked.selection.filter, state: TAKES[act] },
-          { pool, kinds, readsData: true },
+          { ...filter, state: TAKES[act] },
+          { pool, kinds, readsData: true, signal },
         );
-        command.selection = { messageIds: found?.message_ids ?? [] };
+        command.selection = { messageIds: found.filter?.message_ids ?? [] };
+        counts = found.counts;
       }
-      const givenUp = new AbortController();
-      reply.raw.once('close', () => givenUp.abort());
       if (asked.dry_run === true)
-        return onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, givenUp.signal));
+        return {
+          ...(await onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, signal))),
+          ...counts,
+        };
       if (command.to !== null) {
-        const selected = await onDestination(() => previewCommand(pool, command, givenUp.signal));
+        const selected = await onDestination(() => previewCommand(pool, command, signal));
         await requireTarget(command.to, selected.kinds, services);
       }
-      return reply.code(202).send(await start(command));
+      return reply.code(202).send({ ...(await start(command, counts.unread)), ...counts });
     });
   }
 
@@ -250,14 +256,20 @@ function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
   );
 }
 
-async function nothingFits(pool: Pool, { act, selection, again }: Command, kinds: Kinds): Promise<ApiError> {
+async function nothingFits(
+  pool: Pool,
+  { act, selection, again }: Command,
+  kinds: Kinds,
+  unread: number,
+): Promise<ApiError> {
   const nothingSelected = (message: string) => new ApiError(400, 'NOTHING_SELECTED', message);
   if (again) {
     const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
     return nothingSelected(`Only ${which} can be sent again, and none is selected.`);
   }
+  const ofUnread = unread > 0 ? ` We could not look into the body of ${counted(unread, 'letter')}.` : '';
   if (!selection.messageIds?.length)
-    return nothingSelected(`No letter in state ${TAKES[act]} matches the filter. Change the filter.`);
+    return nothingSelected(`No letter in state ${TAKES[act]} matches the filter.${ofUnread} Change the filter.`);
   const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
   if (states.length === 0)
     return new ApiError(

@@ -1,4 +1,4 @@
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import {
   countLetters,
@@ -11,14 +11,16 @@ import {
 import { findHolding } from '../../../db/destination/waits/links.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
+import { withoutUndefined } from '../../../runtime/options.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';
 import { RELEASED, titled } from '../released/fields.ts';
-import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
+import { abortedOnClose, onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
-import { filterFields, ForeignFields, resolveLetterFilter } from './filter.ts';
+import { filterFields, ForeignFields, type Reader, resolveLetterFilter, Unread } from './filter.ts';
+import { Preview, readPreviews } from './letter-content.ts';
 import { shownFacts } from './letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
@@ -72,6 +74,7 @@ export const LetterGroup = named('LetterGroup', {
 });
 export const LetterGroupPage = named('LetterGroupPage', {
   groups: Type.Array(LetterGroup, { description: 'Largest group first.' }),
+  unread: Unread,
   next: Next,
 });
 const groupsSchema = {
@@ -94,8 +97,9 @@ export const LetterQuery = strict('LetterQuery', {
 const ListedLetter = named('Letter', {
   ...Letter.properties,
   holds_wait: Type.Optional(Type.Boolean({ description: 'True if a message waits for it. Otherwise missing.' })),
+  preview: Type.Optional(Preview),
 });
-export const LetterPage = named('LetterPage', { dead_letters: Type.Array(ListedLetter), next: Next });
+export const LetterPage = named('LetterPage', { dead_letters: Type.Array(ListedLetter), unread: Unread, next: Next });
 const lettersSchema = {
   tags,
   summary: 'List dead letters, sorted by the time of dead-lettering',
@@ -109,16 +113,23 @@ type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'r
 export function registerDeadLetters(app: HttpServer, services: DeadLetterServices): void {
   const { kinds, pool, queues, guard } = services;
   const onRequest = guard.reading;
-  const readerOf = async (request: FastifyRequest) => ({ pool, kinds, readsData: await guard.isViewer(request) });
+  const readerOf = async (request: FastifyRequest, reply: FastifyReply): Promise<Reader> => ({
+    pool,
+    kinds,
+    signal: abortedOnClose(reply),
+    readsData: await guard.isViewer(request),
+  });
 
-  async function shownLetters(rows: DeadLetterRow[]): Promise<Static<typeof ListedLetter>[]> {
+  async function shownLetters(rows: DeadLetterRow[], { readsData }: Reader): Promise<Static<typeof ListedLetter>[]> {
     const ids = rows.map(({ messageId }) => messageId);
     const holding = await onDestination(() => findHolding(pool, ids));
+    const previews = await onDestination(() => readPreviews(pool, kinds, readsData ? rows : []));
     return rows.map(({ facts, ...row }) => ({
       ...shown(row),
       ...shownFacts(facts),
       ...titled(row.title),
       ...(holding.has(row.messageId) && { holds_wait: true }),
+      ...withoutUndefined({ preview: previews.get(row.messageId) }),
     }));
   }
 
@@ -143,29 +154,34 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     };
   });
 
-  app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async (request) => {
+  app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async (request, reply) => {
     const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const filter = await resolveLetterFilter(asked, await readerOf(request));
+    const { filter, counts } = await resolveLetterFilter(asked, await readerOf(request, reply));
     if (filter === undefined) return { groups: [], next: null };
     const groups = await onDestination(() => readLetterGroups(pool, filter, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
-    return { groups: page.map((group) => shownGroup(group, kinds)), next };
+    return { groups: page.map((group) => shownGroup(group, kinds)), ...counts, next };
   });
 
-  app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async (request) => {
+  app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async (request, reply) => {
     const { message_id, order, after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order, limit: limit + 1, after: place };
-    const filter = await resolveLetterFilter(asked, await readerOf(request), { ...range, only: message_id });
+    const reader = await readerOf(request, reply);
+    const { filter, counts } = await resolveLetterFilter(asked, reader, {
+      ...range,
+      only: message_id,
+      looksAhead: true,
+    });
     if (filter === undefined) return { dead_letters: [], next: null };
     if (message_id !== undefined) {
       const letter = await onDestination(() => findDeadLetter(pool, message_id, filter));
-      return { dead_letters: letter === undefined ? [] : await shownLetters([letter]), next: null };
+      return { dead_letters: letter === undefined ? [] : await shownLetters([letter], reader), ...counts, next: null };
     }
     const letters = await onDestination(() => readDeadLetters(pool, filter, range));
     const { page, next } = pageOf(letters, limit, (last) => writeCursor(last.died, last.messageId));
-    return { dead_letters: await shownLetters(page), next };
+    return { dead_letters: await shownLetters(page, reader), ...counts, next };
   });
 
   registerExport(app, services);

@@ -17,11 +17,13 @@ import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { foreignLettersIn } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
+import { Unread } from './filter.ts';
 import { Candidates, Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
 import { requireTarget } from './redirect.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
   count: Type.Integer({ description: 'Number of selected dead letters.' }),
+  unread: Unread,
   sources: Type.Array(Type.Object({ source: Type.String(), count: Type.Integer() })),
   kinds: Type.Array(
     Type.Object({

@@ -5,9 +5,9 @@ import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts
 import type { HttpServer } from '../../http/http-server.ts';
 import { withoutHidden } from '../messages/content.ts';
 import { titled } from '../released/fields.ts';
-import { onDestination, readCursor, writeCursor } from '../requests.ts';
+import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
-import { filterFields, resolveLetterFilter } from './filter.ts';
+import { filterFields, resolveLetterFilter, Unread } from './filter.ts';
 import { shownFacts } from './letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
@@ -24,7 +24,7 @@ const ExportedLetter = named('ExportedLetter', {
   ),
 });
 export type ExportedLetter = Static<typeof ExportedLetter>;
-const ExportPage = named('ExportPage', { dead_letters: Type.Array(ExportedLetter), next: Next });
+const ExportPage = named('ExportPage', { dead_letters: Type.Array(ExportedLetter), unread: Unread, next: Next });
 export type ExportPage = Static<typeof ExportPage>;
 
 const schema = {
@@ -41,11 +41,12 @@ const schema = {
 
 /** `GET /v0/dead-letters/export`. Always requires a login, because the export may include payloads from other programs. */
 export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterServices): void {
-  app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
+  app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }, reply) => {
     const { message_id: id, after, ...asked } = query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
-    const filter = await resolveLetterFilter(asked, { pool, kinds, readsData: true }, { ...range, only: id });
+    const reader = { pool, kinds, readsData: true, signal: abortedOnClose(reply) };
+    const { filter, counts } = await resolveLetterFilter(asked, reader, { ...range, only: id });
     if (filter === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(async () =>
       id === undefined ? readDeadLetters(pool, filter, range) : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
@@ -62,7 +63,12 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
     });
     // Concurrent redrives can shorten a page, so only an empty page marks the end.
     const last = id === undefined ? found[bodies.length - 1] : undefined;
-    return { dead_letters: letters, next: last ? writeCursor(last.died, last.messageId) : null };
+    // The next page begins after the last exported letter, so it may meet the unread ones after that again.
+    const { counts: passed } =
+      last && counts.unread && bodies.length < PAGE.letters
+        ? await resolveLetterFilter(asked, reader, { ...range, limit: bodies.length })
+        : { counts };
+    return { dead_letters: letters, ...passed, next: last ? writeCursor(last.died, last.messageId) : null };
   });
 }
 

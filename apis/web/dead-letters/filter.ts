@@ -4,6 +4,8 @@ import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/desti
 import { searchLetters } from '../../../db/destination/dead-letters/search.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isPlain } from '../../../messages/failure.ts';
+import { wantedOf } from '../../../messages/fields/search.ts';
+import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
 import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -13,7 +15,7 @@ import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from './letter-facts.ts';
-import { wantedOf } from '../../../messages/shown-data.ts';
+import { requireKnownFields } from './known-fields.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
   description: 'dead: needs a decision by an operator. discarded: abandoned, with a reason.',
@@ -39,6 +41,13 @@ export const ForeignFields = {
   }),
 };
 
+export const Unread = Type.Optional(
+  Type.Integer({
+    description:
+      'How many further letters might match `q` or `where`, if we could look into their body. It is binary, hidden or too large, or the request has no login. Missing if 0.',
+  }),
+);
+
 export const filterFields = {
   state: Type.Optional(LetterState),
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
@@ -55,7 +64,19 @@ export const filterFields = {
       minLength: 1,
       maxLength: 256,
       pattern: '\\S',
-      description: 'Like `title`, but also finds these words in the error, and with a login in the values of the data.',
+      description:
+        'Like `title`, but also finds these words in the error, and with a login in the body, the headers and the properties.',
+    }),
+  ),
+  where: Type.Optional(
+    Type.Array(Type.String({ minLength: 1, maxLength: 2_000 }), {
+      minItems: 1,
+      maxItems: 20,
+      description:
+        'Conditions that must all hold, such as `body.currency=CHF`. They require a login. Fields are `key`, `exchange`, `type`, `app_id` ' +
+        'and the other properties, `header.NAME` and `body.PATH`. The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, and `~` for "contains". ' +
+        `A test follows a colon, as in \`body.email:missing\`: ${TESTS.join(', ')}. A backslash escapes an operator in a name. ` +
+        'A field that no letter has is an error.',
     }),
   ),
   ...RELEASED.filter,
@@ -67,9 +88,9 @@ export type LetterFilter = Static<typeof LetterFilter>;
 
 const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{2}:?\d{2}))?$/i;
 
-/** Normalizes a filter, except for `q`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
+/** Normalizes a filter, except for `q` and `where`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
 export function readLetterFilter(
-  { title, kind, q, ...asked }: LetterFilter,
+  { title, kind, q, where: _, ...asked }: LetterFilter,
   kinds: Kinds,
 ): DeadLetterFilter | undefined {
   if (title !== undefined && title !== (asked.product ?? title))
@@ -87,39 +108,75 @@ export function readLetterFilter(
   };
 }
 
-export const MAX_MATCHES = 20_000;
+/** A search is vague, so it may select fewer letters than conditions. */
+export const MAX_MATCHES = { q: 20_000, where: 1_000_000 };
 /** In milliseconds. */
-const SEARCH_TIME = 20_000;
+const SEARCH_TIME = { q: 20_000, where: 50_000 };
 
-/** Like `readLetterFilter`, but also resolves `q` to the IDs of all its matches, or of those on one `page`. */
+function readConditions(texts: readonly string[] = []): Where[] {
+  try {
+    return texts.map(readWhere);
+  } catch (error) {
+    throw error instanceof WhereError ? invalidRequest(error.message) : error;
+  }
+}
+
+export interface Reader {
+  pool: Pool;
+  kinds: Kinds;
+  readsData: boolean;
+  /** Aborted when the client has gone. */
+  signal: AbortSignal;
+}
+
+/** `counts` has the field `unread` of a response, if that is not 0. */
+type Resolved = { filter: Condition | undefined; counts: { unread?: number } };
+
+/**
+ * Like `readLetterFilter`, but also resolves `q` and `where` to the IDs of all their matches, or of those on one `page`. With `looksAhead`,
+ * the last match only shows that there is another page, so the letters before it are counted with that page.
+ */
 export async function resolveLetterFilter(
   asked: LetterFilter,
-  { pool, kinds, readsData }: { pool: Pool; kinds: Kinds; readsData: boolean },
-  page?: LetterOrder & { limit: number; only?: string | undefined },
-): Promise<Condition | undefined> {
+  { pool, kinds, readsData, signal }: Reader,
+  page?: LetterOrder & { limit: number; only?: string | undefined; looksAhead?: true },
+): Promise<Resolved> {
   const filter = readLetterFilter(asked, kinds);
-  if (!filter || asked.q === undefined) return filter;
-  const search = { kinds, ...wantedOf(asked.q), readsData };
+  const where = readConditions(asked.where);
+  if (!filter || (asked.q === undefined && where.length === 0)) return { filter, counts: {} };
+  if (where.length > 0 && !readsData)
+    throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
+  if (where.length > 0 && !page?.after) await onDestination(() => requireKnownFields(where, filter, { pool, kinds }));
+  const search = { kinds, wanted: asked.q === undefined ? undefined : wantedOf(asked.q), where, readsData };
   const letters = page?.only
     ? searchLetters(pool, { ...filter, message_ids: [page.only] }, search, {})
     : searchLetters(pool, filter, search, page ?? {});
-  const until = performance.now() + responseTimeout(SEARCH_TIME);
+  const by = where.length > 0 ? 'where' : 'q';
+  const until = performance.now() + responseTimeout(SEARCH_TIME[by]);
   const advice = 'Narrow the search by kind, cause or time.';
   const ids: string[] = [];
+  let [unread, unreadAtLastMatch] = [0, 0];
   await onDestination(async () => {
-    for await (const id of letters) {
-      if (id !== undefined && ids.push(id) === page?.limit) return;
-      if (ids.length > MAX_MATCHES)
+    for await (const hit of letters) {
+      if (hit?.isUnread) unread += 1;
+      else if (hit) {
+        if (ids.push(hit.messageId) === page?.limit) {
+          if (page.looksAhead) unread = unreadAtLastMatch;
+          return;
+        }
+        unreadAtLastMatch = unread;
+      }
+      if (ids.length > MAX_MATCHES[by])
         throw new ApiError(
           400,
           'TOO_MANY_MATCHES',
-          `More than ${MAX_MATCHES.toLocaleString('en-US')} letters match. ${advice}`,
+          `More than ${MAX_MATCHES[by].toLocaleString('en-US')} letters match. ${advice}`,
         );
-      if (performance.now() > until)
+      if (signal.aborted || performance.now() > until)
         throw new ApiError(503, 'ENDPUT_TOO_SLOW', `There are too many letters to search. ${advice}`);
     }
   });
-  return { ...filter, message_ids: ids };
+  return { filter: { ...filter, message_ids: ids }, counts: unread > 0 ? { unread } : {} };
 }
 
 function readTime(name: string, text: string): string {

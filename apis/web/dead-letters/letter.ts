@@ -41,6 +41,7 @@ import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-positi
 import { deathsAndSendsOf } from './deaths-and-sends.ts';
 import { ForeignFields, LetterState } from './filter.ts';
 import { createForecaster, Forecast } from './forecast.ts';
+import { ContentFields, shownContent } from './letter-content.ts';
 import { FactFields, shownFacts } from './letter-facts.ts';
 
 const tags = ['desk'];
@@ -124,6 +125,7 @@ export const LetterDetails = named('LetterDetails', {
   headers: Type.Record(Type.String(), Type.Unknown()),
   body: nullable(ShownBody, 'Without the field `received`. Null after the body of a stored message was deleted.'),
   received: ReceivedField,
+  ...ContentFields.properties,
   sends_back: Type.Optional(Type.Boolean({ description: "True if a redrive sends it to another program's queue." })),
   redrive: Type.Optional(Forecast),
   template: nullable(
@@ -207,6 +209,13 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     return redrive ? { redrive } : {};
   }
 
+  async function readForeignContent(letter: KnownDetails, diedAt: string | null) {
+    const stored =
+      isForeign(kinds, letter.kind) && (await readWholeBody(pool, { message: letter, size: letter.bodyBytes }));
+    const death = { queue: letter.foreign?.queue, at: diedAt === null ? letter.firstSeenAt : new Date(diedAt) };
+    return stored ? shownContent(kinds, letter, stored, death) : {};
+  }
+
   const readContent = createContentReader(pool, kinds);
   app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
@@ -224,6 +233,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       ...(sends && { sends, deaths_and_sends: deathsAndSendsOf({ ...summary, sends }) }),
       ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
+      ...(await onDestination(() => readForeignContent(letter, summary.died_at))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: isForeign(kinds, letter.kind),
       ...(await readForecast(letter)),
@@ -274,7 +284,7 @@ const ACTIONS = {
 function shownDetails(
   letter: KnownDetails,
   kinds: Kinds,
-): Omit<Static<typeof LetterDetails>, 'body' | 'log' | 'timeline'> {
+): Omit<Static<typeof LetterDetails>, 'body' | 'content' | 'log' | 'timeline'> {
   const { messageId, state, settledAt, events, traceparent, error } = letter;
   const isDead = state === 'dead' || state === 'discarded';
   const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
@@ -292,7 +302,7 @@ function shownDetails(
       : `${JSON.stringify({ queue, headers }, null, 2)}\n\n${text}`;
   }
   return {
-    ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: null, events: [] }),
+    ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: undefined, events: [] }),
     ...letter.foreign,
     ...shownFacts(letter.facts),
     error_kind: error?.kind ?? null,

@@ -22,7 +22,7 @@ import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
-import { LetterFilter } from './filter.ts';
+import { LetterFilter, Unread } from './filter.ts';
 import { FateName } from './letter-facts.ts';
 import { Death } from './letter.ts';
 import { RELEASED, titled } from '../released/fields.ts';
@@ -84,7 +84,9 @@ export const Operation = named('Operation', {
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
   ),
   to: Type.Optional(Type.String({ description: 'The queue that was chosen for its letters. Otherwise missing.' })),
-  filter: nullable(LetterFilter, 'Null if messages were selected by ID, or with `q`, `fate` or `again`.'),
+  filter: nullable(LetterFilter, 'Null if messages were selected by ID, or with `q`, `where`, `fate` or `again`.'),
+  /** Only the response that starts the operation has it. */
+  unread: Unread,
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
     Type.Object({

@@ -1,5 +1,6 @@
 // Shows the dead letters of other programs by the queue in which they died.
 import Type, { type Static } from 'typebox';
+import { readDeaths } from '../../../db/destination/dead-letters/deaths.ts';
 import { countDeadByQueue, countRetriesByQueue, readRetrying } from '../../../db/destination/dead-letters/queues.ts';
 import { namesOfForeign } from '../../../messages/message-kind.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
@@ -72,6 +73,18 @@ export const QueueDetails = named('QueueDetails', {
   ),
 });
 
+export const QueueDeaths = named('QueueDeaths', {
+  seconds: Type.Integer({ description: 'The width of a bar.' }),
+  bars: Type.Array(
+    Type.Object({
+      from: Time('When the bar begins'),
+      dead: Type.Integer({ description: 'Letters that are still dead, by their last death.' }),
+      recovered: Type.Integer({ description: 'Letters whose automatic retry has succeeded, by their first death.' }),
+    }),
+    { description: 'From before the oldest dead letter until now, or the last day if none is dead.' },
+  ),
+});
+
 const tags = ['desk'];
 const listSchema = {
   tags,
@@ -86,6 +99,13 @@ const detailsSchema = {
   response: { 200: QueueDetails, ...errorAnswers({ 404: 'The list of queues does not have it.' }) },
 };
 
+const deathsSchema = {
+  tags,
+  summary: 'Count the deaths in one queue of another program over time',
+  querystring: detailsSchema.querystring,
+  response: { 200: QueueDeaths },
+};
+
 const has = ({ hazards }: Queue, verdict: string): number => Number(hazards.some((one) => one.verdict === verdict));
 const byNeed = (a: Queue, b: Queue): number =>
   has(b, 'refuse') - has(a, 'refuse') ||
@@ -94,7 +114,7 @@ const byNeed = (a: Queue, b: Queue): number =>
   has(b, 'wait') - has(a, 'wait') ||
   (a.queue < b.queue ? -1 : 1);
 
-/** `GET /v0/queues` and `GET /v0/queue`. The name is a parameter, because proxies normalize paths with slashes or dots. */
+/** `GET /v0/queues`, `/v0/queue` and `/v0/queue/deaths`. The name is a parameter, because proxies normalize paths with slashes or dots. */
 export function registerQueues(
   app: HttpServer,
   { kinds, deskPool: pool, guard, env }: Services,
@@ -147,6 +167,11 @@ export function registerQueues(
   const readShared = shareReading(read, (took) => 4 * took);
 
   app.get('/v0/queues', { onRequest: guard.reading, schema: listSchema }, () => onDestination(readShared));
+
+  app.get('/v0/queue/deaths', { onRequest: guard.reading, schema: deathsSchema }, async ({ query: { name } }) => {
+    const { seconds, bars } = await onDestination(() => readDeaths(pool, names, name));
+    return { seconds, bars: bars.map((bar) => ({ ...bar, from: new Date(bar.from).toISOString() })) };
+  });
 
   app.get('/v0/queue', { onRequest: guard.reading, schema: detailsSchema }, async ({ query: { name } }) => {
     const { as_of, queues } = await onDestination(readShared);

@@ -4,6 +4,7 @@ import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-lette
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
+import { withDecodedBody } from '../../../messages/fields/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';
 import { inheritLongNumbers, writeJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -137,7 +138,7 @@ export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Bu
   if (!mayHide(kinds, kind)) return body;
   const parsed = parsedOfKept(messageId, body);
   const hide = hideOf(kinds, kind, fieldsOf(parsed).origin);
-  return hide ? Buffer.from(writeJson(hideInBody(hide, parsed))) : body;
+  return hide ? Buffer.from(writeJson(hideInBody(hide, withDecodedBody(kinds.get(kind), parsed)))) : body;
 }
 
 function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): ShownContent {

@@ -5,13 +5,13 @@ import type { Found } from '../../../db/destination/messages/found.ts';
 import { readKept } from '../../../db/destination/messages/kept.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
+import { jsonTextOf, viewOf } from '../../../messages/fields/view.ts';
+import { HIDDEN } from '../../../messages/hide.ts';
 import { JOB_STATES } from '../../../messages/job-state.ts';
-import { writeJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { hashOfRules, maskStoredResult } from '../../../messages/result.ts';
 import { keptTimesOf } from '../../../messages/retention.ts';
-import { shownDataOf } from '../../../messages/shown-data.ts';
 import { named, nullable, Time } from '../schemas.ts';
 import { readWholeBody, shownBytes, sizedOf } from './content.ts';
 
@@ -45,7 +45,7 @@ const JobContent = named('JobContent', {
   text: nullable(Type.String(), 'JSON with exact numbers and without hidden values. Null if it is missing.'),
   cut: Type.Boolean({ description: 'True if `text` has only the first mebibyte.' }),
   missing: nullable(
-    Type.Enum(['not_kept', 'expired', 'erased', 'too_large', 'unwritable', 'not_yet']),
+    Type.Enum(['not_kept', 'expired', 'erased', 'too_large', 'unwritable', 'not_yet', 'binary']),
     'Why there is no text.',
   ),
 });
@@ -81,6 +81,14 @@ function present(json: string): JobContent {
   return { text, cut, missing: null };
 }
 
+/** The text in another program's letter becomes a JSON string. */
+function dataOf(kinds: Kinds, message: KeptMessage, stored: Buffer): JobContent {
+  const { body } = viewOf(kinds, message, stored);
+  if (body.format === 'json') return present(jsonTextOf(body.json));
+  if (body.format === 'binary' || body.format === 'too_large') return missing(body.format);
+  return present(JSON.stringify('text' in body ? body.text : HIDDEN));
+}
+
 /** The caller must require a viewer's login. */
 export async function readJobContents(
   pool: Pool,
@@ -93,10 +101,7 @@ export async function readJobContents(
   if (message.state === 'deleted') return neither('not_kept');
   const sized = sizedOf(message);
   const body = await readWholeBody(pool, sized);
-  const data = () =>
-    body
-      ? present(writeJson(shownDataOf(kinds, message, body)).slice('{"data":'.length, -1))
-      : missing(sized.size === null ? 'not_kept' : 'too_large');
+  const data = () => (body ? dataOf(kinds, message, body) : missing(sized.size === null ? 'not_kept' : 'too_large'));
   if (message.state !== 'stored') return { data: data(), result: missing('not_yet') };
 
   const kind = kinds.get(message.kind);

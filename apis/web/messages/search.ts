@@ -7,12 +7,13 @@ import { textOfKey } from '../../../messages/placement.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
 import { isUuid } from '../../../messages/body.ts';
+import { Unread } from '../dead-letters/filter.ts';
 import { onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { Job, jobOf, PublicState } from './job.ts';
 import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
-import { wantedOf } from '../../../messages/shown-data.ts';
+import { wantedOf } from '../../../messages/fields/search.ts';
 
 /** A request starts no further chunk after this many milliseconds. */
 const SEARCH_TIME = 600;
@@ -63,6 +64,7 @@ export const FoundPage = named('FoundPage', {
   }),
   next: nullable(Type.String(), 'Pass it as `after` to continue. Null when all messages have been searched.'),
   searched: Type.Number({ description: 'The share of all messages that has been searched so far, from 0 to 1.' }),
+  unread: Unread,
   keys_searched: Type.Boolean({
     description:
       'False without the login of a viewer. The search then leaves out data, groups, and all keys except those of copied rows.',
@@ -128,7 +130,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       row,
       except: [...known.keys()],
     };
-    const { found, next, share } = await onDestination(() =>
+    const { found, next, share, unread } = await onDestination(() =>
       searchMessages(pool, kinds, search, { from, limit: limit - first.length, time: SEARCH_TIME }),
     );
     const others = await onDestination(() => readFound(pool, [...found.keys()], filter));
@@ -136,6 +138,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       messages: [...first, ...others.map((one) => shown(one, (text && found.get(one.messageId)) || null, kinds))],
       next: next ? writeCursor(next.stage, next.seen, next.at, next.id) : null,
       searched: Math.floor(share * 1000) / 1000,
+      ...(unread > 0 && { unread }),
       keys_searched: mayReadKeys,
     };
   });

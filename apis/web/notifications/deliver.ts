@@ -1,5 +1,6 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
+import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import {
   type Leased,
   leaseNotification,
@@ -9,9 +10,10 @@ import {
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isForeign, type Kinds, namesFor } from '../../../messages/message-kind.ts';
-import { backoffDelay, inTime } from '../../../runtime/abort.ts';
+import { backoffDelay, inTime, unlessAborted } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { explainLetters } from '../dead-letters/explain.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { RULES } from '../status/problems.ts';
 import type { Notification } from './decide.ts';
@@ -32,6 +34,7 @@ export interface DeliveryContext {
 
 /** In milliseconds. `LEASE` must be long enough to read the details and post the notification. */
 const DETAILS_TIMEOUT = 15_000;
+const EXPLANATION_TIMEOUT = 8_000;
 const LEASE = DETAILS_TIMEOUT + POST_TIMEOUT + 10_000;
 /** Slack accepts one post per second. */
 const SPACING = 1_000;
@@ -93,9 +96,24 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
   };
 }
 
+/** Resolves with the fields of the largest group, without their values. The notification must not wait long for them, or fail with them. */
+async function findCommonFields(
+  filter: DeadLetterFilter,
+  { pool, kinds, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'logger'>,
+): Promise<string[] | undefined> {
+  const signal = AbortSignal.timeout(EXPLANATION_TIMEOUT);
+  try {
+    const { groups } = await unlessAborted(explainLetters(filter, 'never', { pool, kinds, signal }), signal);
+    return groups[0] && [...new Set(groups[0].where.map(({ field }) => field))];
+  } catch (err) {
+    logger.warn({ err }, 'a notification lacks what its dead letters have in common');
+    return undefined;
+  }
+}
+
 /** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
-  { pool, kinds, checkHealth }: DeliveryContext,
+  { pool, kinds, checkHealth, logger }: DeliveryContext,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
@@ -105,7 +123,9 @@ async function readDetails(
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
     const example = causeKey === null ? undefined : await findExample(pool, causeKey, names);
-    return [problem.key, { example }] as const;
+    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names } as const;
+    const common = example?.death ? await findCommonFields(filter, { pool, kinds, logger }) : undefined;
+    return [problem.key, { example, common }] as const;
   });
   return new Map(await Promise.all(examples));
 }

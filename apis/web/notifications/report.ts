@@ -10,8 +10,11 @@ import { SUBJECTS } from '../status/rule.ts';
 import type { Notification } from './decide.ts';
 import type { StoredProblem } from './select.ts';
 
-/** Maps problem keys to details that are only loaded at send time. */
-export type Details = ReadonlyMap<string, { example?: Example | undefined; detail?: string | undefined }>;
+/** Maps problem keys to details that are only loaded at send time. `common` has the fields of the largest group of `explain`. */
+export type Details = ReadonlyMap<
+  string,
+  { example?: Example | undefined; common?: string[] | undefined; detail?: string | undefined }
+>;
 
 export interface Item {
   /** Trusted text that never includes message content. */
@@ -53,22 +56,23 @@ export function reportOf(notification: Notification, details: Details, context: 
   const { type, status, troubles, more } = notification;
   const linkTo = (query: string, section = RULES[type].section) =>
     context.deskUrl === undefined ? null : `${context.deskUrl}/${section ? `desk${query}#${section}` : ''}`;
-  const queryOf = (problem: StoredProblem) => {
+  const queryOf = (problem: StoredProblem, { queues: [first, second] = [] }: Partial<Example> = {}) => {
     if (problem.type === 'fate_unknown') return `?fate=unknown&queue=${encodeURIComponent(problem.queue ?? '')}`;
-    return problem.type === 'dead_letters' && problem.cause_key !== null ? `?cause_key=${problem.cause_key}` : '';
+    if (problem.type !== 'dead_letters' || problem.cause_key === null) return '';
+    return `?cause_key=${problem.cause_key}${first && !second ? `&queue=${encodeURIComponent(first.queue)}` : ''}`;
   };
   const items = troubles.map((problem): Item => {
-    const { example, detail: stored } = details.get(problem.key) ?? {};
+    const { example, common, detail: stored } = details.get(problem.key) ?? {};
     const detail = problem.type === 'failing' && stored ? cleanDescription(stored) : stored;
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
-    const shown = example && causeKey !== null ? exampleOf(causeKey, example) : { cause: null, example: null };
+    const shown = example && causeKey !== null ? exampleOf(causeKey, example, common) : { cause: null, example: null };
     const isOpen = status === 'open';
     const opened = 'message_id' in problem ? `message=${problem.message_id}` : undefined;
     return {
       summary: summaryOf(problem, isOpen, context),
       facts: isOpen ? factsOf(problem, shown, detail, context) : [],
-      url: linkTo(queryOf(problem), opened),
-      command: isOpen ? `npx order-ingestion ${commandOf(problem)}` : null,
+      url: linkTo(queryOf(problem, example), example?.death ? 'explanation' : opened),
+      command: isOpen ? `npx order-ingestion ${commandOf(problem, example)}` : null,
       fields: isOpen
         ? { ...problem, ...(causeKey === null ? { detail: detail === undefined ? null : shorten(detail) } : shown) }
         : Object.fromEntries(Object.entries(problem).filter(([name]) => IDENTIFYING.includes(name))),
@@ -90,12 +94,17 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
   url: deskUrl === undefined ? null : `${deskUrl}/desk`,
 });
 
-const exampleOf = (causeKey: string, { messageId, kind, title, queues, death: how, ...death }: Example) => ({
+const exampleOf = (
+  causeKey: string,
+  { messageId, kind, title, queues, death: how, ...death }: Example,
+  common?: string[],
+) => ({
   cause: causeUnder(causeKey, death),
   ...(how && {
     death: how,
     by_queue: queues?.slice(0, MAX_QUEUES).map(({ queue, letters }) => ({ queue, count: letters })),
   }),
+  ...(common && { common_fields: common }),
   example: {
     message_id: messageId,
     kind,
@@ -141,7 +150,7 @@ type Shown = ReturnType<typeof exampleOf>;
 
 function factsOf(
   problem: StoredProblem,
-  { cause, example, death, by_queue }: { [Key in keyof Shown]?: Shown[Key] | null },
+  { cause, example, death, by_queue, common_fields }: { [Key in keyof Shown]?: Shown[Key] | null },
   detail: string | undefined,
   { isConfigured }: ReportContext,
 ): Item['facts'] {
@@ -162,13 +171,15 @@ function factsOf(
     ...(by_queue
       ? fact('By queue', by_queue.map(({ queue, count }) => `${queue} ${number(count)}`).join(', '))
       : fact('By kind', byKind, !problem.kinds.every(isConfigured))),
+    ...fact('The largest group shares', common_fields?.join(' and ')),
     ...fact('Example', example && (example.title ? `${example.title} (${example.message_id})` : example.message_id)),
     ...fact('Its error', example?.error === cause ? null : example?.error),
   ];
 }
 
-function commandOf(problem: StoredProblem): string {
-  if (problem.type === 'dead_letters') return `dead-letters list --cause ${problem.cause_key ?? ''}`;
+function commandOf(problem: StoredProblem, example: Example | undefined): string {
+  if (problem.type === 'dead_letters')
+    return `dead-letters ${example?.death ? 'explain' : 'list'} --cause ${problem.cause_key ?? ''}`;
   if (problem.type === 'fate_unknown') return 'dead-letters list --fate unknown';
   if (problem.message_id) return `messages show ${problem.message_id}`;
   return problem.type === 'differences' ? 'verify' : 'status';

@@ -12,8 +12,7 @@ import {
 import { inTransaction } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { maskOf } from '../../../messages/hide.ts';
-import { writeJson } from '../../../messages/json.ts';
-import { shownDataOf } from '../../../messages/shown-data.ts';
+import { jsonTextOf, viewOf } from '../../../messages/fields/view.ts';
 import { hideOf } from '../../../messages/table-patterns.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -101,7 +100,8 @@ export function registerKeyedSchedules(app: HttpServer, { pool, deskPool, kinds,
     const { page, next } = pageOf(found, limit, (last) => writeCursor(last.nextAt.getTime(), last.id));
     const schedules = page.map(({ id, kind, key, body, ...one }) => {
       const hide = hideOf(kinds, kind);
-      const data = writeJson(shownDataOf(kinds, { messageId: id, kind }, body)).slice('{"data":'.length, -1);
+      const { body: shown } = viewOf(kinds, { messageId: id, kind }, body);
+      const data = shown.format === 'json' ? jsonTextOf(shown.json) : '';
       const shownKey = hide ? maskOf(hide, parsedOfKept(id, body))(key) : key;
       return {
         ...{ id, kind: currentName(kind, kinds), cron: one.cron, time_zone: one.timeZone },

@@ -21,6 +21,9 @@ const ofOperation = (value: string) => `(select ${value} from ingestion.operatio
 const REMAINING = `m.died_at <= ${ofOperation('until')} and m.first_seen_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
 
+/** `is true` makes the planner hash the list, instead of looking up and sorting all its letters for each batch. */
+const IS_LISTED = `(m.message_id in ${ofOperation('unnest(message_ids)')}) is true`;
+
 /** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */
 export async function readNextLetters(
   client: Pool | PoolClient,
@@ -28,11 +31,12 @@ export async function readNextLetters(
   limit: number,
   bytes: number,
 ): Promise<TakenLetter[]> {
-  const { id, act, filter, messageIds, again } = operation;
-  const condition = conditionOfAction(act, filter ?? { message_ids: messageIds }, 4);
+  const { id, act, filter, messageIds, hasMoreIds, again } = operation;
+  const condition = conditionOfAction(act, hasMoreIds ? {} : (filter ?? { message_ids: messageIds }), 4);
+  const range = hasMoreIds ? `${REMAINING} and ${IS_LISTED}` : REMAINING;
   const next = again
-    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
-    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
+    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${range} order by died_at, message_id limit $2`
+    : firstLetters(condition, { sort: 'asc', limit: '$2', range });
   const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
     rowMode: 'array',
     text: `with next as materialized (${next}), sized as materialized (

@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers/promises';
 import { MAX_KEPT_BYTES } from '../../../messages/body.ts';
+import { createPacer } from '../../../runtime/pacer.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 interface LetterBody {
@@ -26,19 +26,28 @@ export const readLetterBodies = (
     [messageIds, bytes.each, bytes.all],
   );
 
-/** Yields each message, with its body if it needs one. Reads a few megabytes at a time, and lets other work run while the caller parses them. */
-export async function* withBodies<Some extends { messageId: string }>(
+/** SQL for the body of `message_bodies b`, or null if it is too large to read thousands at once. */
+export const SMALL_BODY = 'case when octet_length(b.body) <= 4096 then b.body end';
+
+/**
+ * Yields each message, with its body if it needs one. Reads the bodies that the messages lack, a few megabytes at a time, and lets other
+ * work run while the caller parses them.
+ */
+export async function* withBodies<Some extends { messageId: string; body?: Buffer | null }>(
   pool: Pool,
   messages: readonly Some[],
   needsBody: (message: Some) => boolean = () => true,
 ): AsyncGenerator<[Some, Buffer | undefined]> {
-  const unread = messages.filter(needsBody).map(({ messageId }) => messageId);
+  const lacksBody = (message: Some) => !message.body && needsBody(message);
+  const unread = messages.filter(lacksBody).map(({ messageId }) => messageId);
+  const pace = createPacer();
   let bodies: LetterBody[] = [];
-  for (const [n, message] of messages.entries()) {
-    if (needsBody(message) && bodies.length === 0) {
+  for (const message of messages) {
+    if (lacksBody(message) && bodies.length === 0) {
       bodies = await readLetterBodies(pool, unread.slice(0, 500), { each: MAX_KEPT_BYTES, all: 4 * 1024 * 1024 });
       unread.splice(0, bodies.length);
-    } else if (n % 10 === 0) await setImmediate();
-    yield [message, (needsBody(message) && bodies.shift()?.body) || undefined];
+    }
+    await pace();
+    yield [message, (lacksBody(message) ? bodies.shift()?.body : message.body) ?? undefined];
   }
 }

@@ -37,6 +37,8 @@ export function conditionOfAction(
 
 export const isSentAgain = (action: Action): boolean => action === 'redrive' || action === 'edit';
 
+const LISTED_IDS = 20_000;
+
 export interface Operation {
   id: string;
   act: Action;
@@ -50,7 +52,9 @@ export interface Operation {
   /** The kinds that matched when the operation started. */
   kinds: string[];
   filter: DeadLetterFilter | null;
+  /** Has at most `LISTED_IDS`. If the operation has more, only the database reads them. */
   messageIds: string[] | null;
+  hasMoreIds?: boolean | null;
   body: Buffer | null;
   /** Whether the operation resends dead letters that were already sent back to another program. */
   again?: boolean;
@@ -78,7 +82,8 @@ export interface Operation {
 
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.message_ids as "messageIds", o.body,
+  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.body,
+         o.message_ids[:${LISTED_IDS}] as "messageIds", cardinality(o.message_ids) > ${LISTED_IDS} as "hasMoreIds",
          o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",

@@ -46,6 +46,9 @@ export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
     [kinds],
   );
 
+/** A letter has recovered if its automatic retry has succeeded. `$1` lists the kinds. */
+export const IS_RECOVERED = `${inPhases('stored')} and operation is null and cycle > 0`;
+
 /** An operator's redrive is not a retry. */
 const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is null`;
 

@@ -1,14 +1,14 @@
 // Searches all messages. An index of their texts would slow down every write, so a search reads them in chunks, the small sets first.
 import type { JobState } from '../../../messages/job-state.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
-import { matchOf, type Wanted } from '../../../messages/shown-data.ts';
+import { matchOf, type Wanted } from '../../../messages/fields/search.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { withBodies } from '../dead-letters/bodies.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import type { Filter } from './found.ts';
 import { readKeptSets } from './kept.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
-import { containing, ifMayContain, mayContain } from './text-filter.ts';
+import { containing, ifMayContain, isEncoded, mayShow } from './text-filter.ts';
 
 export interface Search extends Filter, Wanted {
   /** The title, the error or the data must contain all of these words. An empty list matches every message. */
@@ -120,6 +120,7 @@ interface Candidate extends Pick<Place, 'at' | 'id'> {
   title: string | null;
   error: string | null;
   hasData: boolean;
+  isEncoded: boolean | null;
 }
 
 /** Reads the messages of a chunk that match, or whose error or data may. `keeping` lists the kinds that have kept data. */
@@ -127,7 +128,7 @@ function readCandidates(
   pool: Pool,
   chunk: Chunk,
   search: Search,
-  { stage, isScan, keeping }: { stage: Stage; isScan: boolean; keeping: string[] },
+  { kinds, stage, isScan, keeping }: { kinds: Kinds; stage: Stage; isScan: boolean; keeping: string[] },
 ) {
   const { state, words, isExact, group, row, except, readsData } = search;
   const matched = `case
@@ -139,11 +140,12 @@ function readCandidates(
   const title = isExact ? 'case when m.title ilike all ($4) then m.title end' : 'null';
   const isOpen = `m.state not in ('stored', 'deleted')`;
   const hasData = `($9 and (${isOpen} or m.kind = any ($10))
-    and (select octet_length(body) > ${LARGE_BODY} or ${mayContain('body', words)} from ingestion.message_bodies where message_id = m.message_id)
+    and (select octet_length(body) > ${LARGE_BODY} or ${mayShow(kinds, words)} from ingestion.message_bodies b where message_id = m.message_id)
     and (${isOpen} or exists (select from ingestion.kept_data where message_id = m.message_id offset 0)))`;
   return rowsOf<Candidate>(
     pool,
-    `select message_id as "messageId", kind, at, id, ${matched} as matched, ${title} as title, ${error} as error, ${hasData} as "hasData" from (${chunk.sql}) m
+    `select message_id as "messageId", kind, at, id, ${matched} as matched, ${title} as title, ${error} as error, ${hasData} as "hasData",
+            (select ${isEncoded(kinds)} from ingestion.message_bodies b where message_id = m.message_id) as "isEncoded" from (${chunk.sql}) m
       where ($11::text is null or m.state = $11) and ${stage.skipsDead ? `m.state <> 'dead'` : 'true'} and message_id <> all ($12::uuid[])
         and (coalesce(${matched}, ${title}, ${error}) is not null or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
     [
@@ -162,18 +164,20 @@ function readCandidates(
 
 /**
  * Searches until `limit` messages are found or about `time` ms have passed. Always makes progress unless `limit` is 0. It only stops at a
- * match, a large body or the end of a chunk, so `next` never points at a message because of a hidden value.
+ * match, a large or encoded body or the end of a chunk, so `next` never points at a message because of a hidden value. `unread` counts the
+ * other letters up to there into whose body we cannot look.
  */
 export async function searchMessages(
   pool: Pool,
   kinds: Kinds,
   search: Search,
   { from, limit, time }: { from: Place | undefined; limit: number; time: number },
-): Promise<{ found: Map<string, Matched>; next: Place | undefined; share: number }> {
+): Promise<{ found: Map<string, Matched>; next: Place | undefined; share: number; unread: number }> {
   const until = performance.now() + time;
   const { stages, isList, following, total } = await planOf(pool, kinds, search);
   const keeping = (await readKeptSets(pool)).flatMap(({ part, kind }) => (part === 'data' ? kind : []));
   const found = new Map<string, Matched>();
+  let unread = 0;
 
   async function searchChunk(place: Place): Promise<Place | undefined> {
     const [stage, isScan] = [stages[place.stage], place.stage === SCAN];
@@ -181,11 +185,13 @@ export async function searchMessages(
     const chunk = await (isScan
       ? scannedChunk(pool, stage, place, total)
       : listedChunk(pool, stage, place, isList ? limit + 1 : AT_ONCE.messages));
-    const candidates = await readCandidates(pool, chunk, search, { stage, isScan, keeping });
+    const candidates = await readCandidates(pool, chunk, search, { kinds, stage, isScan, keeping });
     let last = place;
     for await (const [one, body] of withBodies(pool, candidates, ({ matched }) => !matched)) {
-      const matched = one.matched ?? matchOf(kinds, search, one, body);
-      if (!matched && !(one.hasData && body && body.length > LARGE_BODY)) continue;
+      const result = one.matched ?? matchOf(kinds, search, one, body);
+      const matched = result === 'unread' ? undefined : result;
+      if (result === 'unread') unread += 1;
+      if (!matched && !(one.hasData && body && (body.length > LARGE_BODY || one.isEncoded))) continue;
       if (matched && found.size === limit) return last;
       if (matched) found.set(one.messageId, matched);
       last = { ...place, at: one.at, id: one.id };
@@ -201,5 +207,5 @@ export async function searchMessages(
     // The start of the small kinds is always searched, even on a busy machine.
     if (performance.now() > until && !(next?.stage === 1 && next.at === '')) break;
   }
-  return { found, next, share: next ? Math.min(next.seen / (total + 1), 0.999) : 1 };
+  return { found, next, unread, share: next ? Math.min(next.seen / (total + 1), 0.999) : 1 };
 }

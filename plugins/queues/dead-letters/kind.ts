@@ -2,22 +2,25 @@
 import { markHandlerAsBuiltIn } from '../../../messages/around.ts';
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
 import { LONGEST_DELAY } from '../../../messages/failure.ts';
+import { faultOfLink } from '../../../messages/fields/links.ts';
 import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
 import { RETRY_GROUP, textOfKey } from '../../../messages/placement.ts';
 import type { Plugin } from '../../../messages/plugin.ts';
 import { metadataOf, receivedOf } from '../../../messages/received.ts';
 import { faultOfRetries } from '../../../messages/retries.ts';
+import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { parseDuration } from '../../../runtime/configuration.ts';
 import { faultOfOptions, optionsOf, withoutUndefined } from '../../../runtime/options.ts';
 import { queuesPlugin } from '../plugin.ts';
 import { foreignQueueOf } from '../queue.ts';
+import { bodyOf, changedFieldsOf } from './body.ts';
 import { firstAnswer, frameworksOf } from './frameworks/all.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import type { DeadLettersOptions } from './options.ts';
 
 const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ name: 1, aliases: 1, url: 1, source: 1, patterns: 1 },
-  ...{ errorHeader: 1, returnTo: 1, watch: 1, retries: 1, keep: 1, hide: 1 },
+  ...{ errorHeader: 1, returnTo: 1, watch: 1, retries: 1, keep: 1, hide: 1, decode: 1, links: 1 },
 });
 
 /** How many dead letters a consumer sends back concurrently. They share their statements, and a crash can repeat them. */
@@ -84,7 +87,15 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
       store: async () => (await import('./reading/store.ts')).storeLetters,
       watcher: async () => (await import('./watching/watcher.ts')).watcherOf,
     },
-    sendsBack: { ...withoutUndefined({ errorHeader, returnTo, retries }), watch: parseDuration(watch) },
+    sendsBack: {
+      ...withoutUndefined({ errorHeader, returnTo, retries }),
+      watch: parseDuration(watch),
+      bodyOf: (envelope) => bodyOf(envelope, options.decode),
+      changedFieldsOf: (envelope) => changedFieldsOf(envelope, errorHeader),
+      exchangeOf: originalExchangeOf,
+      hasDecoder: options.decode !== undefined,
+      links: { ...options.links },
+    },
     read(body) {
       if (keptLetterOf(body)) return body;
       throw new BodyError(`kind ${name} only takes the dead letters that were read from a queue. Discard this message`);
@@ -135,7 +146,7 @@ function faultOf(queue: unknown, options: DeadLettersOptions): string | undefine
   if (!isText(queue)) return 'queue must be the name of a dead-letter queue';
   const fault = faultOfOptions('options', options, OPTIONS);
   if (fault !== undefined) return fault;
-  const { name, errorHeader, returnTo, retries, patterns, watch = '0s' } = options;
+  const { name, errorHeader, returnTo, retries, patterns, decode, links, watch = '0s' } = options;
   const ofRetries = retries === undefined ? undefined : faultOfRetries(retries);
   if (ofRetries !== undefined)
     return `${ofRetries}. For example: retries: { attempts: 4, delays: ['10s', '1m', '10m'] }`;
@@ -148,11 +159,24 @@ function faultOf(queue: unknown, options: DeadLettersOptions): string | undefine
   if (returnTo !== undefined && !isText(returnTo) && typeof returnTo !== 'function')
     return 'returnTo must be the name of a queue, or a function that returns one';
   if (returnTo === queue) return 'returnTo must be the queue of the consumer, not the dead-letter queue';
+  if (decode !== undefined && typeof decode !== 'function') return 'decode must be a function';
+  const ofLinks = links === undefined ? undefined : faultOfLinks(links);
+  if (ofLinks !== undefined) return ofLinks;
   try {
     return parseDuration(watch) <= LONGEST_DELAY ? undefined : 'watch must not be longer than 49 days';
   } catch {
     return `watch must be a duration such as 10s or 5m, and not ${JSON.stringify(watch)}`;
   }
+}
+
+function faultOfLinks(links: unknown): string | undefined {
+  if (fieldsOf(links) !== links || Array.isArray(links))
+    return `links must map names to URLs, as in { Logs: 'https://logs.example/?q={traceId}' }`;
+  for (const [name, template] of Object.entries(fieldsOf(links))) {
+    const fault = name.trim() === '' ? 'needs a name' : faultOfLink(template);
+    if (fault !== undefined) return `the link ${JSON.stringify(name)} ${fault}`;
+  }
+  return undefined;
 }
 
 const deadLettersPlugin: Plugin = {

@@ -1,5 +1,5 @@
 // Public types for `deadLettersOf` and queue imports.
-import type { ReturnTo } from '../../../messages/from.ts';
+import type { FromOptions, ReturnTo } from '../../../messages/from.ts';
 import type { AnyKind, RetryOptions } from '../../../messages/message-kind.ts';
 
 /** The options of {@link deadLettersOf}. */
@@ -74,8 +74,23 @@ export interface DeadLettersOptions {
    * @defaultValue the config's `keep`
    */
   keep?: AnyKind['keep'];
-  /** The fields and headers to hide, by name. A redrive still sends the real values. */
+  /** The fields and headers to hide, by name. A body that is not JSON is then hidden as a whole. A redrive still sends the real values. */
   hide?: readonly string[];
+  /**
+   * Turns a body in another format, such as Protobuf, into JSON data for the desk, as `from.decode` does. It gets the bytes as they arrived,
+   * and the queue and route of the death. It must be synchronous, and also applies to existing letters. A redrive still sends the original bytes.
+   *
+   * @defaultValue JSON and text are shown as they are, and gzip and deflate are unpacked. That also applies if your function throws.
+   */
+  decode?: FromOptions<unknown>['decode'];
+  /**
+   * Links that each letter shows, by name, as in `{ Logs: 'https://logs.example/?q={traceId}' }`. The placeholders are `{traceId}`,
+   * `{messageId}`, `{correlationId}`, `{queue}` and `{time}`, which is the time of death in ISO 8601. Their values are encoded. A letter that
+   * lacks one of them does not show that link.
+   *
+   * The trace ID comes from the headers of W3C Trace Context, MassTransit, Zipkin, Jaeger or Datadog.
+   */
+  links?: Readonly<Record<string, string>>;
 }
 
 /** The options of {@link importQueue} and {@link previewImport}. */

@@ -4,12 +4,13 @@ import { has } from '../text/project.js';
 import { isMessageId } from '../view/hash-link.js';
 import { button, icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
+import { parametersOf } from '../view/request.js';
 
 /** @import { LetterFilter } from '../../../web/dead-letters/filter.ts' */
 /** @import { Query } from '../view/request.js' */
 /** @import { Desk } from './components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterSummary>} LetterSummary */
-/** @typedef {Partial<Record<keyof DeskFilter, string | undefined>>} Fields */
+/** @typedef {Partial<Record<keyof DeskFilter, string | string[] | undefined>>} Fields */
 
 /** @typedef {LetterFilter & { state: LetterState, message_id?: string }} DeskFilter */
 /** @typedef {NonNullable<LetterFilter['state']>} LetterState */
@@ -48,18 +49,19 @@ export function filterOfAddress(search) {
   const given = [...new URLSearchParams(search.replace(/([?&])(?:search|title|product)=/, '$1q='))].filter(
     ([name, value]) => FITS.get(name)?.(value),
   );
-  return changeFilter({ state: 'dead' }, Object.fromEntries(given));
+  const where = new URLSearchParams(search).getAll('where');
+  return changeFilter({ state: 'dead' }, { ...Object.fromEntries(given), where });
 }
 
 /** Returns the URL query for a filter; empty for the default filter. @param {DeskFilter} filter */
 export function addressOfFilter({ state, q, ...others }) {
-  const parameters = new URLSearchParams({ ...(state !== 'dead' && { state }), ...others, ...(q && { search: q }) });
+  const parameters = parametersOf({ ...(state !== 'dead' && { state }), ...others, ...(q && { search: q }) });
   return parameters.size > 0 ? `?${parameters}` : '';
 }
 
 /** Returns a copy of the filter with `change` applied. Undefined values remove fields. @param {DeskFilter} filter @param {Fields} change */
 export function changeFilter(filter, change) {
-  const set = Object.entries({ ...filter, ...change }).filter(([, value]) => value !== undefined && value !== '');
+  const set = Object.entries({ ...filter, ...change }).filter(([, value]) => value !== undefined && value.length > 0);
   return /** @type {DeskFilter} */ (Object.fromEntries(set));
 }
 
@@ -124,14 +126,21 @@ export function createFilter(page, onChange) {
     }, pause);
   }
 
-  /** @param {readonly (keyof DeskFilter)[]} fields */
+  /** @param {KeyboardEvent & { target: HTMLInputElement }} event */
+  function addCondition({ key, target }) {
+    if (key !== 'Enter' || target.value.trim() === '') return;
+    change({ where: [...new Set([...(filter.where ?? []), target.value.trim()])], message_id: undefined });
+    target.value = '';
+  }
+
+  /** @param {Fields} fields */
   function without(fields) {
     // The clicked chip disappears, so move the focus to the search box.
-    change(Object.fromEntries(fields.map((field) => [field, undefined])));
+    change(fields);
     document.getElementById('letter-search')?.focus();
   }
 
-  /** Returns a label for each filter field that is set, except the state. @param {DeskFilter} of */
+  /** Returns a label for each filter that is set, except the state, and the change that removes it. @param {DeskFilter} of */
   function describe(of) {
     /** @type {[keyof DeskFilter, string | undefined][]} */
     const said = [
@@ -147,7 +156,17 @@ export function createFilter(page, onChange) {
       ['died_from', of.died_from && text('filter.from', { time: formats.dateTime(of.died_from) })],
       ['died_before', of.died_before && text('filter.before', { time: formats.dateTime(of.died_before) })],
     ];
-    return said.flatMap(([field, inWords]) => (inWords ? [{ field, said: inWords }] : []));
+    const { where = [] } = of;
+    /** @type {{ field: keyof DeskFilter, said: string, removal: Fields }[]} */
+    const conditions = where.map((one) => ({
+      field: 'where',
+      said: one,
+      removal: { where: where.filter((other) => other !== one) },
+    }));
+    const others = said.flatMap(([field, inWords]) =>
+      inWords ? [{ field, said: inWords, removal: { [field]: undefined } }] : [],
+    );
+    return [...others, ...conditions];
   }
 
   /** @param {LetterState} state */
@@ -198,16 +217,16 @@ export function createFilter(page, onChange) {
   function allChips() {
     const set = describe(filter);
     if (set.length === 0) return nothing;
-    const chips = set.map(({ field, said }) => {
+    const chips = set.map(({ said, removal }) => {
       const label = text('filter.without', { what: said });
-      const remove = () => without([field]);
+      const remove = () => without(removal);
       return html`
         <button type="button" class="pill chip" data-tone="info" title=${label} aria-label=${label} @click=${remove}>
           <bdi>${said}</bdi>${icon('close')}
         </button>
       `;
     });
-    const clear = () => without(set.map(({ field }) => field));
+    const clear = () => without(Object.fromEntries(set.map(({ field }) => [field, undefined])));
     return html`
       <div class="cluster small" id="filter-chips">
         ${chips} ${set.length > 1 ? button(text('filter.clear'), clear, 'link') : nothing}
@@ -251,6 +270,19 @@ export function createFilter(page, onChange) {
             ${isOfJobs ? choice('kind', text('filter.kind'), kindNames, withCount) : nothing}
             ${filter.queue === undefined && (has('sources') || sources.length > 1) ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
             ${isOfJobs ? choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason)) : nothing}
+            <label class="field stack note firm">
+              ${text('filter.where')}
+              <input
+                id="letter-where"
+                maxlength="2000"
+                autocomplete="off"
+                autocapitalize="off"
+                spellcheck="false"
+                enterkeyhint="search"
+                placeholder="body.currency=CHF"
+                @keydown=${addCondition}
+              />
+            </label>
             ${time('died_from', text('filter.died-from'))} ${time('died_before', text('filter.died-before'))}
           </div>
           ${allChips()}

@@ -33,11 +33,14 @@ export function createLetters(page, filter, sum) {
   const { text, count } = page.text;
   let isOldestFirst = false;
   let hasChanged = false;
+  /** How many letters the search or the conditions could not look into, on the pages so far. */
+  let unread = 0;
   /** The selected IDs, or `all` for every matching dead letter, whether loaded or not. @type {Set<string> | 'all'} */
   let chosen = new Set();
   const list = createList(page, keyOf, async (asked, signal) => {
     const query = { ...queryOf(filter.current()), order: isOldestFirst ? 'oldest' : undefined, ...asked };
     const answer = /** @type {LetterPage} */ (await ask('/v0/dead-letters', query, signal));
+    unread = (asked.after === undefined ? 0 : unread) + (answer.unread ?? 0);
     return { items: answer.dead_letters, next: answer.next };
   });
 
@@ -77,10 +80,23 @@ export function createLetters(page, filter, sum) {
     return list.items.length > 0 && (chosen === 'all' || chosen.size > 0 || isThere || document.hidden);
   }
 
+  /** The title of another program's letter begins with its queue, which the row shows elsewhere. @param {string | null} title @param {Pick<Letter, 'queue' | 'preview'>} letter */
+  function nameOf(title, { queue, preview }) {
+    if (title === null || queue === undefined || !`${title} `.startsWith(`${queue} `))
+      return title ?? text('messages.unread');
+    const parts = [preview?.key === queue ? '' : preview?.key, title.slice(queue.length + 1)];
+    return parts.filter(Boolean).join(' · ') || title;
+  }
+
   /** @param {Letter} letter */
   function row({ message_id: id, title, died_at: died, cycle, times_sent: sends = cycle, reason, ...letter }) {
     const [symbol, outcome] = LOOKS[letter.state];
-    const name = title ?? text('messages.unread');
+    const name = nameOf(title, letter);
+    const { queue } = filter.current();
+    const { preview } = letter;
+    // If all rows have the same error, the list of causes shows it once.
+    const hasError = !preview || list.items.some((other) => other.error_message !== letter.error_message);
+    const place = letter.queue ?? [letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · ');
     const turn = () => choose(new Set(isChosen(id) ? ids().filter((other) => other !== id) : [...ids(), id]));
     return html`
       <li class="letter" data-outcome=${outcome}>
@@ -99,10 +115,13 @@ export function createLetters(page, filter, sum) {
           <time class="row-time note" datetime=${died} title=${formats.dateTime(died)}
             >${formats.fromNow(Date.parse(died) - page.clock.now())}</time
           >
-          <span class="letter-error clamp small">${foreignText(letter.error_message.slice(0, 400))}</span>
+          <span class="letter-error small">
+            ${hasError ? foreignText(letter.error_message.slice(0, 400), 'clamp') : nothing}
+            ${preview && foreignText(preview.body ?? text(`format.${preview.format}`), 'letter-start clamp')}
+          </span>
           <span class="row-line line note">
             <span class="row-label toned firm">${page.text.reason({ reason, death: letter.death })}</span>
-            ${foreignText(letter.queue ?? [letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · '), 'row-source')}
+            ${place === queue ? nothing : foreignText(place, 'row-source')}
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
             ${letter.fate && html`<span class="firm">${text(`send.${letter.fate.state}`)}</span>`}
             <span
@@ -195,6 +214,7 @@ export function createLetters(page, filter, sum) {
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}
           </ul>
           ${stateOf('letters-state', said())}
+          ${unread > 0 && !list.isBusy && list.failure === '' ? html`<p class="well small" id="letters-unread">${count('search.unread', unread)}</p>` : nothing}
           ${one && list.items.length === 0 && !list.isBusy ? wideButton(text('messages.open-id'), () => page.openLetter(one)) : nothing}
           ${list.next === null ? nothing : wideButton(text('more'), list.more)}
         `,
@@ -214,12 +234,15 @@ export function createGroups(page, filter) {
   const { formats } = page;
   const { text, count } = page.text;
   let showsAll = false;
+  /** @type {Set<string>} */
+  const foreignCauses = new Set();
   /** The current filter without its cause, so that selecting one cause does not hide the others. */
   const others = () => changeFilter(filter.current(), { message_id: undefined, cause_key: undefined });
   const list = createList(page, causeOf, async (asked, signal) => {
     const query = { ...others(), ...asked };
     const { groups, next } = /** @type {LetterGroupPage} */ (await ask('/v0/dead-letters/groups', query, signal));
     for (const { cause_key: key, cause } of groups) filter.causes.set(key, cause);
+    for (const { cause_key: key, queues } of groups) if (queues) foreignCauses.add(key);
     return { items: groups, next };
   });
 
@@ -309,6 +332,8 @@ export function createGroups(page, filter) {
   return {
     load: () => void list.load(),
     tryAgain: list.tryAgain,
+    /** Whether the chosen cause belongs to the letters of other programs. */
+    isForeign: () => foreignCauses.has(filter.current().cause_key ?? ''),
     /** The number of dead letters that match the filter, or undefined if some may be on pages that are not loaded yet. */
     sum: () => {
       const { cause_key: chosen } = filter.current();

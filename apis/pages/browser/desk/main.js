@@ -68,6 +68,12 @@ const loadHead = whenLoaded(page, async () => (await import('../queues/head.js')
 /** @type {ReturnType<typeof loadHead>} */
 let ofQueue;
 
+const loadExplanation = whenLoaded(page, async () =>
+  (await import('../queues/explanation.js')).createExplanation(page, filter),
+);
+/** @type {ReturnType<typeof loadExplanation>} */
+let explain;
+
 const searchBox = createSearchBox(page);
 const oneColumn = matchMedia('(max-width: 1080px)');
 oneColumn.addEventListener('change', page.draw);
@@ -75,7 +81,10 @@ oneColumn.addEventListener('change', page.draw);
 startDrawing(page, () => {
   const isOfQueue = chosenQueue() !== undefined;
   if (isOfQueue) ofQueue = loadHead();
-  const head = ofQueue?.head();
+  const isExplained = filter.current().state === 'dead' && (isOfQueue || groups.isForeign());
+  if (isExplained) explain = loadExplanation();
+  const explanation = explain?.(isExplained);
+  const head = isOfQueue ? ofQueue?.head(explanation) : [ofQueue?.head(nothing), explanation];
   const first = [groups.view(), filter.view(), isOfQueue ? nothing : groupPanels(), letters.view()];
   const ofAll = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
   const totals = isOfQueue ? nothing : ofAll;

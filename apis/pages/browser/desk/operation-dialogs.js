@@ -129,6 +129,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       ${targets.length > 0 ? table([text('dry-run.targets'), text('dry-run.consumers'), number], targets) : nothing}
       ${hazards.length > 0 ? table([text('dry-run.hazards'), number], hazards) : nothing}
       ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
+      ${counted.unread ? hint(count('search.unread', counted.unread)) : nothing}
       ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>
         ${has('sources') || sources.length > 1 ? table([text('dry-run.sources'), number], sources) : nothing}

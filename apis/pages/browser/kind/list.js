@@ -118,13 +118,14 @@ export function createMessageList(page) {
   }
 
   /** @param {FoundPage} found */
-  function summary({ messages: { length }, next, searched, keys_searched: isComplete }) {
+  function summary({ messages: { length }, next, searched, unread, keys_searched: isComplete }) {
     const { q, state, after } = here();
     if (!q) return `${length === 0 ? text('jobs.none') : ''} ${state === 'running' ? text('jobs.running-note') : ''}`;
     const share = page.formats.percent(Math.floor(searched * 100) / 100);
     const all = length > 0 ? count('found.all', length) : text('found.none');
     return html`${next === null && !after ? all : count('found.part', length, { share })}
     ${state && html`<a href=${linkTo({ state: undefined })} @click=${follow}>${text('found.everywhere')}</a>`}
+    ${unread && count('search.unread', unread)}
     ${isComplete ? nothing : [text('found.no-keys'), ' ', button(text('login.submit'), () => page.askLogin(), 'link')]}`;
   }
 

@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { guard } from 'lit-html/directives/guard.js';
-import { button } from '../view/html.js';
+import { button, foreignText } from '../view/html.js';
 import { saveFile } from '../view/request.js';
 import { codeBlock, factList } from './timeline.js';
 import { kindOfBody, readable } from '../desk/message-text.js';
@@ -22,8 +22,34 @@ function format(body) {
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
+/** @param {Desk} page @param {string} id @param {'body' | 'original'} name */
+function downloadButton(page, id, name) {
+  const { text } = page.text;
+  const save = () => page.withLogin(() => saveFile(`/v0/dead-letters/${id}/${name}`, `${id}.${name}`));
+  const download = () => void page.attempt('download', save, (why) => text('letter.download.failed', { why }));
+  return html`<p>${button(text('letter.download'), download, 'button is-small')}</p>`;
+}
+
+/** Renders the body of another program's message. @param {Desk} page @param {string} id @param {NonNullable<LetterDetails['content']>} content */
+function foreignBody(page, id, { format, text: whole, cut, bytes, ...content }) {
+  const { text, count } = page.text;
+  const notes = [
+    ...[text(`format.${format}`), content.content_type, content.compression, count('letter.bytes', bytes)],
+    content.too_many_values && text('content.too-many'),
+    (cut || (whole?.length ?? 0) > LONGEST) && text('letter.body.cut'),
+  ];
+  const code = () =>
+    codeBlock(text('letter.body'), (format === 'json' ? readable(whole ?? '') : (whole ?? '')).slice(0, LONGEST));
+  return html`<div class="stack" id="message-data">
+    <h3>${text('letter.body')}</h3>
+    <p class="note">${foreignText(notes.filter(Boolean).join(' · '))}</p>
+    ${content.decode_error && html`<p class="well small" data-tone="warn">${foreignText(content.decode_error)}</p>`}
+    ${whole ? guard([whole], code) : nothing} ${content.downloadable ? downloadButton(page, id, 'original') : nothing}
+  </div>`;
+}
+
 /** Renders the body and headers of a dead letter. The body may have been purged after a success. @param {Desk} page @param {LetterDetails} letter */
-export function contents(page, { message_id: id, body, headers, type, received }) {
+export function contents(page, { message_id: id, body, content, headers, type, received }) {
   const { text, count } = page.text;
 
   /** @param {'body' | 'original' | 'headers' | 'properties'} name @param {string} note @param {unknown} content */
@@ -47,10 +73,10 @@ export function contents(page, { message_id: id, body, headers, type, received }
       count('letter.bytes', of.bytes),
       isCut && text('letter.body.cut'),
     ];
-    const save = () => page.withLogin(() => saveFile(`/v0/dead-letters/${id}/${name}`, `${id}.${name}`));
-    const download = () => void page.attempt('download', save, (why) => text('letter.download.failed', { why }));
-    const downloadButton = html`<p>${button(text('letter.download'), download, 'button is-small')}</p>`;
-    return part(name, notes.filter(Boolean).join(' · '), [codeBlock(text(`letter.${name}`), shown), downloadButton]);
+    return part(name, notes.filter(Boolean).join(' · '), [
+      codeBlock(text(`letter.${name}`), shown),
+      downloadButton(page, id, name),
+    ]);
   }
 
   /** @param {'headers' | 'properties'} name @param {Record<string, unknown>} fields */
@@ -67,8 +93,8 @@ export function contents(page, { message_id: id, body, headers, type, received }
   }
 
   return [
-    bytesPart('original', received?.original),
-    bytesPart('body', body),
+    // The top of the dialog already shows the message of another program.
+    content ? nothing : [bytesPart('original', received?.original), bytesPart('body', body)],
     fieldsPart('headers', received?.headers ?? { type, ...headers }),
     fieldsPart('properties', received?.properties ?? {}),
   ];
@@ -82,6 +108,7 @@ export function dataAndResult(page, message) {
     return html`<p class="well small">
       ${text('content.login')} ${button(text('login.submit'), () => page.askLogin(), 'link')}
     </p>`;
+  if (message.letter?.content) return foreignBody(page, message.message_id, message.letter.content);
 
   /** @param {'data' | 'result'} name */
   function part(name) {

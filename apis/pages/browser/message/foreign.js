@@ -25,6 +25,14 @@ export function foreignFacts({ text: { text }, formats }, { message_id: id, queu
   ]);
 }
 
+/** The server has checked that each URL is http or https. @param {Desk} page @param {LetterDetails} letter */
+export const outsideLinks = ({ text: { text } }, { links = [] }) =>
+  links.length === 0
+    ? nothing
+    : html`<nav class="cluster" id="letter-links" aria-label=${text('content.links')}>
+        ${links.map(({ name, url }) => html`<a href=${url} target="_blank" rel="noopener noreferrer">${foreignText(name)}</a>`)}
+      </nav>`;
+
 /** Shows our own reasons, which are separate from the service's error. @param {Desk} page @param {LetterDetails} letter */
 export function ownReasons({ text: { text } }, { not_retried: notRetried, fate }) {
   const reason = (/** @type {string} */ title, /** @type {string | null} */ why) =>

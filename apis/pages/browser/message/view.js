@@ -6,7 +6,7 @@ import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
-import { deathsAndSends, foreignFacts, ownReasons } from './foreign.js';
+import { deathsAndSends, foreignFacts, outsideLinks, ownReasons } from './foreign.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 import { waitLinks, waitNote } from './wait.js';
@@ -27,7 +27,8 @@ export function messageView(page, message) {
   return html`
     ${stateOf(page, message)} ${messageTitle(page.text, message.title ?? (isLetter ? null : message.kind))}
     ${errorOf(page, message)} ${letter && ownReasons(page, letter)} ${waitNote(page, message)}
-    ${positionOf(page, message)} ${actions(page, message)} ${waitLinks(page, message)} ${dataAndResult(page, message)}
+    ${positionOf(page, message)} ${actions(page, message)} ${waitLinks(page, message)}
+    ${letter && outsideLinks(page, letter)} ${dataAndResult(page, message)}
     <h3>${text('message.timeline')}</h3>
     ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))}
     ${letter?.sends_back ? deathsAndSends(page, message, letter) : attempts}

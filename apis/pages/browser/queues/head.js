@@ -6,6 +6,7 @@ import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon, panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
+import { createDeathChart } from './deaths.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
 
 /** @import { Desk } from '../desk/components.js' */
@@ -31,7 +32,11 @@ export function createQueueHead(desk, chosen) {
       if (isUnknown || status === 401) details = undefined;
     },
   });
-  const load = () => (asked === undefined ? poll.stop() : poll.now());
+  const chart = createDeathChart(page, () => asked);
+  function load() {
+    (asked === undefined ? poll.stop : poll.now)();
+    chart.load();
+  }
   desk.session.onChange(load);
 
   /** @param {QueueDetails} queue */
@@ -45,18 +50,22 @@ export function createQueueHead(desk, chosen) {
           <span class="note">${figures[name].note}</span>
         </dd>
       </div>`;
-    const tones = { 'go on': 'info', wait: 'warn', refuse: 'bad' };
     return html`${deathsOf(page, queue)}
-      <dl class="figures">${FIGURES.map(tile)}</dl>
-      ${
-        queue.unknown_fates &&
-        html`<p class="well small" data-tone="bad">
-          <a href="?${new URLSearchParams({ queue: queue.queue, fate: 'unknown' })}"
-            >${count('queues.unknown-fates', queue.unknown_fates)}</a
-          >
-        </p>`
-      }
-      ${queue.hazards.map((hazard) => html`<p class="well small" data-tone=${tones[hazard.verdict]}>${hazardText(hazard)}</p>`)}`;
+      <dl class="figures">${FIGURES.map(tile)}</dl>`;
+  }
+
+  /** @param {QueueDetails} queue */
+  function warnings(queue) {
+    const tones = { 'go on': 'info', wait: 'warn', refuse: 'bad' };
+    return html`${
+      queue.unknown_fates &&
+      html`<p class="well small" data-tone="bad">
+        <a href="?${new URLSearchParams({ queue: queue.queue, fate: 'unknown' })}"
+          >${count('queues.unknown-fates', queue.unknown_fates)}</a
+        >
+      </p>`
+    }
+    ${queue.hazards.map((hazard) => html`<p class="well small" data-tone=${tones[hazard.verdict]}>${hazardText(hazard)}</p>`)}`;
   }
 
   /** @param {QueueDetails['next_retries'][number]} letter */
@@ -70,7 +79,8 @@ export function createQueueHead(desk, chosen) {
   }
 
   return {
-    head() {
+    /** @param {unknown} explanation */
+    head(explanation) {
       if (asked !== chosen()) {
         [asked, details, isUnknown] = [chosen(), undefined, false];
         load();
@@ -86,7 +96,9 @@ export function createQueueHead(desk, chosen) {
           </h2>
           ${queues && html`<p class="note">${foreignText(text('queues.feeds', { queues }))}</p>`}
         </div>
-        ${failure && html`<p class="note" role="status">${failure}</p>`} ${details && facts(details)}
+        ${failure && html`<p class="note" role="status">${failure}</p>`} ${details && warnings(details)}
+        ${isUnknown ? nothing : html`<div class="queue-lead">${explanation}${chart.view()}</div>`}
+        ${details && facts(details)}
       </section>`;
     },
     retries() {

@@ -15,6 +15,9 @@ export const letterTexts = {
     'No longer available, because its retention period has ended.',
     'Conteúdo indisponível, pois o prazo de retenção terminou.',
   ],
+  'content.missing.binary': ['It is binary.', 'É binário.'],
+  'content.too-many': ['Too many values to have fields', 'Valores demais para ter campos'],
+  'content.links': ['Links', 'Links'],
   'content.missing.erased': ['Erased on request.', 'Conteúdo apagado por solicitação.'],
   'content.missing.too_large': [
     'Not available, because it is too large.',

@@ -38,5 +38,56 @@ export const queueTexts = {
   'queues.due': ['retry {when}', 'nova tentativa {when}'],
   'queues.overdue': ['retry is due', 'nova tentativa pendente'],
   'queues.watched': ['sent back, watching', 'reenviada, em observação'],
+  'explanation.title': ['What they have in common', 'O que elas têm em comum'],
+  'explanation.login': [
+    'This reads the bodies of the letters, so it needs a login.',
+    'Isto lê o conteúdo das mensagens, e por isso exige login.',
+  ],
+  'explanation.none': ['No letters are dead.', 'Nenhuma mensagem está morta.'],
+  'explanation.compared': [
+    '{n} dead {letter|letters}, compared with {recovered} whose retry succeeded.',
+    '{n} {mensagem morta, comparada|mensagens mortas, comparadas} com {recovered} cuja nova tentativa deu certo.',
+  ],
+  'explanation.alone': [
+    '{n} dead {letter|letters}, and nothing to compare with: no retry of that period has succeeded.',
+    '{n} {mensagem morta|mensagens mortas}, e nada com que comparar: nenhuma nova tentativa desse período deu certo.',
+  ],
+  'explanation.in-row': [
+    'Most unexplained letters failed in a row, with no recovered letter between them. That looks like an outage, or like one batch.',
+    'A maioria das mensagens sem explicação falhou em sequência, sem nenhuma recuperada entre elas. Parece uma indisponibilidade, ou um único lote.',
+  ],
+  'explanation.recovered': ['Recovered letters with this: {n}', 'Mensagens recuperadas com isto: {n}'],
+  'explanation.unexplained': [
+    '{n} {letter is|letters are} unexplained.',
+    '{n} {mensagem fica|mensagens ficam} sem explicação.',
+  ],
+  'explanation.chance': [
+    'We found no field in which they differ from the recovered ones by more than chance.',
+    'Não achamos um campo em que difiram das recuperadas além do acaso.',
+  ],
+  'explanation.frequent': [
+    'These are their most frequent values. Too few retries succeeded among them to compare with, so healthy messages may have these, too.',
+    'Estes são seus valores mais frequentes. Poucas novas tentativas deram certo entre elas para comparar, então mensagens saudáveis também podem tê-los.',
+  ],
+  'explanation.unread': [
+    'We cannot read the fields in the body of {n} {letter|letters}.',
+    'Não conseguimos ler os campos no corpo de {n} {mensagem|mensagens}.',
+  ],
+  'explanation.estimated': [
+    'The counts come from a sample. A redrive or a discard first shows the exact one.',
+    'As contagens vêm de uma amostra. Um reenvio ou descarte mostra antes a contagem exata.',
+  ],
+  'explanation.scope': ['All dead letters of this group', 'Todas as mensagens mortas deste grupo'],
+  'deaths.title': ['Deaths over time', 'Mortes ao longo do tempo'],
+  'deaths.none': ['Nothing has died in the last day.', 'Nada morreu no último dia.'],
+  'deaths.scale': ['Up to {top} in {width}', 'Até {top} em {width}'],
+  'deaths.seconds': ['{n} {second|seconds}', '{n} {segundo|segundos}'],
+  'deaths.minutes': ['{n} {minute|minutes}', '{n} {minuto|minutos}'],
+  'deaths.hours': ['{n} {hour|hours}', '{n} {hora|horas}'],
+  'deaths.days': ['{n} {day|days}', '{n} {dia|dias}'],
+  'deaths.recovered': ['Recovered', 'Recuperadas'],
+  'deaths.now': ['now', 'agora'],
+  'deaths.from': ['From', 'A partir de'],
+  'deaths.table': ['Show as a table', 'Mostrar como tabela'],
   'queues.next': ['the next {shown} of {n}', 'as próximas {shown} de {n}'],
 };

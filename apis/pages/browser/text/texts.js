@@ -233,6 +233,10 @@ export const texts = {
     'Check your connection and try again, or reload the page.',
     'Verifique sua conexão e tente de novo, ou recarregue a página.',
   ],
+  'search.unread': [
+    'We could not look into {n} {letter|letters}. Bodies need a login, and some are binary, hidden or too large.',
+    'Não pudemos examinar {n} {mensagem|mensagens}. Os corpos exigem login, e alguns são binários, ocultos ou grandes demais.',
+  ],
   'login.submit': ['Log in', 'Entrar'],
   'login.outside': [
     'Log in to the application first, or ask for access.',

@@ -20,13 +20,16 @@ export const mayPass = (error) => error instanceof RequestFailed && (error.statu
 /** Whether the API responded that a login is required. @param {unknown} error */
 export const needsLogin = (error) => error instanceof RequestFailed && error.status === 401;
 
-/** @typedef {Record<string, string | undefined>} Query */
+/** @typedef {Record<string, string | readonly string[] | undefined>} Query */
 /** @typedef {{ method?: string, signal: AbortSignal, headers?: Record<string, string>, body?: string }} Options */
+
+/** A list becomes a repeated parameter. @param {Query} query */
+export const parametersOf = (query) =>
+  new URLSearchParams(Object.entries(query).flatMap(([name, value]) => [value ?? []].flat().map((one) => [name, one])));
 
 /** Sends a GET request. Throws `RequestFailed` on failure or abort. @param {string} path @param {Query} query @param {AbortSignal} signal */
 export async function ask(path, query, signal) {
-  const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]]));
-  const parameters = new URLSearchParams(given);
+  const parameters = parametersOf(query);
   return answerOf(`${path}${parameters.size > 0 ? `?${parameters}` : ''}`, { signal });
 }
 

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
 import type { LetterChanges, LetterDraft } from '../../../../apis/web/dead-letters/editor.ts';
 import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../../../messages/body.ts';
+import { withDecodedBody } from '../../../../messages/fields/body.ts';
 import type { QueueDelivery } from '../../../../messages/from.ts';
 import { HIDDEN, hideInBody, restoreHidden } from '../../../../messages/hide.ts';
 import { decodeJson, envelopeOf } from '../../../../messages/incoming.ts';
@@ -34,7 +35,7 @@ export function letterIn(envelope: unknown): KeptLetter {
   return letter;
 }
 
-function whyBodyStays({ hide }: AnyKind, envelope: unknown): string | undefined {
+function whyBodyStays(kind: AnyKind, envelope: unknown): string | undefined {
   const { bytes: base64, headers = {}, properties = {} } = letterIn(envelope);
   const bytes = Buffer.from(base64, 'base64');
   const { contentEncoding = '', contentType = '' } = properties as QueueDelivery['properties'];
@@ -46,8 +47,8 @@ function whyBodyStays({ hide }: AnyKind, envelope: unknown): string | undefined 
   const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
   if (signature !== undefined) return `its header ${signature} would no longer match`;
   if (SIGNED_TOKEN.test(bytes.toString())) return 'it is signed';
-  const { data } = fieldsOf(envelope);
-  if (hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(bytes)).data, data)))
+  const { data } = fieldsOf(withDecodedBody(kind, envelope));
+  if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(bytes)).data, data)))
     return 'its kind hides fields, so only plain JSON can be edited';
   return undefined;
 }
@@ -65,7 +66,7 @@ export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'qu
   const wires = new Map(splitProperties(Buffer.from(rawProperties, 'base64')).headers);
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
-  const shown = kind.hide ? hideInBody(kind.hide, envelope) : envelope;
+  const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : envelope;
   const refusal = whyBodyStays(kind, envelope) ?? null;
   const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : Buffer.from(bytes, 'base64').toString());
   const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>

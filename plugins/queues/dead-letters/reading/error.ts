@@ -1,4 +1,5 @@
 import { LONGEST_STACK, type Failure, storableError } from '../../../../messages/failure.ts';
+import { withDecodedBody } from '../../../../messages/fields/body.ts';
 import { maskFailure, maskOfBody } from '../../../../messages/hide.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { keptLetterOf } from '../kept.ts';
@@ -11,7 +12,7 @@ export function errorOfKept(kind: AnyKind, body: unknown): { death: Death; error
   const letter = keptLetterOf(body);
   const failed = letter ? messageOfKept(letter) : messageOf({}, Buffer.alloc(0));
   const death = deathOf(failed, { errorHeader: kind.sendsBack?.errorHeader });
-  const mask = kind.hide && maskOfBody(kind.hide, body);
+  const mask = kind.hide && maskOfBody(kind.hide, withDecodedBody(kind, body));
   const { error } = deadOf(death);
   const { message, stack } = mask ? maskFailure(error, mask) : error;
   return {

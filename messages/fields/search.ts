@@ -1,0 +1,73 @@
+// Decides whether a message has the words of a search.
+import { fieldsOf, parsedOfKept } from '../body.ts';
+import { jsonIn, maskOf } from '../hide.ts';
+import { DEEPEST_NESTING } from '../json.ts';
+import type { Kinds } from '../message-kind.ts';
+import { withDecodedBody } from './body.ts';
+import { type Named, type View, viewOf } from './view.ts';
+
+/** RabbitMQ and we add these headers to each letter. Their counts, times and IDs would match numbers by accident. */
+const BOOKKEEPING = /^x-(death$|(first|last)-death-|(delivery|acquired)-count$|ingestion-letter$)/;
+
+function valuesIn(value: unknown, depth = 0): string {
+  if (depth > DEEPEST_NESTING) return '';
+  if (typeof value === 'string') return `${value}\n${valuesIn(jsonIn(value), depth + 1)}`;
+  if (typeof value === 'number' || typeof value === 'boolean') return String(value);
+  return Object.values(fieldsOf(value))
+    .map((part) => valuesIn(part, depth + 1))
+    .join('\n');
+}
+
+function textOf({ properties, headers, body }: View): string {
+  const own = Object.entries(headers).flatMap(([name, value]) => (BOOKKEEPING.test(name) ? [] : [value]));
+  const content = body.format === 'json' ? valuesIn(body.json.data) : 'text' in body ? body.text : '';
+  // Nearly every letter has the same delivery mode.
+  return `${content}\n${valuesIn([own, { ...properties, delivery_mode: undefined }])}`;
+}
+
+const folded = (text: string): string => text.toLowerCase().replaceAll('ς', 'σ');
+
+export interface Wanted {
+  words: readonly string[];
+  /** If true, the words must not be parts of longer ones. */
+  isExact?: boolean;
+}
+
+/** A search in double quotes is one exact phrase. */
+export function wantedOf(search: string): Required<Wanted> {
+  const phrase = /^"([^"]*)"$/.exec(search.trim())?.[1]?.trim();
+  return phrase ? { words: [phrase], isExact: true } : { words: search.match(/\S+/g) ?? [], isExact: false };
+}
+
+function hasWhole(text: string, word: string): boolean {
+  for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1))
+    if (!/[\p{L}\p{N}]/u.test(text.charAt(at - 1) + text.charAt(at + word.length))) return true;
+  return false;
+}
+
+/**
+ * Says where a message has all the words, in any case. `data` includes its headers and properties. `unread` means that they are nowhere
+ * else, and that we cannot look into its body. Only an exact search passes a title.
+ */
+export function matchOf(
+  kinds: Kinds,
+  { words, isExact }: Wanted,
+  message: Named & { title: string | null; error: string | null; hasData: boolean },
+  body: Buffer | undefined,
+): 'title' | 'error' | 'data' | 'unread' | undefined {
+  function isIn(text: string): boolean {
+    const searched = folded(text);
+    return words.every((word) => (isExact ? hasWhole(searched, folded(word)) : searched.includes(folded(word))));
+  }
+  if (message.title && isIn(message.title)) return 'title';
+  const { messageId, error, hasData } = message;
+  const kind = kinds.get(message.kind);
+  // The error may be older than `hide`.
+  const masked = (text: string) =>
+    kind?.hide && body ? maskOf(kind.hide, withDecodedBody(kind, parsedOfKept(messageId, body)))(text) : text;
+  if (error && isIn(masked(error))) return 'error';
+  if (!hasData || !body) return undefined;
+  const view = viewOf(kinds, message, body);
+  if (isIn(textOf(view))) return 'data';
+  return view.body.format === 'json' || 'text' in view.body ? undefined : 'unread';
+}
