@@ -51,6 +51,7 @@ export interface TableResult {
 const TABLES = {
   peers: 'Compared with other tools',
   'dead-letters': "Another program's dead letters",
+  explaining: 'Explaining and filtering dead letters',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',

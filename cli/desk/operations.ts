@@ -147,7 +147,7 @@ const percent = (share: number): string =>
 /** Skips `product`, which is a legacy alias for `title`. */
 const describeFilter = (filter: NonNullable<Operation['filter']>): string =>
   Object.entries(filter)
-    .flatMap(([name, value]) => (name === 'product' ? [] : `${name}=${value}`))
+    .flatMap(([name, value]) => (name === 'product' ? [] : `${name}=${String(value)}`))
     .join(' ');
 
 function verdictOf(operation: Operation, { command, width }: Terminal): string[] {

@@ -3,8 +3,8 @@
 import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
 import { fieldsOf, isDeeperThan } from '../body.ts';
 import type { QueueDelivery } from '../from.ts';
+import type { Hide } from '../hide.ts';
 import { DEEPEST_NESTING, inheritLongNumbers, parseJson } from '../json.ts';
-import type { AnyKind } from '../message-kind.ts';
 
 /** We stop unpacking a body at this size. */
 export const MAX_UNPACKED_BYTES = 8 * 1024 * 1024;
@@ -107,7 +107,7 @@ export function withBody(envelope: unknown, body: LetterBody): unknown {
 }
 
 /** Call this before you mask with an envelope. It only changes the letters of a kind that has both `sendsBack` and `hide`. */
-export function withDecodedBody(kind: AnyKind | undefined, envelope: unknown): unknown {
+export function withDecodedBody(kind: { hide?: Hide; sendsBack?: ShowingLetters } | undefined, envelope: unknown): unknown {
   const body = kind?.hide && kind.sendsBack?.bodyOf(envelope);
   return body ? withBody(envelope, body) : envelope;
 }

@@ -65,7 +65,7 @@ test.each([
 ])('%s is refused', (text, reason) => expect(() => readWhere(text)).toThrow(reason));
 
 test('a written condition reads the same, whatever its field and value', () => {
-  const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a.:=!<>~\\ \n\'"é') });
+  const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a.:=!<>~\\ \n\'"é'.split('')) });
   fc.assert(
     fc.property(text, fc.constantFrom('=', '~'), text, (field, operator, value) => {
       expect(readWhere(writeWhere({ field, operator, value }))).toEqual({ field, operator, value });

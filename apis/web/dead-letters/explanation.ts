@@ -1,6 +1,7 @@
+import pLimit from 'p-limit';
 import Type, { type Static } from 'typebox';
 import { writeWhere } from '../../../messages/fields/where.ts';
-import pLimit from 'p-limit';
+import { follow } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -82,7 +83,7 @@ export function registerExplanation(app: HttpServer, { kinds, deskPool: pool, gu
       const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
       if (!filter || (filter.queue ?? filter.cause_key) === undefined)
         throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
-      const signal = AbortSignal.any([abortedOnClose(reply), AbortSignal.timeout(responseTimeout(TIMEOUT))]);
+      const { signal } = follow(abortedOnClose(reply), AbortSignal.timeout(responseTimeout(TIMEOUT)));
       const found = await onDestination(() =>
         inTurn(() => explainLetters(filter, exact ? 'always' : 'if few', { pool, kinds, signal })).catch(
           (error: unknown) => {

@@ -90,9 +90,10 @@ const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{
 
 /** Normalizes a filter, except for `q` and `where`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
 export function readLetterFilter(
-  { title, kind, q, where: _, ...asked }: LetterFilter,
+  { title, kind, q, ...asked }: LetterFilter,
   kinds: Kinds,
 ): DeadLetterFilter | undefined {
+  delete asked.where;
   if (title !== undefined && title !== (asked.product ?? title))
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
   const { source, product = title, cause_key, died_from, died_before } = asked;
