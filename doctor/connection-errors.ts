@@ -1,5 +1,8 @@
 import { unescape } from 'node:querystring';
 import { TlsError } from '../db/client.ts';
+import { ManagementError } from '../rabbitmq/management.ts';
+import { withHostedAddress } from '../rabbitmq/management-refusals.ts';
+import { CertificateError, describeCertificateError } from '../rabbitmq/tls.ts';
 import { findPassword } from '../runtime/database-passwords.ts';
 import { isError, reasonOf } from '../runtime/errors.ts';
 import { PasswordError } from '../db/password.ts';
@@ -152,9 +155,12 @@ const RULES: Rule[] = [
 export function explainConnectionError(error: unknown, target: Target): string {
   if (error instanceof TlsError) return `${target.setting}: ${error.message}`;
   if (error instanceof PasswordError) return error.message;
+  if (isError(error) && error.cause instanceof CertificateError)
+    return `${target.setting} cannot be used for ${target.address}: ${describeCertificateError(error.cause)}`;
   const text = wordsOf(error);
   const [, explain] = RULES.find(([pattern]) => pattern.test(text)) ?? [];
-  return explain?.(target) ?? `${target.address} cannot be used: ${reasonOf(error)}. Check ${target.setting}`;
+  const advice = explain?.(target) ?? `${target.address} cannot be used: ${reasonOf(error)}. Check ${target.setting}`;
+  return error instanceof ManagementError ? withHostedAddress(advice, error.message) : advice;
 }
 
 /** Joins the names, codes and messages in an error's cause chain into one string. */

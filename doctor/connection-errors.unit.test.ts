@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { ManagementError } from '../rabbitmq/management.ts';
 import { registerPassword } from '../runtime/database-passwords.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 
@@ -44,4 +45,12 @@ test('MongoDB URLs can name several hosts', () => {
   const url = 'mongodb://writer:hush@a.example,b.example:27018/attempts?replicaSet=rs';
   const { address, user, name } = targetOf({}, 'ATTEMPT_LOG_URL', url, 27017);
   expect([address, user, name]).toEqual(['a.example:27017, b.example:27018', 'writer', 'attempts']);
+});
+
+test('a management API that does not respond may be that of a hosted broker', () => {
+  const address = 'https://b-1.example:15671';
+  const error = new ManagementError(`${address} does not respond: refused`, { cause: failure('ECONNREFUSED') });
+  expect(explainConnectionError(error, targetOf({ RABBITMQ_URL: 'set' }, 'RABBITMQ_URL', address, 15672))).toMatch(
+    /^nothing listens.*Amazon MQ and CloudAMQP.*=https:\/\/b-1\.example$/,
+  );
 });

@@ -6,8 +6,10 @@ import { isDebugged } from '../runtime/debugger.ts';
 import { isError, reasonOf } from '../runtime/errors.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { faultOfTlsParameters, tlsParametersIn, usesExternalLogin } from '../runtime/tls-parameters.ts';
 import { loginIn, withoutPassword } from '../runtime/url-login.ts';
 import { acceptAllHeaders } from './frames.ts';
+import { asCertificateError, CertificateError, describeCertificateError, readTlsOptions } from './tls.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
 
 /** The broker is not responding, or has closed a connection or channel. A retry may succeed. */
@@ -53,7 +55,7 @@ export interface BrokerConnection {
   close: () => Promise<void>;
 }
 
-/** Returns the decoded username from the first URL in the list. */
+/** Returns the decoded username from the first URL in the list. A URL with `auth_mechanism=external` has to name one, too. */
 export const userOf = (urls: string): string => loginIn(new URL(splitUrls(urls)[0] ?? ''))?.[0] || 'guest';
 
 /** Settings shared by all connections in a process. */
@@ -102,6 +104,7 @@ function hasSmallFrames(url: string): boolean {
 
 /** The driver drops the broker's reason for refusing a virtual host, and a node that is full just closes the socket. */
 function explainRefusal(error: unknown, url: string): string {
+  if (error instanceof CertificateError) return describeCertificateError(error);
   const reason = reasonOf(error);
   if (reason.includes('ConnectionOpenOk'))
     return 'the broker refused the connection. It may have reached a limit on connections, or the virtual host is missing or closed to this user';
@@ -110,19 +113,30 @@ function explainRefusal(error: unknown, url: string): string {
   return isDropped ? `${reason} (the broker may be restarting, or have reached a limit on connections)` : reason;
 }
 
-async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
+async function logIn(url: string, timeout: number, options: ConnectionOptions): Promise<ChannelModel> {
   // Processes without a broker never load the driver.
   const { connect, credentials } = await import('amqplib');
+  const fault = faultOfTlsParameters(url);
+  if (fault !== undefined) throw new CertificateError(`the URL ${fault}`);
   const target = new URL(url);
   target.searchParams.set('heartbeat', String(isDebugged() ? 0 : options.heartbeat));
+  const tls = tlsParametersIn(target);
   const login = loginIn(target);
-  const model = await connect(target.toString(), {
-    // Pass the credentials explicitly, because amqplib would decode them from the URL as Latin-1.
-    ...(login && { credentials: credentials.plain(...login) }),
+  // Pass the credentials explicitly, because amqplib would decode them from the URL as Latin-1.
+  const given = usesExternalLogin(target) ? credentials.external() : login && credentials.plain(...login);
+  return connect(target.toString(), {
+    ...(given && { credentials: given }),
+    ...(await readTlsOptions(tls)),
     timeout,
     ...SOCKET,
     clientProperties: { connection_name: options.name },
+  }).catch((error: unknown) => {
+    throw asCertificateError(error, tls) ?? error;
   });
+}
+
+async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
+  const model = await logIn(url, timeout, options);
   joinWrites(socketOf(model));
   acceptAllHeaders(model);
   let blocked = false;

@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { unchecked } from './hazards/hazard.ts';
+import { remedyForManagement, unchecked } from './hazards/hazard.ts';
+import { NOT_RABBITMQ } from './management-refusals.ts';
 import { managementOf } from './management.ts';
 
 type Answer = [status: number, headers?: OutgoingHttpHeaders, body?: object];
@@ -113,4 +114,30 @@ test('a LavinMQ that sends no header of its own is recognized by its overview', 
 test('any other refusal advises the tag', async () => {
   const { given } = await startServer(() => [401, {}, { reason: 'Not management user' }]);
   expect(await adviceAfter(given.get('/overview'))).toMatch(/Not management user.*tag monitoring/);
+});
+
+test.each([
+  'https://b-1.example:15671 does not respond: connect ECONNREFUSED',
+  'http://b-1.example:15672/off responded with 404: Not Found',
+  `http://b-1.example:15673 responded with 401: ${NOT_RABBITMQ}`,
+])('after "%s", the remedy says where hosted brokers have the API', (error) => {
+  expect(remedyForManagement(error)).toMatch(
+    /Amazon MQ and CloudAMQP.* RABBITMQ_MANAGEMENT_URL=https:\/\/b-1\.example$/,
+  );
+});
+
+test.each([
+  'https://b-1.example does not respond: connect ECONNREFUSED',
+  'https://b-1.example:15671 responded with 401: Not management user',
+  'it does not list the queue',
+])('after "%s", the remedy does not mention hosted brokers', (error) => {
+  expect(remedyForManagement(error)).not.toContain('Amazon MQ');
+});
+
+test('the error of a guessed address leads to the advice for hosted brokers', async () => {
+  const { guessed } = await startServer(({ socket }) => {
+    socket.destroy();
+    return [500];
+  });
+  expect(await adviceAfter(guessed.get('/overview'))).toMatch(/RABBITMQ_MANAGEMENT_URL=https:\/\/127\.0\.0\.1$/);
 });

@@ -1,9 +1,12 @@
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { type TlsParameters, tlsParametersIn, usesExternalLogin } from '../runtime/tls-parameters.ts';
 import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
-import { BASIC_AUTH_OFF, LAVINMQ, NOT_RABBITMQ, REDIRECTS } from './management-refusals.ts';
+import { type Answer, type Question, type Send, senderFor } from './management-http.ts';
+import { BASIC_AUTH_OFF, LAVINMQ, NO_PASSWORD, NOT_RABBITMQ, REDIRECTS } from './management-refusals.ts';
+import { asCertificateError } from './tls.ts';
 import { type Name, realName } from './topology.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
 
@@ -32,6 +35,8 @@ export interface Management {
   readonly vhost: string;
   /** Fetches a path under `/api`. Resolves with the parsed JSON, or rejects with a `ManagementError`. `timeout` is in milliseconds. */
   readonly get: (path: string, timeout?: number) => Promise<unknown>;
+  /** Returns a client for another AMQP URL of the same broker, such as that of another virtual host. */
+  readonly forUrl?: (rabbitmqUrl: string) => Management;
 }
 
 /** The default request timeout, in milliseconds. */
@@ -44,22 +49,32 @@ const IDENTITY_LIFETIME = 600_000;
 
 /**
  * Creates a management API client for the broker at `rabbitmqUrl`. If `managementUrl` is empty, uses the hosts of `nodeUrls` and their
- * AMQP ports plus `PORT_DISTANCE`. If `managementUrl` has no credentials, takes them from `rabbitmqUrl`.
+ * AMQP ports plus `PORT_DISTANCE`. If `managementUrl` has no credentials or certificates, takes them from `rabbitmqUrl`.
  */
 export function managementOf(rabbitmqUrl: string, managementUrl: string, nodeUrls = rabbitmqUrl): Management {
-  const parse = (urls: string) => splitUrls(urls).map((url) => new URL(url));
   const given = managementUrl === '' ? [] : parse(managementUrl);
-  const [user] = parse(rabbitmqUrl);
+  const brokers = [...parse(rabbitmqUrl), ...parse(nodeUrls)];
+  const [user] = brokers;
   const isGuessed = given.length === 0;
-  const targets = (isGuessed ? parse(nodeUrls).flatMap(besideBroker) : given).map((url): Target => ({
-    base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
-    authorization: basicAuthorization(loginIn(url.username === '' && user ? user : url) ?? ['guest', 'guest']),
-    isDoubtful: isGuessed && !STANDARD_PORTS.includes(url.port),
-  }));
+  const targets = (isGuessed ? parse(nodeUrls).flatMap(besideBroker) : given).map((url): Target => {
+    const tls = tlsParametersFor(url, brokers);
+    return {
+      base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
+      authorization: authorizationIn(url.username === '' && user ? user : url),
+      tls,
+      send: senderFor(tls),
+      isDoubtful: isGuessed && !STANDARD_PORTS.includes(url.port),
+    };
+  });
   return {
     addresses: targets.map(({ base }) => base),
     isGuessed,
     vhost: user ? virtualHostIn(user.href) : '%2F',
+    forUrl(url) {
+      // Another user may see other virtual hosts, so it logs in as itself if it has a password.
+      const isOtherUser = parse(url).some(({ username, password }) => password !== '' && username !== user?.username);
+      return managementOf(url, isOtherUser ? given.map(withoutLogin).join() : managementUrl, nodeUrls);
+    },
     async get(path, timeout = TIMEOUT) {
       let failure = new ManagementError('the address of the management API is unknown: set RABBITMQ_MANAGEMENT_URL');
       for (const target of targets) {
@@ -80,6 +95,28 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string, nodeUrl
   };
 }
 
+const parse = (urls: string): URL[] => splitUrls(urls).map((url) => new URL(url));
+
+const withoutLogin = ({ origin, pathname, search }: URL): string => origin + pathname + search;
+
+function authorizationIn(url: URL): string | undefined {
+  if (usesExternalLogin(url) && url.password === '') return undefined;
+  return basicAuthorization(loginIn(url) ?? ['guest', 'guest']);
+}
+
+/** Over HTTPS, the URLs of the broker supply the client certificate and the authority, unless the API's own URL names them. */
+function tlsParametersFor(api: URL, brokers: readonly URL[]): TlsParameters {
+  const own = tlsParametersIn(api);
+  if (api.protocol !== 'https:') return own;
+  const ofHost = [own, ...brokers.filter(({ hostname }) => hostname === api.hostname).map(tlsParametersIn)];
+  const all = [...ofHost, ...brokers.map(tlsParametersIn)];
+  return {
+    ...(all.find(({ certfile }) => certfile) ?? own),
+    cacertfile: all.map(({ cacertfile }) => cacertfile).find(Boolean),
+    serverName: ofHost.map(({ serverName }) => serverName).find(Boolean),
+  };
+}
+
 /** Returns the URL-encoded name of the virtual host in a broker's URL. */
 export function virtualHostIn(url: string): string {
   const path = new URL(url).pathname.slice(1);
@@ -94,7 +131,10 @@ function besideBroker(broker: URL): URL[] {
 
 interface Target {
   base: string;
-  authorization: string;
+  /** Undefined if we have no password, because AMQP logs in with a certificate. */
+  authorization: string | undefined;
+  tls: TlsParameters;
+  send: Send;
   /** True for a guessed port that RabbitMQ does not define. Any program may listen there. */
   isDoubtful: boolean;
   /** The last check of who answers on a doubtful port. `until` is a value of `performance.now()`. */
@@ -105,44 +145,37 @@ interface Target {
 
 async function request(target: Target, path: string, timeout: number): Promise<unknown> {
   const { base, authorization } = target;
+  if (authorization === undefined) throw new ManagementError(`${base} cannot be used: ${NO_PASSWORD}`);
   if (target.isDoubtful) {
     const now = performance.now();
     if (!target.identity || now > target.identity.until)
       target.identity = { check: checkIdentity(target, timeout), until: now + IDENTITY_LIFETIME };
     await target.identity.check;
   }
-  // `fetch` drops the password when it follows a redirect to another origin.
-  const answer = await ask(base, path, timeout, { headers: { authorization } });
-  const { ok, status, url } = answer.response;
-  if (ok) {
+  const answer = await ask(target, path, timeout, { headers: { authorization }, redirect: 'follow' });
+  const { status, elsewhere } = answer;
+  if (status >= 200 && status < 300) {
     const parsed = jsonIn(answer, base);
     if (fieldsOf(parsed).lavinmq_version !== undefined) target.isLavinMq = true;
     return parsed;
   }
   const isRefused = status === 401 || status === 403;
-  const isElsewhere = answer.response.redirected && new URL(url).origin !== new URL(base).origin;
-  const reason = isRefused
-    ? isElsewhere
-      ? `${REDIRECTS} (${new URL(url).origin})`
-      : refusalIn(answer, target)
-    : undefined;
+  let reason = isRefused ? refusalIn(answer, target) : undefined;
+  if (elsewhere !== undefined && (isRefused || status < 400)) reason = `${REDIRECTS} (${elsewhere})`;
   throw new ManagementError(`${base} responded with ${status}: ${reason ?? reasonIn(answer.text)}`, { status });
 }
 
-interface Answer {
-  response: Response;
-  text: string;
-}
-
-async function ask(base: string, path: string, timeout: number, options: RequestInit): Promise<Answer> {
+async function ask(target: Target, path: string, timeout: number, question: Omit<Question, 'signal'>): Promise<Answer> {
+  const { base, send, tls } = target;
+  const signal = AbortSignal.timeout(responseTimeout(timeout));
   try {
-    const response = await fetch(`${base}/api${path}`, {
-      ...options,
-      signal: AbortSignal.timeout(responseTimeout(timeout)),
-    });
-    return { response, text: await response.text() };
+    return await send(new URL(`${base}/api${path}`), { ...question, signal });
   } catch (error) {
-    throw new ManagementError(`${base} does not respond: ${reasonOf(error)}`, { cause: error });
+    const refusal = asCertificateError(error, tls);
+    if (refusal) throw new ManagementError(`${base} cannot be used: ${refusal.message}`, { cause: refusal });
+    // After a timeout, `node:https` only reports that the request was aborted.
+    const cause: unknown = signal.aborted ? signal.reason : error;
+    throw new ManagementError(`${base} does not respond: ${reasonOf(cause)}`, { cause });
   }
 }
 
@@ -157,14 +190,14 @@ function jsonIn({ text }: Answer, base: string): unknown {
 /** Asks without credentials, and rejects unless the server demands them as RabbitMQ does. */
 async function checkIdentity(target: Target, timeout: number): Promise<void> {
   // A server that only redirects to RabbitMQ must not pass.
-  const answer = await ask(target.base, '/overview', timeout, { redirect: 'manual' });
-  const { status, headers } = answer.response;
-  if (status === 401 && headers.get('www-authenticate')?.includes('realm="RabbitMQ Management"')) return;
+  const answer = await ask(target, '/overview', timeout, { headers: {}, redirect: 'manual' });
+  const { status, header } = answer;
+  if (status === 401 && header('www-authenticate')?.includes('realm="RabbitMQ Management"')) return;
   throw new ManagementError(`${target.base} responded with ${status}: ${refusalIn(answer, target) ?? NOT_RABBITMQ}`);
 }
 
-function refusalIn({ response, text }: Answer, target: Target): string | undefined {
-  if (target.isLavinMq === true || response.headers.has('lavinmq-version')) return LAVINMQ;
+function refusalIn({ header, text }: Answer, target: Target): string | undefined {
+  if (target.isLavinMq === true || header('lavinmq-version') !== undefined) return LAVINMQ;
   // RabbitMQ 4.3 gives the second reason to a request without credentials. With basic authentication on, it sends a challenge instead.
   return /HTTP access denied: (basic auth disabled|no credentials)/.test(text) ? BASIC_AUTH_OFF : undefined;
 }

@@ -1,5 +1,5 @@
 import Type from 'typebox';
-import { DURATION_PATTERN, faultOfDuration, faultOfUrl, faultOfUrls } from './configuration.ts';
+import { DURATION_PATTERN, faultOfDuration, faultOfUrl } from './configuration.ts';
 
 export const optionalText = (description: string) => Type.String({ default: '', description });
 /** A string setting that must match `pattern`. `faultOf` performs further validation and returns an error message or undefined. */
@@ -26,8 +26,6 @@ export const count = (preset: number, minimum: number, maximum: number, descript
   Type.Integer({ default: preset, minimum, maximum, description });
 export const url = (preset: string, schemes: string, description: string) =>
   checkedText(preset, `^(${schemes})://.+`, description, faultOfUrl);
-export const urls = (preset: string, schemes: string, description: string) =>
-  checkedText(preset, `^(${schemes})://.+`, description, (given) => faultOfUrls(given, schemes));
 /** A string setting whose value never appears in error messages. An empty value means that the secret is not set. */
 export const secret = (shortest: number, description: string) =>
   Type.String({

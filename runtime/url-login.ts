@@ -67,7 +67,8 @@ export function withoutPassword(url: string): string {
     const parsed = new URL(url);
     if (parsed.password) parsed.password = '***';
     if (parsed.searchParams.has('password')) parsed.searchParams.set('password', '***');
-    return parsed.toString();
+    // An & or # that is not percent-encoded would put the rest of a key's password into the next parameter or the fragment.
+    return /^(amqp|http)/.test(url) ? parsed.href.replace(/([?&]password=\*{3}).*/, '$1') : parsed.href;
   } catch {
     return 'an invalid URL';
   }

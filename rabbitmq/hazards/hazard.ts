@@ -1,4 +1,4 @@
-import { remedyForRefusal } from '../management-refusals.ts';
+import { missedAddressIn, remedyForRefusal, withHostedAddress } from '../management-refusals.ts';
 import { CONSUMER_TAG } from '../subscription.ts';
 import type { SurveyedQueue } from '../survey.ts';
 /** A risk of reading another program's queue, or of sending to it. */
@@ -21,8 +21,12 @@ export const describeHazard = ({ text, remedy }: Hazard): string => `${text}. ${
 export const obstacleIn = <T extends Hazard>(hazards: readonly T[]): T | undefined =>
   hazards.find(({ verdict }) => verdict === 'refuse') ?? hazards.find(({ verdict }) => verdict === 'wait');
 
+/** Takes the message of a `ManagementError`. The result has no final period. */
 export const remedyForManagement = (error: string): string =>
-  remedyForRefusal(error) ?? 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring';
+  remedyForRefusal(error) ??
+  (missedAddressIn(error)
+    ? withHostedAddress('Enable the plugin rabbitmq_management, or set RABBITMQ_MANAGEMENT_URL to its address', error)
+    : 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring');
 
 export const unchecked = (what: string, error = 'it does not list the queue'): Hazard => ({
   verdict: 'go on',
