@@ -18,6 +18,7 @@ import { registerQueues } from './dead-letters/queues.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
 import type { Health } from './status/facts.ts';
+import { exportQueues } from './queue-metrics.ts';
 import { exportKinds } from './status/metrics.ts';
 import { registerOverview } from './status/overview.ts';
 import { type RouteContext, webPartsOf } from './plugin.ts';
@@ -108,6 +109,7 @@ export async function createApp(
   registerOverview(app, desk, health.readFacts);
   registerHistory(app, desk);
   exportKinds(services, health.readKinds);
+  exportQueues(services);
   registerBalance(app, desk, health.readBalance);
   registerQueues(app, desk, parts, health.readFacts);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);

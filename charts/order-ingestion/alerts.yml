@@ -18,8 +18,9 @@ groups:
           runbook: docs/reference/alerts.md, section SourceApiDown
 
       - alert: ConsumerDown
-        # When the last copy stops, its address disappears and `up` is absent instead of 0.
-        expr: absent(up{job="consumer"}) or (max(up{job="consumer"}) == 0)
+        # When the last copy stops, its address disappears and `up` is absent instead of 0. The command `desk` serves the metrics of
+        # its consumer on the port of its web process.
+        expr: (absent(up{job="consumer"}) unless on () consumer_outage{job="storefront"}) or (max(up{job="consumer"}) == 0)
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -83,8 +84,10 @@ groups:
 
       - alert: PrimaryQueueStuck
         # Covers the queues of all lanes. Those that are paused or wait for a service have separate alerts.
+        # The command `desk` needs no queues, so if it is our only consumer, a queue with such a name belongs to another program.
         expr: |
           max by (queue) (rabbitmq_detailed_queue_messages_ready{queue=~"primary_queue|lane_.+|intake_.+"}) > 0
+          unless on () (consumer_outage{job="storefront"} unless on () up{job="consumer"})
           unless on (queue) max by (queue) (
             label_replace(
               label_replace(consumer_lane_paused == 1 or consumer_lane_held_since_seconds, "queue", "lane_$1", "lane", "(.+)"),
@@ -104,10 +107,11 @@ groups:
           runbook: docs/reference/alerts.md, section PrimaryQueueStuck
 
       - alert: PrimaryQueueGrowing
-        # Covers the queues of all lanes. A message in these queues holds up to 50 jobs.
+        # Covers the queues of all lanes. A message in these queues holds up to 50 jobs. See PrimaryQueueStuck for the last line.
         expr: |
           max by (queue) (rabbitmq_detailed_queue_messages_ready{queue=~"primary_queue|lane_.+|intake_.+"}) > 10000
           and max by (queue) (deriv(rabbitmq_detailed_queue_messages_ready{queue=~"primary_queue|lane_.+|intake_.+"}[10m])) > 0
+          unless on () (consumer_outage{job="storefront"} unless on () up{job="consumer"})
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -340,6 +344,39 @@ groups:
           description: The handler, or a library that it uses, crashes on this input. Other messages are not affected.
           action: Reproduce the crash with the body of the dead letter, fix the handler, and redrive it.
           runbook: docs/reference/alerts.md, section ConsumerCrashedOnMessage
+
+  # These alerts are about the queues of other programs. Alertmanager can route them to each team by the labels `vhost` and `queue`.
+  - name: queues
+    rules:
+      - alert: QueueHasDeadLetters
+        expr: max by (vhost, queue) (storefront_queue_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} has dead letters.
+          description: The desk holds {{ $value | humanize }} of its messages, and does not retry them.
+          action: Open the page of the queue at the desk, which explains what its letters have in common. Fix the cause, and then redrive or discard them.
+          runbook: docs/reference/alerts.md, section QueueHasDeadLetters
+
+      - alert: QueueDeadLettersOld
+        expr: max by (vhost, queue) (storefront_queue_oldest_dead_letter_seconds) > 86400
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters of queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} have waited for more than a day.
+          description: The oldest one died {{ $value | humanizeDuration }} ago.
+          action: Redrive or discard the letters. While they remain, QueueHasDeadLetters keeps firing, and cannot announce new ones.
+          runbook: docs/reference/alerts.md, section QueueDeadLettersOld
+
+      - alert: QueueRetriesHigh
+        # With long delays, a service can fail for hours before its first letter is dead.
+        expr: max by (vhost, queue) (storefront_queue_retrying_letters) > 100
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Many messages of queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} are being retried.
+          description: '{{ $value | humanize }} letters wait for a retry or for its outcome.'
+          action: Check the service that reads the queue. The page of the queue says whether its retries succeed, and why they wait. If a busy queue always has this many, raise the threshold.
+          runbook: docs/reference/alerts.md, section QueueRetriesHigh
 
   - name: retries
     rules:

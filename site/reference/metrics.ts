@@ -3,6 +3,7 @@ import { Registry } from 'prom-client';
 import { registerMetrics } from '../../apis/http/http-server.ts';
 import { createSourceMetrics } from '../../apis/source/publishing.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
+import { exportQueues } from '../../apis/web/queue-metrics.ts';
 import { exportKinds } from '../../apis/web/status/metrics.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../../kafka-relay/relay.ts';
@@ -32,10 +33,11 @@ const processes = (): [title: string, introduction: string, registry: Registry][
   ],
   [
     'Web process',
-    'The web process serves these on the port of the dashboard. Each web process reports on the whole system, so combine the gauges of jobs, tables and sources with `max`.',
+    'The web process serves these on the port of the dashboard. Each web process reports on the whole system, so combine the gauges of jobs, queues, tables and sources with `max`.',
     registryOf((registry) => {
       const kinds = new Map();
       exportKinds({ registry, kinds, lanes: unused }, unused);
+      exportQueues({ registry, kinds, deskPool: unused, logger: unused });
       createWebMetrics(registry, kinds);
       createRefusals({ registry, kinds });
       registerMetrics(fastify(), registry);

@@ -12,6 +12,7 @@ import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { backlogTask } from '../../tables/read/backlog.ts';
 import { createSourceMetrics } from '../../apis/source/publishing.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
+import { exportQueues } from '../../apis/web/queue-metrics.ts';
 import { exportKinds } from '../../apis/web/status/metrics.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../../kafka-relay/relay.ts';
@@ -91,6 +92,7 @@ function metricsOfOurs(): Map<string, string[]> {
   const storefront = createMetricsRegistry();
   createWebMetrics(storefront, config.kinds);
   exportKinds({ registry: storefront, kinds: config.kinds, lanes: unused }, unused);
+  exportQueues({ registry: storefront, kinds: config.kinds, deskPool: unused, logger: unused });
   return new Map([createConsumerMetrics().registry, createRelayMetrics().registry, api, storefront].flatMap(seriesOf));
 }
 
@@ -179,7 +181,7 @@ describe('alerts', () => {
 
   const promtool = findOnPath('promtool');
   test.skipIf(!promtool)(
-    `name the kind that is in trouble${promtool ? '' : ' (SKIPPED: promtool is not installed)'}`,
+    `fire for the kind or the queue that is in trouble${promtool ? '' : ' (SKIPPED: promtool is not installed)'}`,
     async () => {
       const { stdout } = await promisify(execFile)('promtool', [
         'test',

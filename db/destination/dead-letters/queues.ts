@@ -49,8 +49,8 @@ export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
 /** A letter has recovered if its automatic retry has succeeded. `$1` lists the kinds. */
 export const IS_RECOVERED = `${inPhases('stored')} and operation is null and cycle > 0`;
 
-/** An operator's redrive is not a retry. */
-const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is null`;
+/** An operator's redrive is not a retry. `$1` lists the kinds. */
+export const IS_RETRYING = `${inPhases('retrying', 'new', 'begun')} and operation is null`;
 
 export type RetriesInQueue = { queue: string } & Record<'retrying' | 'succeeded' | 'failed', number>;
 
