@@ -20,6 +20,15 @@ export interface ChannelOptions {
    */
   kinds?: readonly (string | { readonly name: string })[];
   /**
+   * Reports only the dead letters and the problems of these queues of other programs. `*` stands for any text: `billing.*` matches those
+   * queues in all virtual hosts, and `*@staging` all queues in that one. Counts and examples leave out all other queues.
+   *
+   * A letter belongs to the queue in which it died. To hear that we cannot read a dead-letter queue, match its name, too. Problems that
+   * name no queue, such as an outage, only go to channels without this option, so keep one of those.
+   * @defaultValue all queues, and all other problems
+   */
+  queues?: readonly string[];
+  /**
    * Identifies the channel in logs, metrics and the database, with up to 63 letters, digits, `_` and `-`. A renamed channel reports all
    * current problems again.
    * @defaultValue `slack` or `webhook`, then `slack-2` and so on
@@ -60,6 +69,7 @@ export interface ConfiguredChannel extends Omit<Channel, 'options'> {
   /** In milliseconds. */
   readonly every: number;
   readonly kinds: readonly string[] | undefined;
+  readonly queues?: readonly string[] | undefined;
 }
 
 /** It may be missing, because only the web process needs it. */
@@ -104,7 +114,7 @@ export function webhook(url: string | undefined, options: WebhookChannelOptions)
   return { type: 'webhook', options: others, credentials: () => ({ url, secrets: [secret].flat() }) };
 }
 
-const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, name: 1 });
+const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, queues: 1, name: 1 });
 
 /** Validates `notify`, except for values that come from the environment. `isKind` tests whether a kind name is valid for this project. */
 export function faultsOfChannels(notify: unknown, isKind: (name: string) => boolean): string[] {
@@ -123,12 +133,13 @@ export function faultsOfChannels(notify: unknown, isKind: (name: string) => bool
 }
 
 function faultsOfValues(options: unknown, isKind: (name: string) => boolean): string[] {
-  const { every = '15m', name = 'default', kinds } = fieldsOf(options);
+  const { every = '15m', name = 'default', kinds, queues } = fieldsOf(options);
   const faults: string[] = [];
   if (typeof every !== 'string' || !isDuration(every) || faultOfDuration(every, '10s', '24h'))
     faults.push('every must be a duration from 10s to 24h, such as 15m');
   if (typeof name !== 'string' || !/^[\w-]{1,63}$/.test(name))
     faults.push('name must consist of up to 63 letters, digits, _ and -');
+  if (queues !== undefined) faults.push(...faultsOfQueues(queues));
   if (kinds === undefined) return faults;
   const names = Array.isArray(kinds) ? kinds.map((kind: unknown) => fieldsOf(kind).name ?? kind) : [];
   if (names.length === 0 || !names.every((one) => typeof one === 'string'))
@@ -136,8 +147,20 @@ function faultsOfValues(options: unknown, isKind: (name: string) => boolean): st
   return [...faults, ...names.filter((one) => !isKind(one)).map((one) => `kinds: this config has no kind "${one}"`)];
 }
 
+function faultsOfQueues(queues: unknown): string[] {
+  if (!Array.isArray(queues) || queues.length === 0)
+    return ["queues must be a list with at least one pattern, such as ['billing.*', '*@staging']"];
+  return queues.flatMap((pattern: unknown, n) => {
+    if (typeof pattern !== 'string' || pattern === '')
+      return `queues[${n}] must be the name of a queue, or a pattern such as 'billing.*'`;
+    if (pattern.startsWith('@'))
+      return `queues[${n}] lacks a queue before the @. For all queues of a virtual host, write '*${pattern}'`;
+    return [];
+  });
+}
+
 export const configureChannels = (channels: readonly Channel[]): ConfiguredChannel[] =>
-  channels.map(({ type, credentials, options: { name, every = '15m', kinds } }, n) => {
+  channels.map(({ type, credentials, options: { name, every = '15m', kinds, queues } }, n) => {
     const earlier = channels.slice(0, n).filter((other) => other.type === type && other.options.name === undefined);
     return {
       type,
@@ -145,6 +168,7 @@ export const configureChannels = (channels: readonly Channel[]): ConfiguredChann
       name: name ?? (earlier.length === 0 ? type : `${type}-${earlier.length + 1}`),
       every: parseDuration(every),
       kinds: kinds?.map((kind) => (typeof kind === 'string' ? kind : kind.name)),
+      queues,
     };
   });
 

@@ -29,6 +29,11 @@ test.each([
   [[slack(ADDRESS, { evry: '1h' } as object)], 'Did you mean every?'],
   [[slack(ADDRESS, { every: '1s' })], 'every must be a duration from 10s to 24h'],
   [[slack(ADDRESS, { kinds: ['mail'] })], 'this config has no kind "mail"'],
+  [[slack(ADDRESS, { queues: 'billing.*' } as object)], 'notify[0]: queues must be a list with at least one pattern'],
+  [[slack(ADDRESS, { queues: [] })], 'queues must be a list with at least one pattern'],
+  [[slack(ADDRESS, { queues: ['billing', /mail/] } as object)], 'queues[1] must be the name of a queue, or a pattern'],
+  [[slack(ADDRESS, { queues: [''] })], 'queues[0] must be the name of a queue, or a pattern'],
+  [[webhook(ADDRESS, { secret: '', queues: ['@staging'] })], "of a virtual host, write '*@staging'"],
   [[slack(ADDRESS), slack(ADDRESS, { name: 'slack' })], 'two channels are named slack'],
 ])('mistake %# in notify is refused', (notify, fault) => {
   expect(() => configOf(notify)).toThrow(fault);

@@ -1,6 +1,6 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
-import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
+import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
 import {
   type Leased,
   leaseNotification,
@@ -19,6 +19,7 @@ import { RULES } from '../status/problems.ts';
 import type { Notification } from './decide.ts';
 import { post, POST_TIMEOUT, type Posted } from './post.ts';
 import { type Details, reportOf } from './report.ts';
+import { readScope } from './scope.ts';
 import type { HealthCheck } from './select.ts';
 
 export interface DeliveryContext {
@@ -48,7 +49,7 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
   if (!leased) return;
   // If the details (such as an example dead letter) take too long to load, send the notification without them.
-  const details = await inTime(readDetails(context, leased.content), DETAILS_TIMEOUT);
+  const details = await inTime(readDetails(context, channel, leased.content), DETAILS_TIMEOUT);
   const release = await send(context, channel, leased, details);
   // Keep trying to record the outcome. Otherwise, the notification would be posted again when its lease expires.
   await retry(() => releaseNotification(pool, leased, release), {
@@ -98,7 +99,7 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
 
 /** Resolves with the fields of the largest group, without their values. The notification must not wait long for them, or fail with them. */
 async function findCommonFields(
-  filter: DeadLetterFilter,
+  filter: Condition,
   { pool, kinds, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'logger'>,
 ): Promise<string[] | undefined> {
   const signal = AbortSignal.timeout(EXPLANATION_TIMEOUT);
@@ -114,16 +115,18 @@ async function findCommonFields(
 /** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
   { pool, kinds, checkHealth, logger }: DeliveryContext,
+  channel: ConfiguredChannel,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
   if (type !== 'dead_letters')
     return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
+  const { queues } = await readScope(pool, kinds, channel.queues);
   const examples = troubles.map(async (problem) => {
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
-    const example = causeKey === null ? undefined : await findExample(pool, causeKey, names);
-    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names } as const;
+    const example = causeKey === null ? undefined : await findExample(pool, causeKey, names, queues);
+    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names, queues } as const;
     const common = example?.death ? await findCommonFields(filter, { pool, kinds, logger }) : undefined;
     return [problem.key, { example, common }] as const;
   });

@@ -84,6 +84,8 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
       return { nextIn: INTERVAL + Math.min(4 * (performance.now() - began), 30_000) };
     });
     startOnceReady(`deliver notifications for ${name}`, 1_000, () => deliverNext(context, channel));
+    // An outage is not the problem of a queue.
+    if (channel.queues) continue;
     const runOnce = watchDestination(context, channel, probe);
     tasks.start({ name: `watch the destination for ${name}`, interval: INTERVAL, runOnce });
   }

@@ -1,6 +1,7 @@
 // Compares the current problems with those already tracked for a channel, and queues notifications about the changes.
 import { isDeepStrictEqual } from 'node:util';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
+import { readVirtualHostNames } from '../../../db/destination/dead-letters/origins.ts';
 import {
   beginCheck,
   type CauseCount,
@@ -10,10 +11,12 @@ import {
 } from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
+import { splitKindName } from '../../../messages/virtual-hosts.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { decide, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
 import { RULES } from '../status/problems.ts';
 import type { Absence } from '../status/rule.ts';
+import { readScope } from './scope.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
 
 /** Stop queuing notifications once this many are pending. When the channel recovers, it is notified of any problems that are still open. */
@@ -24,7 +27,7 @@ const MAX_KINDS = 50;
 /** Queues the notifications that are due for a channel, unless it was already checked within the last `interval` milliseconds. */
 export const planNotifications = (
   { pool, kinds }: { pool: Pool; kinds: Kinds },
-  channel: Pick<ConfiguredChannel, 'name' | 'kinds'>,
+  channel: Pick<ConfiguredChannel, 'name' | 'kinds' | 'queues'>,
   health: HealthCheck,
   { interval, ...timing }: Timing & { interval: number },
 ): Promise<void> =>
@@ -33,23 +36,28 @@ export const planNotifications = (
     if (!check) return;
     if (check.waiting >= MAX_WAITING) return endCheck(client, channel.name, {});
 
-    const wanted = channel.kinds?.flatMap((name) => namesFor(name, kinds));
+    const { queues, narrow } = await readScope(client, kinds, channel.queues);
+    const wanted = channel.kinds && namesWanted(channel.kinds, kinds, await readVirtualHostNames(client));
     const isWanted = (problem: StoredProblem) =>
       !wanted || problem.kinds.length === 0 || problem.kinds.some((kind) => wanted.includes(kind));
     const absenceOf = (problem: StoredProblem): Absence => {
       // Never report the "other causes" total as resolved: it also disappears when those causes start being tracked individually.
       if (!isWanted(problem) || problem.key === OTHER_CAUSES) return 'unwatched';
-      return problem.type === 'dead_letters' ? 'over' : health.absenceOf(problem);
+      if (problem.type === 'dead_letters') return 'over';
+      return narrow(problem) ? health.absenceOf(problem) : 'unwatched';
     };
     // Skip unknown problem types, which come from a newer release running alongside this one.
     const states = (await readTracked<Tracked>(client, channel.name)).filter(({ problem }) => problem.type in RULES);
     const before = new Map(states.map((state) => [state.problem.key, state]));
     const tracked = states.flatMap(({ problem }) => (problem.type === 'dead_letters' ? (problem.cause_key ?? []) : []));
-    const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, tracked });
+    const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, queues, tracked });
     const found = [
       ...counts.map((count) => digestOf(count, kinds)),
       // outage.ts reports the destination's own problems.
-      ...health.found.filter(({ problem }) => isWanted(problem) && problem.type !== 'destination_unwritable'),
+      ...health.found
+        .flatMap(({ problem }) => narrow(problem) ?? [])
+        .filter((problem) => isWanted(problem) && problem.type !== 'destination_unwritable')
+        .map((problem) => ({ problem })),
     ];
     const { after, notifications } = decide(before, { ...check, found, absenceOf }, timing);
     await endCheck(client, channel.name, {
@@ -59,6 +67,13 @@ export const planNotifications = (
       notifications,
     });
   });
+
+/** Returns the names of these kinds with their aliases, and those of the kinds that they have in other virtual hosts. */
+function namesWanted(asked: readonly string[], kinds: Kinds, virtualHosts: ReadonlyMap<string, string>): string[] {
+  const names = asked.flatMap((name) => namesFor(name, kinds));
+  const all = new Set([...kinds.keys(), ...virtualHosts.keys()]);
+  return [...names, ...[...all].filter((name) => names.includes(splitKindName(name)?.base ?? ''))];
+}
 
 function digestOf({ causeKey, causes, reason, recent, returned, kinds: stored }: CauseCount, kinds: Kinds) {
   const largest = byKind(stored, kinds)

@@ -22,6 +22,8 @@ export interface Item {
   /** Label/text pairs. `isForeign` marks text that comes from a message or a handler. */
   facts: { label: string; text: string; isForeign: boolean }[];
   url: string | null;
+  /** The pages of the queues that the problem is about. Their names may come from a message. */
+  queuePages: { queue: string; url: string }[];
   command: string | null;
   /** The problem's fields for the webhook payload. */
   fields: object;
@@ -47,6 +49,8 @@ interface ReportContext {
 /** Text quoted from a message is truncated to this many characters. */
 const LONGEST = 500;
 const MAX_QUEUES = 20;
+/** These problems name a queue in which letters died. The others name a dead-letter queue, which has no page. */
+const HAVE_QUEUE_PAGE = ['service_failing', 'retries_waiting', 'retries_endless', 'fate_unknown', 'never_died'];
 
 const number = (count: number): string => count.toLocaleString('en-US');
 export const shorten = (text: string, longest = LONGEST): string =>
@@ -56,6 +60,8 @@ export function reportOf(notification: Notification, details: Details, context: 
   const { type, status, troubles, more } = notification;
   const linkTo = (query: string, section = RULES[type].section) =>
     context.deskUrl === undefined ? null : `${context.deskUrl}/${section ? `desk${query}#${section}` : ''}`;
+  const pageOf = (queue: string) =>
+    context.deskUrl === undefined ? null : `${context.deskUrl}/desk?queue=${encodeURIComponent(queue)}`;
   const queryOf = (problem: StoredProblem, { queues: [first, second] = [] }: Partial<Example> = {}) => {
     if (problem.type === 'fate_unknown') return `?fate=unknown&queue=${encodeURIComponent(problem.queue ?? '')}`;
     if (problem.type !== 'dead_letters' || problem.cause_key === null) return '';
@@ -65,16 +71,28 @@ export function reportOf(notification: Notification, details: Details, context: 
     const { example, common, detail: stored } = details.get(problem.key) ?? {};
     const detail = problem.type === 'failing' && stored ? cleanDescription(stored) : stored;
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
-    const shown = example && causeKey !== null ? exampleOf(causeKey, example, common) : { cause: null, example: null };
+    const shown: Nullable<Shown> =
+      example && causeKey !== null ? exampleOf(causeKey, example, common, pageOf) : { cause: null, example: null };
+    const queue = HAVE_QUEUE_PAGE.includes(problem.type) ? problem.queue : undefined;
+    const queueUrl = queue === undefined ? null : pageOf(queue);
+    const pages = queue === undefined ? (shown.by_queue ?? []) : [{ queue, url: queueUrl }];
+    const ofProblem = {
+      detail: detail === undefined ? null : shorten(detail),
+      ...(queueUrl && { queue_url: queueUrl }),
+    };
     const isOpen = status === 'open';
     const opened = 'message_id' in problem ? `message=${problem.message_id}` : undefined;
     return {
       summary: summaryOf(problem, isOpen, context),
       facts: isOpen ? factsOf(problem, shown, detail, context) : [],
-      url: linkTo(queryOf(problem, example), example?.death ? 'explanation' : opened),
+      url:
+        queueUrl && !RULES[type].section
+          ? queueUrl
+          : linkTo(queryOf(problem, example), example?.death ? 'explanation' : opened),
+      queuePages: pages.flatMap((page) => (page.url === null ? [] : { queue: page.queue, url: page.url })),
       command: isOpen ? `npx order-ingestion ${commandOf(problem, example)}` : null,
       fields: isOpen
-        ? { ...problem, ...(causeKey === null ? { detail: detail === undefined ? null : shorten(detail) } : shown) }
+        ? { ...problem, ...(causeKey === null ? ofProblem : shown) }
         : Object.fromEntries(Object.entries(problem).filter(([name]) => IDENTIFYING.includes(name))),
     };
   });
@@ -97,12 +115,13 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
 const exampleOf = (
   causeKey: string,
   { messageId, kind, title, queues, death: how, ...death }: Example,
-  common?: string[],
+  common: string[] | undefined,
+  pageOf: (queue: string) => string | null,
 ) => ({
   cause: causeUnder(causeKey, death),
   ...(how && {
     death: how,
-    by_queue: queues?.slice(0, MAX_QUEUES).map(({ queue, letters }) => ({ queue, count: letters })),
+    by_queue: queues?.slice(0, MAX_QUEUES).map(({ queue, letters }) => ({ queue, count: letters, url: pageOf(queue) })),
   }),
   ...(common && { common_fields: common }),
   example: {
@@ -147,10 +166,11 @@ function titleOfMany({ type, status, troubles, more, letters }: Notification, fi
 }
 
 type Shown = ReturnType<typeof exampleOf>;
+type Nullable<Fields> = { [Key in keyof Fields]?: Fields[Key] | null };
 
 function factsOf(
   problem: StoredProblem,
-  { cause, example, death, by_queue, common_fields }: { [Key in keyof Shown]?: Shown[Key] | null },
+  { cause, example, death, by_queue, common_fields }: Nullable<Shown>,
   detail: string | undefined,
   { isConfigured }: ReportContext,
 ): Item['facts'] {

@@ -18,7 +18,17 @@ const plain = (text: string, longest = 3_000) => ({
   emoji: false,
 });
 
-/** Builds the only block that uses markup. It contains just our own link and command. */
+/** Links to the pages of as many queues as fit into a section. A name cannot leave its link, because `defuse` escapes the brackets. */
+function queueLinksOf({ queuePages }: Item): object[] {
+  let text = '';
+  for (const { queue, url } of queuePages) {
+    const link = `<${escape(url)}|Queue ${defuse(quote(shorten(queue, 60)))}>   `;
+    if (text.length + link.length <= 3_000) text += link;
+  }
+  return text === '' ? [] : [{ type: 'section', text: { type: 'mrkdwn', text: text.trimEnd(), verbatim: true } }];
+}
+
+/** Builds a block with markup, which contains just our own link and command. */
 function actionsOf({ url, command }: Pick<Item, 'url' | 'command'>): object[] {
   const parts = [url && `<${escape(url)}|Open the desk>`, command && `\`${command}\``].filter(Boolean);
   return parts.length === 0
@@ -35,6 +45,7 @@ export function slackMessageOf({ title, items, more, url }: Report): object {
       ...(item.summary === title ? [] : [item.summary]),
       ...item.facts.map(({ label, text, isForeign }) => `${label}: ${isForeign ? quote(text) : text}`),
     ]),
+    ...queueLinksOf(item),
     ...actionsOf(item),
   ]);
   return {

@@ -27,7 +27,11 @@ export interface DeadLetterFilter {
   died_before?: string;
 }
 
-export type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
+export type Condition = DeadLetterFilter & {
+  message_ids?: readonly string[] | null | undefined;
+  /** A letter must have died in one of these. An operation never stores this field. */
+  queues?: readonly string[] | undefined;
+};
 
 export const hasTitle = (words: string): string =>
   `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
@@ -38,6 +42,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   queue: (value) => `m.died_in = ${value}`,
+  queues: (value) => `m.died_in = any (${value}::text[])`,
   fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
@@ -217,6 +222,7 @@ export async function readLetterGroups(
 ): Promise<LetterGroup[]> {
   const isTotal = [
     filter.queue,
+    filter.queues,
     filter.fate,
     filter.product,
     filter.died_from,

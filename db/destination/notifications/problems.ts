@@ -4,6 +4,7 @@ import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
 import { HAS_FATE } from '../dead-letters/fates.ts';
+import { totalsOfQueues } from '../dead-letters/queue-counts.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
@@ -106,12 +107,24 @@ const LARGEST = 20;
 /** Maximum number of recent dead letters to read. The rest are still included in the totals. */
 const MAX_RECENT = 100_000;
 
-/** Counts dead letters by cause, in one consistent read. To stay cheap, it reads only the totals and the dead letters added since the last check. */
+interface CauseFilter {
+  kinds: readonly string[] | undefined;
+  queues: readonly string[] | undefined;
+  /** The causes that the channel already tracks. */
+  tracked: readonly string[];
+}
+
+/**
+ * Counts dead letters by cause, in one consistent read. To stay cheap, it reads only the totals and the dead letters added since the last
+ * check. The totals have no queues, so it counts the letters of `queues` in an index instead.
+ */
 export async function countCauses(
   client: PoolClient,
   channel: string,
-  { kinds, tracked }: { kinds: readonly string[] | undefined; tracked: readonly string[] },
+  { kinds, queues, tracked }: CauseFilter,
 ): Promise<{ counts: CauseCount[]; deathsUntil: string }> {
+  const totals = queues ? totalsOfQueues('$4') : TOTALS_NOW;
+  const isInQueues = '($4::text[] is null or died_in = any ($4))';
   const [row] = await rowsOf<{ counts: CauseCount[]; deathsUntil: string }>(
     client,
     `with latest as (
@@ -120,15 +133,15 @@ export async function countCauses(
        select m.message_id, m.cause_key, m.kind, m.state, a.at <= c.looked_at as was_taken
          from ingestion.notification_channels c join ingestion.letter_sends s on ${HAS_FATE} and s.ended_at > c.looked_at
               join ingestion.acts a on a.operation = s.operation and a.message_id = s.message_id
-              join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1
+              join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1 and ${isInQueues}
      ), recent as (
        select cause_key, kind, state from ingestion.messages
         where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
-          and not exists (select from returned r where r.message_id = messages.message_id)
+          and ${isInQueues} and not exists (select from returned r where r.message_id = messages.message_id)
         order by died_at desc limit ${MAX_RECENT}
      ), counted as (
        select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent, sum(returned) as returned
-         from (select cause_key, kind, state, reason, messages, 0 as recent, 0 as returned from ${TOTALS_NOW} t
+         from (select cause_key, kind, state, reason, messages, 0 as recent, 0 as returned from ${totals} t
                union all select cause_key, kind, state, null, 0, 1, 0 from recent
                union all select cause_key, kind, state, null, 0, 0, 1 from returned where was_taken) t
         where state = 'dead' and cause_key is not null and ($2::text[] is null or kind = any ($2)) group by 1, 2 having sum(messages) > 0
@@ -149,7 +162,7 @@ export async function countCauses(
                     case when own_key is null then (select count(distinct cause_key) from chosen where own_key is null) else 1 end as causes,
                     json_agg(json_build_object('kind', kind, 'count', letters)) as kinds
                from summed group by own_key) c`,
-    [channel, kinds, tracked],
+    [channel, kinds, tracked, queues],
   );
   return row ?? { counts: [], deathsUntil: '-infinity' };
 }
@@ -169,19 +182,21 @@ export interface Example {
 /** Dead letters are indexed by cause but not by kind, so a search for a kind scans only this many of a cause's newest and oldest ones. */
 const MAX_SEARCHED = 10_000;
 
-/** Finds a dead letter with this cause and one of these kinds, preferring the newest. */
+/** Finds a dead letter with this cause and one of these kinds, preferring the newest. `queues` limits the search and the counts. */
 export async function findExample(
   pool: Pool,
   causeKey: string,
   kinds: readonly string[],
+  queues?: readonly string[],
 ): Promise<Example | undefined> {
   const end = (sort: 'asc' | 'desc') => `
     (select * from ingestion.messages where cause_key = $1 and state = 'dead' and died_at is not null
-      order by died_at ${sort} limit ${MAX_SEARCHED})`;
+        and ($3::text[] is null or died_in = any ($3)) order by died_at ${sort} limit ${MAX_SEARCHED})`;
   const text = `
     select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage", died_of as death
       from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;
-  const [example] = await rowsOf<Example>(pool, text, [causeKey, kinds]);
+  const [example] = await rowsOf<Example>(pool, text, [causeKey, kinds, queues]);
   if (!example?.death) return example;
-  return { ...example, queues: (await countByQueue(pool, [causeKey], { state: 'dead', kinds })).get(causeKey) };
+  const counts = await countByQueue(pool, [causeKey], { state: 'dead', kinds, queues });
+  return { ...example, queues: counts.get(causeKey) };
 }

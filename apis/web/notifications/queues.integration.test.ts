@@ -1,0 +1,174 @@
+// Notifications about the dead letters of other programs, and channels that are limited to some of their queues.
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { Registry } from 'prom-client';
+import { expect, onTestFinished, test } from 'vitest';
+import { type ChannelOptions, configureChannels, slack, webhook } from '../../../messages/channels.ts';
+import { addressOf } from '../../../runtime/lifecycle.ts';
+import { createWebMetrics } from '../metrics.ts';
+import { kinds, logger, STAGING, useQueueLetters } from '../queue-letters.fixture.ts';
+import { deliverNext } from './deliver.ts';
+import { planNotifications } from './plan.ts';
+import type { HealthCheck, StoredProblem } from './select.ts';
+
+const DESK = 'https://ops.example.com';
+const SECRET = `whsec_${Buffer.from('a secret for this test').toString('base64')}`;
+const AT_ONCE = { every: 0, quiet: 0, gather: 0, steady: 0, interval: 0 };
+const { pool, addLetters } = useQueueLetters();
+
+/** Starts a receiver. The returned function checks for problems, and resolves with the bodies that the channel gets about them. */
+async function openChannel(options: ChannelOptions = {}, type: 'slack' | 'webhook' = 'webhook') {
+  const bodies: object[] = [];
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      bodies.push(JSON.parse(body) as object);
+      response.writeHead(200, { connection: 'close' }).end();
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const { url } = addressOf(server);
+  const [channel = expect.unreachable()] = configureChannels([
+    type === 'slack' ? slack(url, options) : webhook(url, { ...options, secret: SECRET }),
+  ]);
+  const metrics = createWebMetrics(new Registry(), kinds);
+  return async (problems: StoredProblem[] = []) => {
+    const health: HealthCheck = { found: problems.map((problem) => ({ problem })), absenceOf: () => 'over' };
+    const shared = { pool: pool(), kinds, logger, metrics, stop: new AbortController().signal };
+    const context = { ...shared, checkHealth: () => Promise.resolve(health), deskUrl: () => DESK };
+    await planNotifications(context, channel, health, AT_ONCE);
+    for (let before = -1; bodies.length > before;) {
+      before = bodies.length;
+      await pool().query(`update ingestion.notification_channels set not_before = '-infinity'`);
+      await deliverNext(context, channel);
+    }
+    return bodies.splice(0);
+  };
+}
+
+const about = (...troubles: object[]) => ({ data: { troubles } });
+const failing = (queue: string, kind = 'letters'): StoredProblem => ({
+  type: 'service_failing',
+  key: `service_failing:${queue}`,
+  kinds: [kind],
+  queue,
+  count: 10,
+});
+
+test('a limited channel learns nothing about other queues, even if they share a cause with its own', async () => {
+  const check = await openChannel({ queues: ['billing.*'] });
+  await addLetters('billing.eu', { count: 2, secondsAgo: 9 });
+  await addLetters('billing.eu@staging', { secondsAgo: 5 });
+  await addLetters('payroll', { count: 7 });
+  await addLetters('payroll', { cause: 'another' });
+  const sent = await check();
+  const by_queue = [
+    { queue: 'billing.eu', count: 2 },
+    { queue: 'billing.eu@staging', count: 1 },
+  ];
+  expect(sent).toMatchObject([
+    about({ count: 3, new: 3, by_queue, example: { title: 'title in billing.eu@staging' } }),
+  ]);
+  expect(sent).toMatchObject([{ data: { title: '3 dead letters', more: 0 } }]);
+  expect(JSON.stringify(sent)).not.toContain('payroll');
+});
+
+test.each([
+  ['*@staging', 'billing@staging'],
+  ['billing@/', 'billing'],
+])('the pattern %s selects one virtual host', async (pattern, queue) => {
+  const check = await openChannel({ queues: [pattern] });
+  for (const one of ['billing', 'billing@staging']) await addLetters(one);
+  expect(await check()).toMatchObject([about({ count: 1, by_queue: [{ queue }] })]);
+});
+
+test('only deaths in its own queues are new to a limited channel', async () => {
+  const check = await openChannel({ queues: ['billing'] });
+  await addLetters('payroll');
+  expect(await check()).toEqual([]);
+  await addLetters('billing');
+  expect(await check()).toMatchObject([about({ count: 1, new: 1 })]);
+  await addLetters('payroll');
+  expect(await check()).toEqual([]);
+});
+
+test('a cause is over for a limited channel once its own queues have no such letters', async () => {
+  const check = await openChannel({ queues: ['billing'] });
+  for (const queue of ['billing', 'payroll']) await addLetters(queue);
+  await check();
+  await pool().query(`update ingestion.messages set state = 'discarded' where died_in = 'billing'`);
+  expect(await check()).toMatchObject([{ type: 'dead_letters.over' }]);
+});
+
+test('a limited channel gets only the problems of its queues, and their end', async () => {
+  const check = await openChannel({ queues: ['*@staging'] });
+  const sent = await check([
+    { type: 'broker_unavailable', key: 'broker_unavailable', kinds: [] },
+    failing('billing'),
+    failing('billing@staging', STAGING),
+    { type: 'queue_unavailable', key: 'queue_unavailable:mail.dlq', kinds: [], queue: 'mail.dlq' },
+    {
+      type: 'retries_waiting',
+      key: 'retries_waiting:mail@staging',
+      kinds: ['letters', STAGING],
+      queue: 'mail@staging',
+    },
+  ]);
+  expect(sent).toMatchObject([about({ queue: 'billing@staging' }), about({ queue: 'mail@staging', kinds: [STAGING] })]);
+  expect(await check()).toHaveLength(2);
+});
+
+test('a channel for a kind gets the letters of all its virtual hosts', async () => {
+  const check = await openChannel({ kinds: ['letters'] });
+  for (const queue of ['billing', 'billing@staging']) await addLetters(queue);
+  expect(await check()).toMatchObject([about({ count: 2 })]);
+});
+
+test('a notification links to the page of each queue in which its letters died', async () => {
+  const check = await openChannel();
+  for (const queue of ['a&b', 'billing@staging']) await addLetters(queue);
+  const by_queue = [{ url: `${DESK}/desk?queue=a%26b` }, { url: `${DESK}/desk?queue=billing%40staging` }];
+  expect(await check()).toMatchObject([about({ by_queue })]);
+});
+
+test('a notification about a failing service links to the page of its queue', async () => {
+  const check = await openChannel();
+  expect(await check([failing('billing')])).toMatchObject([{ data: { url: `${DESK}/desk?queue=billing` } }]);
+});
+
+test('the name of a queue cannot leave its link in Slack', async () => {
+  const check = await openChannel({}, 'slack');
+  await addLetters('a> <!channel');
+  expect(JSON.stringify(await check())).toContain(`"<${DESK}/desk?queue=a%3E%20%3C!channel|Queue a&gt; &lt;!channel>"`);
+});
+
+/** Adds letters that failed for one value of a field, among letters whose retry succeeded. */
+async function addFault(queue: string, count: number, fault: object) {
+  const body = (n: number) => ({ country: ['France', 'Spain'][n % 2], plan: ['free', 'team', 'pro'][n % 3] });
+  await addLetters(queue, { count, body: (n) => ({ ...body(n), ...fault }) });
+  await addLetters(queue, { count: 200, state: 'stored', body });
+}
+
+test.each([
+  ['webhook', '"common_fields":["body.country"]'],
+  ['slack', 'The largest group shares: body\u2024country'],
+] as const)(
+  'a notification by %s names the fields of the largest group, but not their values',
+  async (type, fields) => {
+    const check = await openChannel({}, type);
+    await addFault('billing', 80, { country: 'Atlantis' });
+    await addFault('billing', 30, { plan: 'legacy' });
+    const sent = JSON.stringify(await check());
+    expect(sent).toContain(fields);
+    expect(sent).toMatch(/npx order-ingestion dead-letters explain --cause [\da-f-]{36}/);
+    expect(sent).not.toMatch(/Atlantis|legacy/);
+  },
+);
+
+test('a limited channel gets the common fields of its own queues', async () => {
+  const check = await openChannel({ queues: ['billing'] });
+  await addFault('payroll', 80, { country: 'Atlantis' });
+  await addFault('billing', 30, { plan: 'legacy' });
+  expect(await check()).toMatchObject([about({ common_fields: ['body.plan'] })]);
+});

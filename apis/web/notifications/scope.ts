@@ -1,0 +1,33 @@
+// Limits a channel to the queues that match its option `queues`.
+import { listQueuesWithLetters } from '../../../db/destination/dead-letters/queue-counts.ts';
+import type { Database } from '../../../db/pool.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
+import { matchesQueue } from '../../../messages/virtual-hosts.ts';
+import { readQueueAddresses } from '../queue-addresses.ts';
+import type { StoredProblem } from './select.ts';
+
+export interface Scope {
+  /** The shown names of the matching queues that have letters. Undefined if the channel is not limited. */
+  queues: string[] | undefined;
+  /** Returns a problem as the channel may see it, or undefined if it is not about a matching queue. It is not meant for digests. */
+  narrow: (problem: StoredProblem) => StoredProblem | undefined;
+}
+
+export async function readScope(database: Database, kinds: Kinds, patterns?: readonly string[]): Promise<Scope> {
+  if (!patterns) return { queues: undefined, narrow: (problem) => problem };
+  const { addressOf, virtualHostOf } = await readQueueAddresses(database, kinds);
+  function matchingAddress(queue: string, candidates: readonly string[]) {
+    const address = addressOf(queue, candidates);
+    return patterns?.some((pattern) => matchesQueue(pattern, address)) ? address : undefined;
+  }
+  const withLetters = await listQueuesWithLetters(database);
+  return {
+    queues: withLetters.filter(({ queue, kind }) => matchingAddress(queue, [kind])).map(({ queue }) => queue),
+    narrow(problem) {
+      const address = problem.queue === undefined ? undefined : matchingAddress(problem.queue, problem.kinds);
+      // A problem may list all kinds of a lane, whose names would reveal other virtual hosts.
+      const isOwn = (kind: string) => virtualHostOf(kind) === address?.virtualHost;
+      return address && { ...problem, kinds: problem.kinds.filter(isOwn) };
+    },
+  };
+}
