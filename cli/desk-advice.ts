@@ -56,6 +56,19 @@ function describeFix({ queue, queue_exists: exists, policies }: Fix, vhost: stri
     : `declare a durable queue ${queue}, and then set these policies`;
   const lead =
     `To give a dead-letter exchange to those that have none, ${steps}. ` +
-    'Messages that expire or overflow then go there, too.';
+    'Messages that expire or overflow then go there, too. Without rabbitmqctl, import the output of --definitions.';
   return [...wrap(lead, width), ...commands, ''];
+}
+
+/** Returns the advice in the format that `rabbitmqctl import_definitions` and the management UI read. */
+export function definitionsOf(plans: readonly (Plan & { virtual_host: string })[]) {
+  const fixes = plans.flatMap(({ virtual_host: vhost, fix }) => (fix ? { ...fix, vhost } : []));
+  return {
+    queues: fixes.flatMap(({ vhost, queue: name, queue_exists: exists }) =>
+      exists ? [] : { vhost, name, durable: true, auto_delete: false, arguments: {} },
+    ),
+    policies: fixes.flatMap(({ vhost, policies }) =>
+      policies.map(({ extends: _, ...policy }) => ({ vhost, ...policy })),
+    ),
+  };
 }

@@ -1,27 +1,25 @@
 // The config that the flags of `desk` stand for, as a value and as a file.
+import { destinationIn } from '../config/database.ts';
 import { environmentOf } from '../config/define.ts';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { findConfig } from '../config/toolchain.ts';
 import { deadLettersOf, defineConfig, slack, webhook } from '../index.ts';
+import { DESK_KIND } from '../messages/virtual-hosts.ts';
+import { isTiedToBroker, withDatabase } from '../plugins/preset/desk.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { ROOT } from '../runtime/data-folder.ts';
-import { KIND, SETTINGS } from './desk-settings.ts';
+import type { DeskFlags } from './desk-flags.ts';
+import { SETTINGS, settingsIn } from './desk-settings.ts';
 import { escapedJson } from './desk/text.ts';
 import { openProject } from './project.ts';
 
-export interface DeskFlags {
-  take?: string[];
-  retry?: string[];
-  watch?: string;
-  hide?: string[];
-  link?: Record<string, string>;
-}
-
 const KEEP = { stored: '30d', discarded: '90d' };
 
-const optionsOf = ({ take = [], retry, watch, hide, link }: DeskFlags) => ({
+const optionsOf = ({ take = [], vhost, retry, noRetry, watch, hide, link }: DeskFlags) => ({
   patterns: take,
+  ...(vhost && { virtualHosts: vhost }),
   ...(retry && { retries: { attempts: retry.length + 1, delays: retry } }),
+  ...(noRetry && { retriesByQueue: Object.fromEntries(noRetry.map((pattern) => [pattern, false] as const)) }),
   ...(watch && { watch }),
   ...(hide && { hide }),
   ...(link && { links: link }),
@@ -41,36 +39,53 @@ const channelsIn = (env: NodeJS.ProcessEnv) => [
     : []),
 ];
 
-export const definitionOf = (flags: DeskFlags, env: NodeJS.ProcessEnv) => ({
-  kinds: [deadLettersOf(KIND, optionsOf(flags))],
+/**
+ * A desk needs no queues of its own, but one that has them keeps them, because it may run beside release 1.7.0. MongoDB and Kafka get their
+ * records through such queues. Rejects if the database is unavailable.
+ */
+export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {
+  const { KAFKA_URL, ATTEMPT_LOG_URL } = settingsIn(env);
+  if (KAFKA_URL || ATTEMPT_LOG_URL?.startsWith('mongodb')) return true;
+  const url = destinationIn(env);
+  return url !== undefined && withDatabase(url, 'desk: checking', isTiedToBroker);
+}
+
+export const definitionOf = (flags: DeskFlags, env: NodeJS.ProcessEnv, broker: boolean) => ({
+  broker,
+  kinds: [deadLettersOf(DESK_KIND, optionsOf(flags))],
   keep: KEEP,
   notify: channelsIn(env).map(({ channel }) => channel),
   settings: SETTINGS,
 });
 
+/** Builds the project of a desk for a command that runs beside it. Such a command reports an unavailable database itself. */
+export async function openDesk(flags: DeskFlags, given: NodeJS.ProcessEnv) {
+  const config = defineConfig(definitionOf(flags, given, await needsOwnQueues(given).catch(() => false)));
+  return { config, env: environmentOf(config, given) };
+}
+
 /** Opens the project that has this kind of dead letters. Without a config, that is the command `desk`. */
 export async function openProjectWith(name: string) {
-  const ofDesk = () => {
-    const config = defineConfig(definitionOf({ take: ['*'] }, {}));
-    return { config, env: environmentOf(config, loadProjectSettings()) };
-  };
   const hasConfig = findConfig(ROOT) !== undefined;
   const own = hasConfig ? await openProject() : undefined;
-  const project = own?.config.kinds.has(name) ? own : ofDesk();
+  const project = own?.config.kinds.get(name) ? own : await openDesk({ take: ['*'] }, loadProjectSettings());
   const kind = project.config.kinds.get(name);
   if (kind?.sendsBack) return { ...project, kind };
   throw new ConfigurationError(
-    `${name} is neither a kind from deadLettersOf in your config, nor ${KIND}, the kind of desk`,
+    `${name} is neither a kind from deadLettersOf in your config, nor ${DESK_KIND}, the kind of desk`,
   );
 }
 
-export function sourceOf(flags: DeskFlags, env: NodeJS.ProcessEnv): string {
+export async function sourceOf(flags: DeskFlags, env: NodeJS.ProcessEnv): Promise<string> {
+  const broker = await needsOwnQueues(env).catch(() => false);
   const channels = channelsIn(env);
-  return `// Set ATTEMPT_LOG_URL to the value of DESTINATION_DATABASE_URL, and run the commands consumer and web.
+  return `// ${broker ? 'Set ATTEMPT_LOG_URL to the value of DESTINATION_DATABASE_URL, and run' : 'Run'} the commands consumer and web.
 import { ${['deadLettersOf', 'defineConfig', ...channels.map(({ name }) => name)].join(', ')} } from 'order-ingestion';
 
 export default defineConfig({
-  kinds: [deadLettersOf(${escapedJson(KIND)}, ${escapedJson(optionsOf(flags))})],
+  broker: ${String(broker)},
+  // The letters of the desk are stored under this name, so keep it.
+  kinds: [deadLettersOf(${escapedJson(DESK_KIND)}, ${escapedJson(optionsOf(flags))})],
   keep: ${escapedJson(KEEP)},
   notify: [${channels.map(({ code }) => code).join(', ')}],
   settings: ${escapedJson(SETTINGS)},

@@ -1,14 +1,64 @@
 // Lays out the plan for a virtual host. Its names are other people's text, and must stay text in a terminal and in a shell.
-import type { Plan } from '../plugins/preset/desk.ts';
+import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from '../plugins/preset/desk.ts';
 import { listOf } from '../rabbitmq/hazards/hazard.ts';
-import { describeAdvice } from './desk-advice.ts';
-import { number, plain, section, wrap } from './desk/text.ts';
+import { definitionsOf, describeAdvice } from './desk-advice.ts';
+import { settingsIn } from './desk-settings.ts';
+import { escapedJson, number, plain, section, wrap } from './desk/text.ts';
+import { print } from './output.ts';
 
 const NO_STATISTICS =
   'RabbitMQ collects no statistics, so we cannot see a program that polls a queue with basic.get, or one that has stopped. ' +
   'If such a program reads a dead-letter queue, choose patterns that leave it out.';
 
-export function describePlan(plan: Plan & { virtual_host: string }, width: number): string {
+const canTake = ({ dead_letter_queues: found }: Plan): boolean => found.some(({ obstacle }) => obstacle === null);
+
+interface PlanFlags {
+  vhost?: string[];
+  json?: true;
+  definitions?: true;
+}
+
+export async function printPlan(given: NodeJS.ProcessEnv, { vhost, json, definitions }: PlanFlags): Promise<void> {
+  const env = settingsIn(given);
+  const all = vhost ? await readPlans(env, vhost) : [await readPlan(env)];
+  const plans = all.flatMap((one) => ('error' in one ? [] : one));
+  if (definitions) {
+    for (const one of all)
+      if ('error' in one)
+        process.stderr.write(`Virtual host ${plain(one.virtual_host)} is left out. ${plain(one.error)}\n`);
+    print(escapedJson(definitionsOf(plans), 2));
+  } else if (json) print(escapedJson(vhost ? { virtual_hosts: all } : all[0], 2));
+  else print(describePlans(all, vhost, process.stdout.isTTY ? process.stdout.columns : Infinity));
+}
+
+function describePlans(
+  all: readonly (PlanOfHost | ClosedHost)[],
+  patterns: readonly string[] | undefined,
+  width: number,
+): string {
+  const isWorthIt = all.some((one) => !('error' in one) && canTake(one));
+  return [
+    ...all.flatMap((one) => [
+      ...(patterns ? [`== Virtual host ${plain(one.virtual_host)} ==`, ''] : []),
+      ...('error' in one ? [...wrap(`We leave it alone. ${one.error}`, width), ''] : describePlan(one, width)),
+    ]),
+    `Nothing was changed.${isWorthIt ? ` To take the dead-letter queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
+  ].join('\n');
+}
+
+function describePermissions({
+  permissions,
+  dead_letter_queues: found,
+  error_queues: errorQueues,
+}: PlanOfHost): string[] {
+  const lines = Object.entries(permissions).map(([name, value]) => `  ${name.padEnd(9)}  ${plain(value)}`);
+  return section(
+    'THE LEAST PERMISSIONS THAT A DESK NEEDS FOR THESE QUEUES',
+    found.length + errorQueues.length > 0 ? lines : [],
+  );
+}
+
+function describePlan(plan: PlanOfHost, width: number): string[] {
   const { virtual_host: vhost, dead_letter_queues: found } = plan;
   const entry = (headline: string, details: readonly string[]) => [
     `  ${plain(headline)}`,
@@ -36,6 +86,6 @@ export function describePlan(plan: Plan & { virtual_host: string }, width: numbe
     ),
     ...(plan.sees_pollers ? [] : [...wrap(NO_STATISTICS, width), '']),
     ...describeAdvice(plan, width),
-    `Nothing was changed.${found.some(({ obstacle }) => obstacle === null) ? ` To take the dead-letter queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
-  ].join('\n');
+    ...describePermissions(plan),
+  ];
 }

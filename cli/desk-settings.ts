@@ -1,7 +1,6 @@
-// The kind and the settings of `desk`. The plan needs them without loading the whole library.
+// The settings of `desk`. The plan needs them without loading the whole library.
 import { resolvePrefixed } from '../config/settings.ts';
 
-export const KIND = 'dead-letters';
 export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.', DESK_READING: 'private' } as const;
 
 export function settingsIn(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {

@@ -2,11 +2,12 @@ import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { conditionOfAction } from '../db/destination/dead-letters/operations.ts';
 import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../index.ts';
+import { DESK_KIND } from '../messages/virtual-hosts.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
-import { KIND, SETTINGS } from './desk-settings.ts';
+import { SETTINGS } from './desk-settings.ts';
 import { broker, desk, openChannel, openVhost, openWorld, run, startDesk } from './desk.fixture.ts';
 import { retryNow } from './desk/messages.ts';
 import { runAction } from './desk/terminal.fixture.ts';
@@ -148,7 +149,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
 });
 
 test('letters that were given back get their retries again, also from the config of the quick start', async () => {
-  const { database, env, channel, untilStates } = await openWorld();
+  const { env, channel, untilStates } = await openWorld();
   await channel.assertQueue('billing.dlq');
   await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
   const next = (queue: string) =>
@@ -168,14 +169,14 @@ test('letters that were given back get their retries again, also from the config
   await takeUntil('retrying');
 
   const service = await startService(channel, 'billing', () => 'ack');
-  const kinds = [deadLettersOf('billing.dlq', { name: KIND, watch: '0s' })];
-  const options = { env: { ...env, ATTEMPT_LOG_URL: database.url }, logger: silent };
+  const kinds = [deadLettersOf('billing.dlq', { name: DESK_KIND, watch: '0s' })];
+  const options = { env, logger: silent };
   const settings = { WEB_HTTP_PORT: 0, DESK_OPERATOR_PASSWORD: 'a long password' };
-  const config = defineConfig({ kinds, settings: SETTINGS });
+  const config = defineConfig({ kinds, broker: false, settings: SETTINGS });
   const [consumer, web] = [await startConsumer(config, options), await startWeb(config, { ...options, settings })];
   for (const running of [consumer, web]) onTestFinished(() => running.stop());
   const login = { DESK_OPERATOR_PASSWORD: settings.DESK_OPERATOR_PASSWORD };
-  await runAction(web.url, (terminal) => retryNow(terminal, KIND), false, login);
+  await runAction(web.url, (terminal) => retryNow(terminal, DESK_KIND), false, login);
   await untilStates('stored');
   await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
 });

@@ -1,5 +1,6 @@
 // Runs the command `desk` beside the queues of other programs.
 import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { connect } from 'amqplib';
 import { expect, onTestFinished } from 'vitest';
@@ -8,7 +9,9 @@ import { closeQuietly } from '../rabbitmq/connection.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { withoutSettings } from '../test/harness/environment.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { callManagement } from '../test/harness/management.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
+import { PASSWORD } from '../test/harness/secret.ts';
 import { createVhost, installedBroker } from '../test/harness/vhosts.ts';
 
 export const run = promisify(execFile);
@@ -28,6 +31,36 @@ export async function openChannel(url: string) {
   connection.on('error', () => undefined);
   onTestFinished(() => closeQuietly(connection));
   return connection.createConfirmChannel();
+}
+
+/** Creates a RabbitMQ user without permissions, until the test ends. */
+export async function createUser(tags = 'monitoring') {
+  const username = `desk-${randomUUID()}`;
+  await callManagement(broker.managementUrl, `/users/${username}`, 'PUT', { password: PASSWORD, tags });
+  onTestFinished(async () => void (await callManagement(broker.managementUrl, `/users/${username}`, 'DELETE')));
+  const loggedIn = (url: string) => Object.assign(new URL(url), { username, password: PASSWORD }).href;
+  return {
+    /** `vhost` is URL-encoded. */
+    allow: (vhost: string, { configure, write, read }: Record<'configure' | 'write' | 'read', string>) =>
+      callManagement(broker.managementUrl, `/permissions/${vhost}/${username}`, 'PUT', { configure, write, read }),
+    envFor: (url: string) => ({ RABBITMQ_URL: loggedIn(url), RABBITMQ_MANAGEMENT_URL: loggedIn(broker.managementUrl) }),
+  };
+}
+
+/** Exports the definitions of a virtual host, whose name is URL-encoded. Each list is sorted. */
+export async function definitionsOf(vhost: string) {
+  type Lists = Record<'queues' | 'exchanges' | 'bindings' | 'policies', { name: string }[]>;
+  const { queues, exchanges, bindings, policies } = (await callManagement(
+    broker.managementUrl,
+    `/definitions/${vhost}`,
+  )) as Lists;
+  const sorted = (list: Lists['queues']) => list.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+  return {
+    queues: sorted(queues),
+    exchanges: sorted(exchanges),
+    bindings: sorted(bindings),
+    policies: sorted(policies),
+  };
 }
 
 /** Creates a virtual host and a database, and the settings for a desk that uses both. */

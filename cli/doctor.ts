@@ -2,26 +2,29 @@ import { styleText } from 'node:util';
 import { Command } from 'commander';
 import type { Config } from '../config/define.ts';
 import { resolvePrefixed } from '../config/settings.ts';
-import { readDotEnv } from '../config/project-settings.ts';
+import { loadProjectSettings, readDotEnv } from '../config/project-settings.ts';
 import type { Finding } from '../doctor/finding.ts';
+import { ROOT } from '../runtime/data-folder.ts';
+import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk-flags.ts';
 import { openProject } from './project.ts';
 import { isError } from '../runtime/errors.ts';
 
-export const doctor = new Command('doctor')
+export const doctor = withDeskFlags(new Command('doctor'))
   .description('checks the settings and every server that they name, and says what to do')
   .option('--json', 'prints the findings as JSON')
   .addHelpText(
     'after',
-    '\nThe command changes nothing.\nExit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
+    '\nThe command changes nothing. With the flags of desk, it checks that command instead of a config.\nExit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
   )
-  .action(async ({ json = false }: { json?: boolean }) => {
+  .action(async ({ json = false, ...flags }: DeskFlags & { json?: boolean }) => {
+    checkDeskFlags(flags);
     const ofFile = readDotEnv().warnings.map((message): Finding => ({
       subject: 'settings',
       check: 'settings',
       status: 'warning',
       message,
     }));
-    const findings = [...ofFile, ...(await examineProject())];
+    const findings = [...ofFile, ...(await ((await isOfDesk(flags)) ? examineDesk(flags) : examineProject()))];
     const ok = findings.every(({ status }) => status !== 'problem');
     process.stdout.write(json ? `${JSON.stringify({ ok, findings }, undefined, 2)}\n` : textOf(findings));
     process.exitCode = ok ? 0 : 1;
@@ -38,6 +41,20 @@ const NO_CONFIG: Config = {
   compose: undefined,
   warnings: [],
 };
+
+/** Without a config, only `desk` can use a broker. */
+async function isOfDesk({ take, vhost }: DeskFlags): Promise<boolean> {
+  const { findConfig } = await import('../config/toolchain.ts');
+  const hasBroker = Boolean(resolvePrefixed({ ...readDotEnv().values, ...process.env }).RABBITMQ_URL);
+  return (take ?? vhost) !== undefined || (hasBroker && findConfig(ROOT) === undefined);
+}
+
+async function examineDesk(flags: DeskFlags): Promise<Finding[]> {
+  return (await import('./desk-doctor.ts')).examineDesk(
+    { take: ['*'], ...flags },
+    loadProjectSettings(false, { isQuiet: true }),
+  );
+}
 
 async function examineProject(): Promise<Finding[]> {
   const { runDoctor } = await import('../doctor/doctor.ts');

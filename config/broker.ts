@@ -14,10 +14,10 @@ export function faultsOfBroker(broker: unknown, kinds: readonly (AnyKind | undef
     ...Object.keys(sources).map((name) =>
       needsBroker(`sources.${name}: publishing attached tables or an outbox`, 'remove the source'),
     ),
-    ...kinds.flatMap((kind) => {
-      if (kind?.sendsBack) return needsBroker(`kind "${kind.name}": deadLettersOf`, 'remove the kind');
-      return kind?.reads ? needsBroker(`kind "${kind.name}": from`, 'remove from') : [];
-    }),
+    // Dead letters come from a broker, but need no queues of ours on it.
+    ...kinds.flatMap((kind) =>
+      kind?.reads && !kind.sendsBack ? needsBroker(`kind "${kind.name}": from`, 'remove from') : [],
+    ),
   ];
 }
 
@@ -28,7 +28,9 @@ export function requireBroker(kinds: Kinds, what: string): void {
 /** Throws a `ConfigurationError` that lists the settings that need the missing broker. */
 export function checkBrokerSettings(kinds: Kinds, env: NodeJS.ProcessEnv): void {
   if (hasBroker(kinds)) return;
+  const reader = [...kinds.values()].find(({ reads }) => reads && reads.queue.url === undefined);
   const faults = [
+    reader && !env.RABBITMQ_URL && `kind "${reader.name}" reads dead-letter queues. Set RABBITMQ_URL to their broker`,
     env.KAFKA_URL && needsBroker('KAFKA_URL is set. Publishing to Kafka', 'unset KAFKA_URL'),
     env.ATTEMPT_LOG_URL?.startsWith('mongodb') &&
       needsBroker('ATTEMPT_LOG_URL names MongoDB. An attempt log there', 'unset it to log in the destination'),

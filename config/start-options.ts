@@ -1,4 +1,4 @@
-import { hasBroker } from '../messages/message-kind.ts';
+import { hasBroker, namesOfForeign } from '../messages/message-kind.ts';
 import type { Services } from '../messages/services.ts';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import type { HostLogger } from '../runtime/logger.ts';
@@ -83,7 +83,10 @@ export function environmentFor(config: Config, options: StartOptions, { isConsum
 function unusedBy({ kinds, settings }: Config, env: NodeJS.ProcessEnv, isConsumer: boolean): string[] {
   const hasPort = !isConsumer || Boolean(env.CONSUMER_HTTP_PORT) || Boolean(settings.CONSUMER_HTTP_PORT);
   // Valid settings of the broker stay, because a project that has just left its broker checks that the queues are empty.
-  const ofBroker = hasBroker(kinds) ? [] : BROKER_NAMES.filter((name) => faultsOfSetting(name, env).length > 0);
+  const ofBroker =
+    hasBroker(kinds) || namesOfForeign(kinds).length > 0
+      ? []
+      : BROKER_NAMES.filter((name) => faultsOfSetting(name, env).length > 0);
   // Only the Kafka relay connects to Kafka, and it is never embedded.
   return ['KAFKA_URL', ...(hasPort ? [] : ['ALLOWED_ORIGINS', 'HTTP_HOST']), ...ofBroker];
 }

@@ -5,6 +5,7 @@ import type { Lanes } from './lanes.ts';
 import { type Kinds, namesOf } from './message-kind.ts';
 import { auditRetentionOf, keptTimesOf, retentionOf } from './retention.ts';
 import { isRecurring } from './runs.ts';
+import { splitKindName } from './virtual-hosts.ts';
 
 export interface KindSummary {
   name: string;
@@ -50,10 +51,10 @@ const SCHEMA_REMEDY = 'Give each environment its own database, or remove the par
 export const warningsOfSchema = (url: string): string[] =>
   schemaOf(url) === DEFAULT_SCHEMA ? [] : [`${ignoresSchema(schemaOf(url))}. ${SCHEMA_REMEDY}`];
 
-/** The result depends neither on the order of the kinds, nor on the tables that patterns have matched so far. */
+/** The result depends neither on the order of the kinds, nor on the tables and virtual hosts that patterns have matched so far. */
 export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kinds' | 'audit'> {
   const summaries = [...kinds.values()].flatMap((kind) => {
-    if (kind.matched) return [];
+    if (kind.matched !== undefined || kind.virtualHost !== undefined) return [];
     const lane = lanes.of(kind.name);
     const { ordered, deadBlocks, total, perGroup } = lanes.all.get(lane) ?? {};
     const { attempts, delays, backoff } = kind.retries ?? {};
@@ -87,8 +88,13 @@ export const overlap = (some: readonly string[], others: readonly string[]): boo
 
 export const isRunning = ({ processes }: KnownConfig): boolean => processes.length > 0;
 
-export const versionIn = (config: ConfigSummary, kind: Pick<KindSummary, 'names'>): KindSummary | undefined =>
-  config.kinds.find(({ names }) => overlap(names, kind.names));
+/** A kind of dead letters also stands for those of its other virtual hosts. */
+export function versionIn(config: ConfigSummary, kind: Pick<KindSummary, 'names'>): KindSummary | undefined {
+  const bases = kind.names.flatMap((name) => splitKindName(name)?.base ?? []);
+  return config.kinds.find(
+    ({ names, checksHazards }) => overlap(names, kind.names) || (checksHazards && overlap(names, bases)),
+  );
+}
 
 /** Finds the config of the last consumer that had a kind. `all` must begin with the latest. */
 export const lastWith = <Summary extends ConfigSummary>(all: readonly Summary[], kind: string): Summary | undefined =>

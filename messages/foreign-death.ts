@@ -1,5 +1,6 @@
 import { storableError } from './failure.ts';
 import type { NotRetried } from './letter-facts.ts';
+import { type Placed, shownName } from './virtual-hosts.ts';
 
 /** How another program's message can die, in the words that people read. The first four keys are RabbitMQ's reasons. */
 export const DEATHS = {
@@ -29,8 +30,8 @@ export const reasonOf = <Reason>({
 }) => (death && reason === 'attempts_exhausted' ? DEATHS[death] : reason);
 
 /** A header can name any text as the queue, but the name of a real one has at most 255 bytes. */
-export const foreignDeathOf = (queue: string, how = ''): ForeignDeath => ({
-  queue: storableError(queue, 255),
+export const foreignDeathOf = (queue: string, how = '', kind?: Placed): ForeignDeath => ({
+  queue: storableError(shownName(storableError(queue, 255), kind), 511),
   death: Object.hasOwn(DEATHS, how) ? (how as ForeignDeath['death']) : 'unknown',
 });
 

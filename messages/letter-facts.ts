@@ -4,6 +4,7 @@
 /** The keys are the codes in the column `not_retried`. */
 export const WHY_NOT_RETRIED = {
   imported: 'it was imported',
+  exempt: 'its queue is exempt from retries',
   given_up: 'its service has already given up',
   framework_has_copy:
     'its framework rejects each failed attempt, and has its own copy unless this was the last one and there is no failure transport',

@@ -2,21 +2,16 @@ import type { ShowingLetters } from './fields/body.ts';
 import type { TObject } from 'typebox';
 import type { RecordedContent } from './attempt-record.ts';
 import type { SendingBack } from './from.ts';
-import type {
-  DebounceTimes,
-  GroupKey,
-  PassedOptions,
-  ProjectKeepOptions,
-  RetryOptions,
-  Schedule,
-} from './kind-options.ts';
+import type { DebounceTimes, GroupKey, PassedOptions, ProjectKeepOptions, Schedule } from './kind-options.ts';
 import type { When } from './later.ts';
 import type { Checker } from './numbers.ts';
 import type { Metadata } from './received.ts';
+import type { RetryRules } from './retry-rules.ts';
 import type { RowKey } from './row-key.ts';
 import type { AttemptContext, Query, Row, StepDone } from './steps.ts';
 import type { StoreContext, StoreDeadContext, StoreEntry, StoreManyContext } from './store.ts';
 import { hasMethods, NAME, rule } from '../runtime/arguments.ts';
+import { kindNameIn, splitKindName } from './virtual-hosts.ts';
 
 export type { AttemptContext, Query, Row };
 export type {
@@ -120,7 +115,11 @@ export interface KindOptions extends PassedOptions {
   /** Mistakes in the kind's definition that do not prevent a start. They appear among the warnings of the config. */
   warnings?: readonly string[];
   /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
-  sendsBack?: SendingBack & ShowingLetters & { retries?: RetryOptions };
+  sendsBack?: SendingBack & ShowingLetters & { retries?: RetryRules };
+  /** @internal Returns the kind for this one's letters in another virtual host. See `virtual-hosts.ts`. */
+  inVirtualHost?: (virtualHost: string) => AnyKind;
+  /** @internal Set on a kind from `inVirtualHost`. */
+  virtualHost?: string;
   /** @internal The number of deliveries that another program gets, if that program makes the attempts. */
   maxDeliveries?: number;
   /** @internal Set if each automatic retry begins a cycle. A new cycle then does not mean that the ID was reused. */
@@ -310,15 +309,43 @@ export class KindsByName extends Map<string, AnyKind> {
   }
 
   override get(name: string): AnyKind | undefined {
-    return super.get(name) ?? [...this.values()].find(({ aliases }) => aliases?.includes(name));
+    return super.get(name) ?? [...this.values()].find(({ aliases }) => aliases?.includes(name)) ?? this.derive(name);
+  }
+
+  /** The kinds of other virtual hosts that `get` has returned. Any text can be asked for, so only `listKind` lists them. */
+  private readonly derived = new Map<string, AnyKind>();
+
+  private derive(name: string): AnyKind | undefined {
+    const parts = splitKindName(name);
+    const base = parts && this.get(parts.base);
+    if (!parts || !base?.inVirtualHost) return undefined;
+    if (parts.base !== base.name) return this.get(kindNameIn(base.name, parts.virtualHost));
+    if (this.derived.size > MAX_DERIVED) this.derived.clear();
+    const kind = this.derived.get(name) ?? base.inVirtualHost(parts.virtualHost);
+    this.derived.set(name, kind);
+    return kind;
   }
 }
 
-export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kinds =>
-  new KindsByName(
-    [...kinds].map(([name, kind]) => [name, change(kind)]),
+const MAX_DERIVED = 10_000;
+
+/** @internal Like `kinds.get`, but also lists the kind of another virtual host from now on. */
+export function listKind(kinds: Kinds, name: string): void {
+  const kind = kinds.get(name);
+  if (kind?.virtualHost !== undefined && kinds instanceof KindsByName) kinds.set(kind.name, kind);
+}
+
+export function mapKinds(kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kinds {
+  function changeAll(kind: AnyKind): AnyKind {
+    const { inVirtualHost } = kind;
+    if (!inVirtualHost) return change(kind);
+    return { ...change(kind), inVirtualHost: (virtualHost) => change(inVirtualHost(virtualHost)) };
+  }
+  return new KindsByName(
+    [...kinds].map(([name, kind]) => [name, changeAll(kind)]),
     kinds,
   );
+}
 
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 

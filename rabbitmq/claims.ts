@@ -1,6 +1,6 @@
 // Desks with different databases can share a virtual host, so they claim their dead-letter queues in the broker. A claim is a binding from a
 // desk's marker to itself, with the queue's name as its key. It outlasts restarts, shows in every survey, and touches no other program's queue.
-import { type BrokerConnection, onChannel } from './connection.ts';
+import { type BrokerConnection, onChannel, replyCodeOf } from './connection.ts';
 import { type Hazard, hazard } from './hazards/hazard.ts';
 import { isDeskMarker } from './markers.ts';
 import type { Survey } from './survey.ts';
@@ -79,3 +79,18 @@ export const changeClaims = (connection: BrokerConnection, added: readonly Claim
       await channel.unbindExchange(exchange, exchange, queue, rest);
     }
   });
+
+/** Tells another desk which queues we have polled, before our `markers` are deleted. Does nothing if we may not change its marker. */
+export async function passOnReleased(
+  connection: BrokerConnection,
+  survey: Survey,
+  markers: readonly string[],
+  heir: string,
+) {
+  const queues = new Set(markers.flatMap((name) => survey.exchanges.get(name)?.bindings.map(({ key }) => key) ?? []));
+  await onChannel(connection, async (channel) => {
+    for (const queue of queues) await channel.bindExchange(heir, heir, queue, RELEASED);
+  }).catch((error: unknown) => {
+    if (replyCodeOf(error) === undefined) throw error;
+  });
+}

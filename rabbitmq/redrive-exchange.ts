@@ -18,15 +18,15 @@ export interface RedriveExchange {
 }
 
 const DEFAULT = 'amq.default';
-const LABEL = 'ingestion-redrive';
-const INFIX = `.${LABEL}.`;
+export const REDRIVE_LABEL = 'ingestion-redrive';
+const INFIX = `.${REDRIVE_LABEL}.`;
 
-export const isRedriveExchange = (name: string): boolean => name.includes(LABEL);
+export const isRedriveExchange = (name: string): boolean => name.includes(REDRIVE_LABEL);
 
 /** The exchange name starts with the queue name, so the consumer's existing permissions are likely to cover it. */
 export function redriveExchangeOf(queue: string, original: string, derived: readonly string[] = []): RedriveExchange {
   const readable = `${queue}${INFIX}${original || DEFAULT}`;
-  const name = isLegal(readable) ? readable : `${LABEL}.${hash('sha256', readable, 'hex')}`;
+  const name = isLegal(readable) ? readable : `${REDRIVE_LABEL}.${hash('sha256', readable, 'hex')}`;
   const siblings = [...new Set(derived)].map((one) => ({
     name: one.startsWith(original) ? name + one.slice(original.length) : one.slice(0, -original.length) + name,
     original: one,

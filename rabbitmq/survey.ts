@@ -276,8 +276,22 @@ export interface Surveyor {
 }
 
 /** A slow survey is reused for longer, so that it takes at most 5% of the broker's time. */
-export function createSurveyor(management: Management): Surveyor {
-  let last: View = { error: 'it has not answered yet' };
+export const NO_ANSWER_YET = 'it has not answered yet';
+/** How long a survey is reused unless the caller says otherwise, in milliseconds. */
+const REUSE = 10_000;
+
+interface Pace {
+  /** Returns a factor for the usual time of reuse. */
+  slowdown?: () => number;
+  /** Limits how many surveys run at once. */
+  inTurn?: (take: () => Promise<View>) => Promise<View>;
+}
+
+export function createSurveyor(
+  management: Management,
+  { slowdown = () => 1, inTurn = (run) => run() }: Pace = {},
+): Surveyor {
+  let last: View = { error: NO_ANSWER_YET };
   let times = { began: -Infinity, ended: -Infinity };
   async function take(): Promise<View> {
     const began = performance.now();
@@ -290,9 +304,12 @@ export function createSurveyor(management: Management): Surveyor {
     times = { began, ended: performance.now() };
     return last;
   }
-  const shared = shareReading(take, (took) => 20 * took);
+  const shared = shareReading(
+    () => inTurn(take),
+    () => 20 * (times.ended - times.began),
+  );
   return {
-    read: async (since = -Infinity, reuseFor = 10_000) =>
+    read: async (since = -Infinity, reuseFor = REUSE * slowdown()) =>
       times.began >= since && performance.now() < times.ended + reuseFor ? last : shared(since),
     last: () => last,
   };

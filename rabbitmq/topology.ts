@@ -59,6 +59,14 @@ export const RETRIES_EXCHANGE = ownName('retries');
 export const DEAD_LETTER_EXCHANGE = ownName('dlq');
 export const ATTEMPTS_EXCHANGE = ownName('attempts');
 export const REPORTS_EXCHANGE = ownName('process_reports');
+export const OWN_EXCHANGES = [
+  ORDERS_EXCHANGE,
+  DELAYED_EXCHANGE,
+  RETRIES_EXCHANGE,
+  DEAD_LETTER_EXCHANGE,
+  ATTEMPTS_EXCHANGE,
+  REPORTS_EXCHANGE,
+];
 export const PRIMARY_QUEUE = ownName('primary_queue');
 export const DEAD_LETTER_QUEUE = ownName('dlq_queue');
 export const ATTEMPT_LOG_QUEUE = ownName('attempt_log');

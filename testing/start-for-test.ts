@@ -10,7 +10,15 @@ import { Client, withApplicationParsers } from '../db/client.ts';
 import { inTransaction, type Pool } from '../db/pool.ts';
 import { createPublisher, type Publisher, sendIn, startConsumer, startWeb } from '../index.ts';
 import { InvalidMessageError } from '../messages/failure.ts';
-import { type AnyKind, hasBroker, KIND_OR_NAME, type Kinds, mapKinds, NAMED } from '../messages/message-kind.ts';
+import {
+  type AnyKind,
+  hasBroker,
+  KIND_OR_NAME,
+  type Kinds,
+  mapKinds,
+  NAMED,
+  namesOfForeign,
+} from '../messages/message-kind.ts';
 import { waitingStepOf } from '../messages/waiting.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
@@ -192,7 +200,7 @@ export async function startForTest(config: Config, options: TestOptions = {}): P
     import('../db/destination/messages/follow-ups.ts'),
   ]);
   const isolated = isolate(adaptConfig(config), options);
-  const servers = await startPrivateServers(hasBroker(config.kinds));
+  const servers = await startPrivateServers(hasBroker(config.kinds) || namesOfForeign(config.kinds).length > 0);
   // No logging is needed, because `stop` rejects with the first error.
   const closers = createClosers(pino({ level: 'silent' }));
   closers.push('servers', servers.stop);

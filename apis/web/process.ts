@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { webShares } from '../../db/destination/budgets.ts';
+import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
 import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { withPrefixHints } from '../../config/settings.ts';
@@ -177,7 +178,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     // is either new or unavailable.
     const locate = () => (hasJoined ? undefined : locateLanes(pool, lanes).catch(() => undefined));
     // If the destination does not answer, the route reports that.
-    const learnHidden = () => inTime(learnHiddenFields(pool, kinds), 1_000).catch(() => undefined);
+    const learnHidden = () =>
+      inTime(Promise.all([learnHiddenFields(pool, kinds), learnVirtualHosts(pool, kinds)]), 1_000).catch(
+        () => undefined,
+      );
     // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
     let notReady: string | undefined = 'the totals have not been read yet';
     const monitor = createMonitor({ pool: operatorPool, queues, lanes, ...route, notReady: () => notReady }, host);
@@ -233,6 +237,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
           throw error;
         });
         await learnHiddenFields(pool, kinds);
+        await learnVirtualHosts(pool, kinds);
         hasJoined = true;
         await transport.approve?.();
         if (!outside) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);

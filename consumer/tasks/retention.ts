@@ -1,4 +1,5 @@
 import { readConfigs } from '../../db/destination/configs.ts';
+import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { advanceHorizons, type Passage, ROUNDS } from '../../db/destination/retention/horizons.ts';
 import { PARTS, type Rules } from '../../db/destination/retention/parts.ts';
@@ -167,13 +168,14 @@ async function explain(cause: unknown, pool: Pool): Promise<never> {
 
 /** Defines a retention pass. Its ID is a hash of the configured rules, so a config change restarts it, but a new table matching a pattern does not. */
 export function passOf(kinds: Kinds, attached: readonly AttachedTable[], lanes = lanesOf(kinds)): Pass {
-  const configured = [...kinds.values()].filter(({ matched }) => !matched);
+  const configured = [...kinds.values()].filter(({ matched, virtualHost }) => !matched && virtualHost === undefined);
   let matched: AttachedTable[] | undefined;
   return {
     id: idOfName(JSON.stringify(rulesOf(kinds, lanes, configured, attached))),
     interval: Math.min(shortestRetentionOf(kinds) / PASSES.perRetention, PASSES.longestInterval),
     async rules(client, isFirst) {
       if (isFirst || !matched) matched = await learnTables(client, kinds);
+      if (isFirst) await learnVirtualHosts(client, kinds);
       const rules = rulesOf(kinds, lanes, [...kinds.values()], [...attached, ...matched]);
       // Applications share the audit log, so the longest of their periods applies.
       const others = (await readConfigs(client)).filter(

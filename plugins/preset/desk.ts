@@ -1,7 +1,9 @@
 // Exposes the plugin for queues to the commands `desk` and `recovery`.
 export { giveLettersBack, type Return } from '../queues/dead-letters/sending/give-back.ts';
+export { isTiedToBroker, removeOwnQueues } from '../queues/dead-letters/leaving.ts';
 export { replaceBroker, requireOwnOrigin } from '../queues/dead-letters/move.ts';
+export { canEnterHome, withDatabase } from '../queues/plan/look.ts';
 export { matchesNothing } from '../queues/plan/matches.ts';
 export type { Plan } from '../queues/plan/plan.ts';
 export type { Fix } from '../queues/plan/policies.ts';
-export { findUnmatched, readPlan } from '../queues/plan/read.ts';
+export { type ClosedHost, findUnmatched, type PlanOfHost, readPlan, readPlans } from '../queues/plan/read.ts';

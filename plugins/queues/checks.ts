@@ -1,8 +1,9 @@
 // `doctor` checks for other programs' queues. They consume no messages and change nothing.
+import pLimit from 'p-limit';
 import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
 import type { PluginChecks } from '../../doctor/doctor.ts';
 import type { Report } from '../../doctor/finding.ts';
-import { type Kinds, needsSendOrder } from '../../messages/message-kind.ts';
+import { type AnyKind, type Kinds, needsSendOrder } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import {
   type BrokerAccess,
@@ -11,62 +12,102 @@ import {
   openConnection,
   replyCodeOf,
 } from '../../rabbitmq/connection.ts';
-import { brokerOf } from '../../rabbitmq/declare.ts';
+import { type BrokerSettings, brokerOf } from '../../rabbitmq/declare.ts';
 import { describeHazard, type Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { bindingHazards } from '../../rabbitmq/hazards/reading.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
+import { deskMarkerOf } from '../../rabbitmq/markers.ts';
 import { findMissingToRead, findMissingToRoute, mayPublish, TOPIC } from '../../rabbitmq/permissions.ts';
 import { laneQueue, realName } from '../../rabbitmq/topology.ts';
+import { listVirtualHosts, matchesNoVirtualHost, matchesVirtualHost } from '../../rabbitmq/virtual-hosts.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
+import { reasonOf } from '../../runtime/errors.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
-import { inspectQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
+import { inspectQueue, managementOfQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
 import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
+import type { Look } from './plan/look.ts';
 import { matchesNothing, needsManagement, type Selection } from './plan/matches.ts';
-import { type Look, observeOnce } from './plan/read.ts';
+import { observeOnce } from './plan/read.ts';
 import { matchesOfKind, readersOf, selectionOf } from './plan/selection.ts';
-import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
+import {
+  brokerUrlOf,
+  faultOfQueue,
+  type ForeignQueue,
+  kindIn,
+  queuesOf,
+  type ReadQueue,
+  readQueueOf,
+} from './queue.ts';
 import { connectTo } from './reader.ts';
 
 /** The test publish timeout, in milliseconds. During a resource alarm, the broker stops responding to connections that publish. */
 const PUBLISH_TIMEOUT = 3_000;
 
+const HOSTS_AT_ONCE = 4;
+
 export const checksOfQueues: PluginChecks = (env, kinds) =>
-  queuesOf(kinds).map((one, _, all) => ({
-    subject: one.queue.source,
-    needs: ['RABBITMQ_URL'],
-    run: (report) => checkQueue(report, one, env, kinds, all),
+  queuesOf(kinds).map(({ kind, queue }, _, run) => ({
+    subject: queue.source,
+    needs: ['RABBITMQ_URL', 'RABBITMQ_MANAGEMENT_URL'],
+    async run(report) {
+      const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
+      const fault = faultOfQueue(queue, rabbitmq, kinds);
+      if (fault !== undefined) report.problem('config', fault);
+      else if (queue.virtualHosts) await checkVirtualHosts(report, kind, queue, { env, kinds, rabbitmq, run });
+      else await checkQueue(report, kind, { env, kinds, rabbitmq, run });
+    },
   }));
 
-/** The checks of one `run` share their surveys. */
-async function checkQueue(
+interface Checking {
+  env: NodeJS.ProcessEnv;
+  kinds: Kinds;
+  rabbitmq: BrokerSettings;
+  /** The checks of one run share their surveys. */
+  run: object;
+}
+
+async function checkVirtualHosts(
   report: Report,
-  read: ReadQueue,
-  env: NodeJS.ProcessEnv,
-  kinds: Kinds,
-  run: object,
+  base: AnyKind,
+  queue: ForeignQueue,
+  checking: Checking,
 ): Promise<void> {
-  const { queue, kind } = read;
-  const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
-  const fault = faultOfQueue(queue, rabbitmq, kinds);
-  if (fault !== undefined) {
-    report.problem('config', fault);
-    return;
-  }
+  const { kinds, rabbitmq } = checking;
+  const { virtualHosts: patterns = [] } = queue;
+  const names = await listVirtualHosts(managementOfQueue(queue, rabbitmq), patterns).catch((error: unknown) =>
+    report.problem('management', needsManagement(reasonOf(error))),
+  );
+  if (!names) return;
+  for (const pattern of patterns)
+    if (!names.some((name) => matchesVirtualHost([pattern], name)))
+      report.warning('virtual host', matchesNoVirtualHost(pattern));
+  await pLimit(HOSTS_AT_ONCE).map(names, (name) => {
+    const about = (status: keyof Report) => (check: string, message: string) =>
+      report[status](check, `virtual host ${name}: ${message}`);
+    const own = { ok: about('ok'), warning: about('warning'), problem: about('problem'), skipped: about('skipped') };
+    return checkQueue(own, kindIn(kinds, base, name, rabbitmq), checking);
+  });
+}
+
+async function checkQueue(report: Report, kind: AnyKind, { env, kinds, rabbitmq, run }: Checking): Promise<void> {
+  const read = readQueueOf(kinds, kind, rabbitmq);
+  const { queue } = read;
   const url = brokerUrlOf(queue, rabbitmq);
   const setting = queue.url === undefined ? 'RABBITMQ_URL' : 'its url in the config';
   const target = targetOf(queue.url === undefined ? env : { [setting]: url }, setting, splitUrls(url)[0] ?? '', 5672);
   const connection = await connectTo(queue, rabbitmq, 'doctor').catch((error: unknown) =>
-    report.problem('connection', explainConnectionError(error, target)),
+    // One of several virtual hosts may be closed to us on purpose.
+    report[queue.virtualHosts ? 'warning' : 'problem']('connection', explainConnectionError(error, target)),
   );
   if (!connection) return;
   try {
     if (queue.patterns) {
       const { survey, error } = await surveyorOf(run, queue, rabbitmq).read();
       if (!survey) report.problem('management', needsManagement(error));
-      else await reportMatches(report, read, selectionOf(read, rabbitmq), { env, survey, connection });
+      else await reportMatches(report, read, selectionOf(read, rabbitmq), { env, survey, connection }, target);
       return;
     }
     const name = realName(connection, queue.name);
@@ -90,7 +131,8 @@ async function checkQueue(
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
     const view = await surveyorOf(run, queue, rabbitmq).read();
     // For an ordered kind, at most one of our consumers subscribes.
-    const own = view.survey ? undefined : await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name));
+    const own =
+      view.survey || queue.isBrokerless ? undefined : await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name));
     const use = {
       ...useBy(read, readersOf(read, rabbitmq, view)),
       ownConsumers: own && needsSendOrder(kind) ? 1 : own,
@@ -110,16 +152,41 @@ async function checkQueue(
   }
 }
 
-async function reportMatches(report: Report, read: ReadQueue, selection: Selection, look: Look): Promise<void> {
-  const { patterns = [], url } = read.queue;
-  const evidenceOf = await observeOnce({ ...selection, url }, look);
-  const matches = matchesOfKind(read, look.survey, selection, evidenceOf);
-  for (const pattern of unmatchedIn(candidatesIn(look.survey, patterns), patterns))
+async function reportMatches(
+  report: Report,
+  read: ReadQueue,
+  selection: Selection,
+  look: Pick<Look, 'env' | 'survey' | 'connection'>,
+  target: Target,
+): Promise<void> {
+  const { survey, connection } = look;
+  const { patterns = [], virtualHosts } = read.queue;
+  const evidenceOf = await observeOnce({ ...selection, place: read.queue }, look);
+  const matches = matchesOfKind(read, survey, selection, evidenceOf);
+  // A pattern need not match in each of several virtual hosts.
+  for (const pattern of virtualHosts ? [] : unmatchedIn(candidatesIn(survey, patterns), patterns))
     report.warning('queue', matchesNothing(pattern));
   for (const { queue, obstacle, hazards } of matches)
     if (obstacle) report.warning('queue', `we leave ${queue.name} alone: ${describeHazard(obstacle)}`);
     else for (const one of hazards) report.warning('queue', describeHazard(one));
-  report.ok('queue', `we can take ${matches.filter(({ obstacle }) => !obstacle).length} dead-letter queues`);
+  const taken = matches.filter(({ obstacle }) => !obstacle);
+  report.ok('queue', `we can take ${taken.length} dead-letter queues`);
+  if (taken.length === 0) return;
+
+  const [toRead, toRoute]: [string[], string[]] = [[], []];
+  for (const { queue } of taken) toRead.push(...(await findMissingToRead(connection, queue.name)));
+  if ((await inTime(mayPublish(connection, ''), responseTimeout(PUBLISH_TIMEOUT))) === false)
+    toRead.push('write exchange amq.default');
+  for (const name of [deskMarkerOf(connection.prefix, 'ID'), redriveExchangeOf('QUEUE', 'EXCHANGE').name])
+    toRoute.push(...(await findMissingToRoute(connection, name)));
+  const user = target.user || 'guest';
+  const missing = [...toRead, ...toRoute];
+  if (missing.length === 0) report.ok('permissions', `user ${user} may read these queues, and declare our exchanges`);
+  else
+    report[toRead.length > 0 ? 'problem' : 'warning'](
+      'permissions',
+      `user ${user} lacks permissions (${missing.join(', ')}): "order-ingestion desk" prints those that it needs`,
+    );
 }
 
 const statusOf = ({ verdict, topic }: Hazard) =>

@@ -6,7 +6,6 @@ import { hasRetention, heartbeatIntervalOf } from '../../messages/retention.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../../rabbitmq/declare.ts';
 import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
-import type { Surveyor } from '../../rabbitmq/survey.ts';
 import { realName } from '../../rabbitmq/topology.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
@@ -17,15 +16,15 @@ import { createFloodLimit } from './flood.ts';
 import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { createLookout, type Outlook } from './lookout.ts';
-import { consumeMatches } from './many.ts';
 import { createPass } from './pass.ts';
 import { readersOf } from './plan/selection.ts';
-import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
+import { brokerUrlOf, queuesOf, type ReadQueue, readQueueOf, topologyOf } from './queue.ts';
 import { connectTo, queueInlet } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { createStallMonitor } from './stalls.ts';
 import { createSteps, type Step } from './steps.ts';
 import { createTallies, type Tallies } from './tally.ts';
+import { consumeVirtualHosts } from './virtual-hosts.ts';
 
 /** How often to check whether the lane was paused or has reopened, in milliseconds. */
 const WATCH_INTERVAL = 500;
@@ -56,23 +55,23 @@ export const consumeQueues: ConsumerPart = async (context) => {
     if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
   report();
-  const readings = served.map((one) => ({ ...one, tallies: createTallies() }));
+  const readings = served.map(({ kind }) => ({
+    ...readQueueOf(kinds, kind, configuration.rabbitmq),
+    tallies: createTallies(),
+  }));
   const tasks = createTasks(context.logger);
   for (const one of readings) tasks.start((await one.watcher?.())?.(one, one.tallies, context));
+  const onFailing = (source: string, isFailing: boolean) => failing.set({ source }, Number(isFailing));
   await Promise.all(
-    readings.map((one) =>
-      (one.queue.patterns ? consumeMatches : consumeQueue)(
-        one,
-        context,
-        surveyorOf(configuration.rabbitmq, one.queue, configuration.rabbitmq),
-        (problem) => {
-          const { source } = one.queue;
-          failing.set({ source }, problem === undefined ? 0 : 1);
-          problems.set(source, problem && `${source}: ${problem}`);
-          report();
-        },
-      ),
-    ),
+    readings.map((one) => {
+      const { source, patterns } = one.queue;
+      function onProblem(problem: string | undefined): void {
+        onFailing(source, problem !== undefined);
+        problems.set(source, problem && `${source}: ${problem}`);
+        report();
+      }
+      return patterns ? consumeVirtualHosts(one, context, onProblem, onFailing) : consumeQueue(one, context, onProblem);
+    }),
   ).finally(tasks.stop);
 };
 
@@ -80,7 +79,6 @@ export const consumeQueues: ConsumerPart = async (context) => {
 async function consumeQueue(
   read: ReadQueue & { tallies: Tallies },
   context: PartContext,
-  surveyor: Surveyor,
   onProblem: (problem: string | undefined) => void,
 ): Promise<void> {
   const { kind, queue } = read;
@@ -88,6 +86,7 @@ async function consumeQueue(
   const { rabbitmq, batchSize, batchWait } = configuration;
   const { source } = queue;
   const queueName = realName(rabbitmq, queue.name);
+  const surveyor = surveyorOf(rabbitmq, queue, rabbitmq);
   const logger = context.logger.child({ source });
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
@@ -116,6 +115,10 @@ async function consumeQueue(
     if (!context.isConsuming() || !(await custody.settle(connection))) return false;
     await unlessAborted(custody.announce(queueName), stop);
     const { survey, error } = surveyor.last();
+    if (survey && !(await custody.isAlone(survey))) {
+      await pause(WATCH_INTERVAL, stop);
+      return false;
+    }
     if (!survey || error !== undefined || !(await custody.claim(connection, survey, [queueName]))) return true;
     // The next survey shows whether our claim came first.
     await unlessAborted(surveyor.read(performance.now()), stop);

@@ -7,7 +7,7 @@ import { changeClaims, claimsIn, isOfDesk } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
-import { isAt, settleOrigin, WrongVirtualHostError } from './dead-letters/origin.ts';
+import { findTwin, holderOf, isAt, settleOrigin, WrongVirtualHostError } from './dead-letters/origin.ts';
 import { OWN_READING_LASTS } from './plan/observer.ts';
 import { deskOf } from './plan/selection.ts';
 import { hashOfQueue, type ReadQueue } from './queue.ts';
@@ -43,7 +43,7 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
     // Each refused declaration leaves an error in the broker's log, so only a new connection tries to mark the virtual host again.
     const isStillMarked = known && (!mayClaim || (await isAt(connection, known)));
     if (isStillMarked && (await touchOrigin(pool, names, known.id))) return known;
-    return settleOrigin(pool, connection, { names, isAtHome: queue.url === undefined });
+    return settleOrigin(pool, connection, { names, isAtHome: holderOf(kind).isAtHome });
   }
 
   return {
@@ -66,6 +66,13 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
       steps.succeeds('checking its virtual host');
       if (settled.host.marker === null) giveUpClaiming();
       return true;
+    },
+    /** Resolves with false, and reports why, if another database reads this virtual host under our prefix. With a broker, pairing prevents that. */
+    async isAlone(survey: Survey): Promise<boolean> {
+      const twin = queue.isBrokerless ? await findTwin(pool, survey, desk) : undefined;
+      if (twin) steps.fails('looking for other desks', twin);
+      else steps.succeeds('looking for other desks');
+      return !twin;
     },
     /** The ID to store in each letter. */
     virtualHost: () => settled?.host.id,

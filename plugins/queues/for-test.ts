@@ -20,5 +20,7 @@ export async function onPrivateBroker(kind: AnyKind, url: string): Promise<AnyKi
   } finally {
     await connection.close();
   }
-  return { ...kind, reads: { ...kind.reads, queue: { ...queue, url: undefined } } };
+  // The test broker has one virtual host, whatever its name is.
+  const { virtualHosts: _, ...here } = queue;
+  return { ...kind, reads: { ...kind.reads, queue: { ...here, url: undefined } } };
 }

@@ -1,4 +1,5 @@
 // Looks at another program's queue before we read it. Readers, imports, `doctor` and the web process all use this, so they agree.
+import pLimit, { type LimitFunction } from 'p-limit';
 import { needsSendOrder } from '../../messages/message-kind.ts';
 import { readConfirmed } from '../../rabbitmq/confirmed-counts.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
@@ -9,26 +10,45 @@ import { type Management, managementOf, readQueue } from '../../rabbitmq/managem
 import { createSurveyor, type Surveyor, type View } from '../../rabbitmq/survey.ts';
 import { type Name, realName } from '../../rabbitmq/topology.ts';
 import { splitUrls } from '../../runtime/configuration.ts';
-import type { ForeignQueue, ReadQueue } from './queue.ts';
+import type { ForeignQueue, Place, ReadQueue } from './queue.ts';
 
 /** If the queue is on another broker, this assumes the default management port. */
-export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSettings): Management {
+function managementOfBroker(url: string | undefined, rabbitmq: BrokerSettings): Management {
   const { management } = rabbitmq.replication;
   if (url === undefined) return management;
   const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
   const isOurBroker = hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
   if (!isOurBroker) return managementOf(url, '');
-  // A guessed address must not be passed on as a given one, which would get the password without a check.
-  return managementOf(url, management.isGuessed ? '' : management.addresses.join(','), rabbitmq.url);
+  return management.forUrl?.(url) ?? management;
 }
 
-const surveyorsByOwner = new WeakMap<object, Map<string | undefined, Surveyor>>();
+export function managementOfQueue({ url, virtualHost }: Place, rabbitmq: BrokerSettings): Management {
+  const management = managementOfBroker(url, rabbitmq);
+  return virtualHost === undefined ? management : { ...management, vhost: encodeURIComponent(virtualHost) };
+}
 
-/** Returns the one surveyor that a process has for the queue's broker. `owner` is an object that all parts of the process share. */
-export function surveyorOf(owner: object, queue: ForeignQueue, rabbitmq: BrokerSettings): Surveyor {
-  const surveyors = surveyorsByOwner.get(owner) ?? new Map<string | undefined, Surveyor>();
-  const surveyor = surveyors.get(queue.url) ?? createSurveyor(managementOfQueue(queue, rabbitmq));
-  surveyorsByOwner.set(owner, surveyors.set(queue.url, surveyor));
+/** With more virtual hosts than this, we look at each idle one less often, so that the load on the broker stays the same. */
+const HOSTS_AT_FULL_PACE = 10;
+const SURVEYS_AT_ONCE = 4;
+
+/** Returns the factor by which the pauses between two looks grow. */
+export const slowdownFor = (virtualHosts: number): number => Math.max(1, virtualHosts / HOSTS_AT_FULL_PACE);
+
+const surveysByOwner = new WeakMap<object, { surveyors: Map<string, Surveyor>; inTurn: LimitFunction }>();
+
+/** Returns the one surveyor that a process has for the queue's virtual host. `owner` is an object that all parts of the process share. */
+export function surveyorOf(owner: object, queue: Place, rabbitmq: BrokerSettings): Surveyor {
+  const surveys = surveysByOwner.get(owner) ?? {
+    surveyors: new Map<string, Surveyor>(),
+    inTurn: pLimit(SURVEYS_AT_ONCE),
+  };
+  surveysByOwner.set(owner, surveys);
+  const { surveyors, inTurn } = surveys;
+  const key = JSON.stringify([queue.url, queue.virtualHost]);
+  // A broker that hangs must not delay the surveys of another, so only further virtual hosts take turns.
+  const pace = { slowdown: () => slowdownFor(surveyors.size), ...(queue.virtualHost !== undefined && { inTurn }) };
+  const surveyor = surveyors.get(key) ?? createSurveyor(managementOfQueue(queue, rabbitmq), pace);
+  surveyors.set(key, surveyor);
   return surveyor;
 }
 

@@ -4,13 +4,14 @@ import type { PartContext } from '../../consumer/plugin.ts';
 import { claimsIn } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
-import type { Survey, Surveyor } from '../../rabbitmq/survey.ts';
+import type { Survey } from '../../rabbitmq/survey.ts';
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { createCustody } from './custody.ts';
 import { createFloodLimit } from './flood.ts';
-import { openLaneAccess } from './lane-access.ts';
+import { slowdownFor, surveyorOf } from './inspect.ts';
+import type { LaneAccess } from './lane-access.ts';
 import { createLookout } from './lookout.ts';
 import { createPass } from './pass.ts';
 import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
@@ -27,17 +28,27 @@ import type { Tallies } from './tally.ts';
 const REST = 250;
 const LONGEST_VISIT = 500;
 
+/** A virtual host that has had letters within this many milliseconds is not slowed down. */
+const LATELY = 60_000;
+
+interface Surroundings {
+  lane: LaneAccess;
+  /** Returns how many virtual hosts the kind reads. */
+  neighbors: () => number;
+}
+
 export async function consumeMatches(
   read: ReadQueue & { tallies: Tallies },
   context: PartContext,
-  surveyor: Surveyor,
+  { lane, neighbors }: Surroundings,
   onProblem: (problem: string | undefined) => void,
 ): Promise<void> {
   const { kind, queue: many } = read;
   const { configuration, pool, stop } = context;
   const { rabbitmq, batchSize, batchWait } = configuration;
   const logger = context.logger.child({ kind: kind.name });
-  const lane = openLaneAccess(context.lanes.of(kind.name), `consumer: tickets of ${kind.name}`, context);
+  const surveyor = surveyorOf(rabbitmq, many, rabbitmq);
+  const sourceOf = (name: string) => sourceOfQueue(name, many);
   const steps = createSteps(`the queues of ${kind.name}`, { ...context, logger }, onProblem);
   const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
   const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
@@ -47,8 +58,12 @@ export async function consumeMatches(
     stalls.watch(
       name,
       withFloodLimit(
-        sourceOfQueue(name),
-        createLookout({ ...read, queue: { source: sourceOfQueue(name), name, url: many.url } }, surveyor, logger),
+        sourceOf(name),
+        createLookout(
+          { ...read, queue: { source: sourceOf(name), name, url: many.url, virtualHost: many.virtualHost } },
+          surveyor,
+          logger,
+        ),
       ),
     ),
   );
@@ -57,6 +72,7 @@ export async function consumeMatches(
   const planner = createPlanner(read, rabbitmq, pool);
   const custody = createCustody(read, { ...context, logger }, steps);
   let planned: Survey | undefined;
+  let storedAt = -Infinity;
   /** From then on, the plan needs a new survey. This is a value of `performance.now()`. */
   let surveyAt = Infinity;
 
@@ -76,11 +92,17 @@ export async function consumeMatches(
     if (error === undefined) steps.succeeds('checking it');
     else steps.fails('checking it', new Error(needsManagement(error)));
     if (!survey || survey === planned) return;
+    if (!(await custody.isAlone(survey))) {
+      rota.set([]);
+      planned = survey;
+      return;
+    }
     const count = async (names: readonly string[]) => (await stalls.count(connection, names)).counts;
     const { matches, free, nextAt } = await planner.plan(survey, count);
     const { patterns = [] } = many;
     const unmatched = unmatchedIn(candidatesIn(survey, patterns), patterns);
-    for (const pattern of patterns)
+    // A pattern need not match in each of several virtual hosts.
+    for (const pattern of many.virtualHosts ? [] : patterns)
       sayOnce(`pattern ${pattern}`, unmatched.includes(pattern) ? matchesNothing(pattern) : undefined);
     for (const { queue, obstacle } of matches)
       sayOnce(`plan ${queue.name}`, obstacle && `leaving queue ${queue.name} alone: ${describeHazard(obstacle)}`);
@@ -124,7 +146,7 @@ export async function consumeMatches(
     try {
       const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
       await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOfQueue(name), queueName: name, virtualHost: custody.virtualHost() });
+        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost() });
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -166,7 +188,8 @@ export async function consumeMatches(
           steps.succeeds('reading');
           works();
         }
-        if (!hasStored) await pause(REST, stop);
+        if (hasStored) storedAt = performance.now();
+        else await pause(REST * (performance.now() - storedAt < LATELY ? 1 : slowdownFor(neighbors())), stop);
       }
     } finally {
       await connection.close();
@@ -176,6 +199,6 @@ export async function consumeMatches(
   try {
     await keepRunning(session, { stop, onFailure: (error) => steps.fails('reading', error) });
   } finally {
-    await Promise.all([lane.close(), custody.leave()]);
+    await custody.leave();
   }
 }

@@ -83,11 +83,7 @@ for (const { title, broker } of eachBroker()) {
       await send(channel, 'billing.dlq', [large], { n: 2 });
       await eventually(async () => expect(await system.letters('')).toHaveLength(2));
       await system.consumer.stop();
-      await giveLettersBack(env, {
-        databaseUrl: env.DESTINATION_DATABASE_URL,
-        deskKind: 'letters',
-        confirm: () => Promise.resolve(true),
-      });
+      await giveLettersBack(env, { databaseUrl: env.DESTINATION_DATABASE_URL, confirm: () => Promise.resolve(true) });
       expect((await headersIn('billing.dlq')).get('large')).toEqual(expected.get('large'));
     });
 

@@ -3,25 +3,24 @@ import type { Message } from 'amqplib';
 import type { PartContext } from '../../consumer/plugin.ts';
 import { createIgnoredLog } from '../../messages/ignored.ts';
 import type { Batch } from '../../messages/inlet.ts';
-import type { Publish } from '../../rabbitmq/publisher.ts';
-import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { surveyorOf } from './inspect.ts';
-import type { ReadQueue } from './queue.ts';
+import type { LaneAccess } from './lane-access.ts';
+import { type ReadQueue, virtualHostNameOf } from './queue.ts';
 import type { Steps } from './steps.ts';
 import { storeDeliveries, type StoreOptions } from './store.ts';
 
 export async function createPass(
   { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
-  { steps: { keepTrying }, lane, logger }: { steps: Steps; lane: { publish: Publish }; logger: Logger },
+  { steps: { keepTrying }, lane, logger }: { steps: Steps; lane: LaneAccess; logger: Logger },
 ) {
   const { kinds, pool } = context;
-  const { attemptLogTtl, policy, rabbitmq } = context.configuration;
+  const { policy, rabbitmq } = context.configuration;
   const surveyor = surveyorOf(rabbitmq, queue, rabbitmq);
   const store = (await loadStore?.()) ?? storeDeliveries;
   const logIgnored = createIgnoredLog(kind, logger);
-  const laneName = context.lanes.of(kind.name);
+  const virtualHostName = virtualHostNameOf(queue, rabbitmq);
   return async (
     batch: Batch<Message>,
     from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost'>,
@@ -33,8 +32,8 @@ export async function createPass(
       kinds,
       lanes: context.lanes,
       pool,
-      publish: lane.publish,
-      attemptLogTtl,
+      record: lane.record,
+      virtualHostName,
       logIgnored,
       policy,
       retry: (work) => keepTrying('storing', work, batch.failure),
@@ -45,8 +44,7 @@ export async function createPass(
         if (failure) throw failure;
       },
     });
-    const tickets = ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: laneName })));
-    const announce = () => keepTrying('publishing tickets', () => lane.publish(tickets));
+    const announce = () => keepTrying('publishing tickets', () => lane.announce(due));
     // Publish the tickets before acknowledging, so that a crash leads to a redelivery instead of a wait for the sweeper. Messages without a
     // key need the opposite order, because a redelivery would store them twice.
     const [first, second] = isRepeatable ? [announce, batch.confirm] : [batch.confirm, announce];

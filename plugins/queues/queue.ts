@@ -1,9 +1,11 @@
 // Lists and validates the external queues in a config.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { fieldsOf, hashOf, idOfName, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
-import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
+import { type AnyKind, hasBroker, type Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
+import { retriesIn } from '../../messages/retry-rules.ts';
+import { kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
 import type { RetriesOf } from '../../rabbitmq/hazards/retries.ts';
 import {
   boundQueue,
@@ -31,9 +33,17 @@ export interface ForeignQueue {
   url: string | undefined;
   /** Set if this stands for the dead-letter queues whose names match. `*` matches any text. */
   patterns?: readonly string[];
+  /** Set if the patterns apply to all virtual hosts of the broker whose names match these patterns. */
+  virtualHosts?: readonly string[];
+  /** Replaces the virtual host of the URL. */
+  virtualHost?: string | undefined;
+  /** Set by `readQueueOf` if the config has `broker: false`, so that not even the virtual host of `RABBITMQ_URL` has queues of ours. */
+  isBrokerless?: boolean;
   /** Set if we own the queue and bind it to another program's exchange. */
   binding?: { exchange: string; routingKeys: readonly string[] };
 }
+
+export type Place = Pick<ForeignQueue, 'url' | 'virtualHost'>;
 
 export interface QueueReading {
   queue: ForeignQueue;
@@ -51,39 +61,74 @@ declare module '../../messages/message-kind.ts' {
   }
 }
 
-export type ReadQueue = QueueReading & {
-  kind: AnyKind;
-  /** Returns the kind that would read a queue at the same `url`. A name goes before a pattern, and otherwise the first kind wins. */
+type KindReading = QueueReading & { kind: AnyKind };
+
+export type ReadQueue = KindReading & {
+  /** Returns the kind that would read a queue in the same virtual host. A name goes before a pattern, and otherwise the first kind wins. */
   readerOf: (name: string) => AnyKind | undefined;
   retriesOf: RetriesOf;
-  /** The kinds with the same `url`, including this one. */
-  beside: (QueueReading & { kind: AnyKind })[];
+  /** The kinds with the same `url` and virtual host, including this one. */
+  beside: KindReading[];
   /** Whether a kind names or matches this dead-letter queue. Two URLs can lead to one virtual host, so all kinds count. */
   isSelected: (name: string) => boolean;
 };
 
 export const matchesPattern = (pattern: string, name: string): boolean => fits(pattern.split('*'), name);
 
-export function queuesOf(kinds: Kinds): ReadQueue[] {
-  const all = [...kinds.values()].flatMap((kind) => (kind.reads ? { ...kind.reads, kind } : []));
+const readingOf = (kind: AnyKind): KindReading[] => (kind.reads ? [{ ...kind.reads, kind }] : []);
+
+/** Lists the queues that the config names. The kinds of other virtual hosts are left out. */
+export const queuesOf = (kinds: Kinds): KindReading[] =>
+  [...kinds.values()].flatMap((kind) => (kind.virtualHost === undefined ? readingOf(kind) : []));
+
+/** Lists the kinds that hold the letters of this one in other virtual hosts, as far as this process has learned of them. */
+export const kindsOfOtherHosts = (kinds: Kinds, { name }: AnyKind): AnyKind[] =>
+  [...kinds.values()].filter(
+    (kind) => kind.virtualHost !== undefined && kind.name === kindNameIn(name, kind.virtualHost),
+  );
+
+/** Returns the kind that holds the letters of `base` in a virtual host. Once that has a kind of its own, it keeps it, even if the URL changes. */
+export function kindIn(kinds: Kinds, base: AnyKind, virtualHost: string, rabbitmq: Pick<OwnBroker, 'url'>): AnyKind {
+  const name = kindNameIn(base.name, virtualHost);
+  const isOfUrl = base.reads && virtualHostNameOf(base.reads.queue, rabbitmq) === virtualHost;
+  return isOfUrl && !kinds.has(name) ? base : (kinds.get(name) ?? base);
+}
+
+/** Describes the queue of a kind in relation to the others. Throws a `TypeError` if the kind reads none. */
+export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroker, 'url'>): ReadQueue {
+  const [own] = readingOf(kind);
+  if (!own) throw new TypeError(`kind "${kind.name}" reads no queue`);
+  const all = queuesOf(kinds);
+  const here = () => virtualHostNameOf(own.queue, rabbitmq);
+  const beside = all.flatMap((other) => {
+    const { url, virtualHosts } = other.queue;
+    if (url !== own.queue.url) return [];
+    if (
+      kind.name === (kind.virtualHost === undefined ? other.kind.name : kindNameIn(other.kind.name, kind.virtualHost))
+    )
+      return own;
+    if (!virtualHosts) return kind.virtualHost === undefined ? other : [];
+    const isHere = virtualHosts.some((pattern) => matchesPattern(pattern, here()));
+    return isHere ? readingOf(kindIn(kinds, other.kind, here(), rabbitmq)) : [];
+  });
+  function readerOf(name: string): AnyKind | undefined {
+    const named = beside.find(({ queue }) => !queue.patterns && queue.name === name);
+    return (named ?? beside.find(({ queue }) => queue.patterns?.some((pattern) => matchesPattern(pattern, name))))
+      ?.kind;
+  }
+  function retriesOf(name: string, diedIn?: string): boolean | undefined {
+    const reader = readerOf(name);
+    const rules = reader?.sendsBack?.retries;
+    return (
+      reader && (diedIn === undefined ? rules : retriesIn(rules, { name: diedIn, virtualHost: here() })) !== undefined
+    );
+  }
   const isSelected = (name: string) =>
     all.some(
-      ({ kind, queue }) =>
-        kind.sendsBack && (queue.patterns?.some((pattern) => matchesPattern(pattern, name)) ?? queue.name === name),
+      ({ kind: { sendsBack }, queue }) =>
+        sendsBack && (queue.patterns?.some((pattern) => matchesPattern(pattern, name)) ?? queue.name === name),
     );
-  return all.map((one) => {
-    const beside = all.filter(({ queue }) => queue.url === one.queue.url);
-    const readerOf = (name: string) => {
-      const named = beside.find(({ queue }) => !queue.patterns && queue.name === name);
-      return (named ?? beside.find(({ queue }) => queue.patterns?.some((pattern) => matchesPattern(pattern, name))))
-        ?.kind;
-    };
-    function retriesOf(name: string) {
-      const reader = readerOf(name);
-      return reader && reader.sendsBack?.retries !== undefined;
-    }
-    return { ...one, readerOf, retriesOf, beside, isSelected };
-  });
+  return { ...own, queue: { ...own.queue, isBrokerless: !hasBroker(kinds) }, readerOf, retriesOf, beside, isSelected };
 }
 
 /** Returns the queue from which a letter came, or else the one in which its kind would see it die again. */
@@ -91,15 +136,17 @@ export const deadLetterQueueOf = (queue: ForeignQueue, rabbitmq: { prefix: strin
   queue.patterns ? readFrom : realName(rabbitmq, queue.name);
 
 /** Returns the source name of a queue. The colon prevents collisions with the sources in a config. */
-export function sourceOfQueue(name: string): string {
+export function sourceOfQueue(queue: string, place?: Pick<ForeignQueue, 'virtualHost'>): string {
+  const name = shownName(queue, place);
   const source = `queue:${name}`;
   if (source.length <= MAX_SYSTEM_LENGTH) return source;
   return `${source.slice(0, MAX_SYSTEM_LENGTH - 9).toWellFormed()}~${hashOf(name).slice(0, 8)}`;
 }
 
 /** Identifies a queue among those of all brokers. It contains no credentials, which may change. */
-export function hashOfQueue({ url }: Pick<ForeignQueue, 'url'>, queue: string): string {
-  return idOfName(JSON.stringify([url?.replaceAll(/\/\/[^/]*@/g, '//'), queue]));
+export function hashOfQueue({ url, virtualHost }: Place, queue: string): string {
+  const parts = [url?.replaceAll(/\/\/[^/]*@/g, '//'), queue];
+  return idOfName(JSON.stringify(virtualHost === undefined ? parts : [...parts, virtualHost]));
 }
 
 /** AMQP limits names and routing keys to this many bytes. */
@@ -169,9 +216,23 @@ export function faultsOfQueues(kinds: Kinds): string[] {
 const NO_URL = 'its url has no value. Set the variable that it comes from, or remove url to use RABBITMQ_URL';
 
 /** Throws a `ConfigurationError` if the `url` option is empty. */
-export function brokerUrlOf({ url, source }: ForeignQueue, rabbitmq: Pick<OwnBroker, 'url'>): string {
-  if (url === '') throw new ConfigurationError(`${source}: ${NO_URL}`);
-  return url ?? rabbitmq.url;
+export function brokerUrlOf(
+  { url, source, virtualHost }: Place & { source?: string },
+  rabbitmq: Pick<OwnBroker, 'url'>,
+): string {
+  if (url === '') throw new ConfigurationError(`${source ?? 'a queue'}: ${NO_URL}`);
+  const urls = url ?? rabbitmq.url;
+  if (virtualHost === undefined) return urls;
+  const path = `/${encodeURIComponent(virtualHost)}`;
+  return splitUrls(urls)
+    .map((one) => Object.assign(new URL(one), { pathname: path }).href)
+    .join(',');
+}
+
+/** Returns the decoded name of the queue's virtual host. */
+export function virtualHostNameOf(queue: Place, rabbitmq: Pick<OwnBroker, 'url'>): string {
+  const [url = ''] = splitUrls(brokerUrlOf(queue, rabbitmq));
+  return decodeURIComponent(new URL(url).pathname.slice(1)) || '/';
 }
 
 function virtualHostOf(text: string): string {
@@ -187,7 +248,7 @@ export const isSameVirtualHost = (urls: string, others: string): boolean =>
 /** Validates the queue against the settings. Reports a missing URL, or a name that collides with one of our queues or exchanges. */
 export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Kinds): string | undefined {
   if (queue.url === '') return `${queue.source}: ${NO_URL}`;
-  if (!isSameVirtualHost(brokerUrlOf(queue, rabbitmq), rabbitmq.url)) return undefined;
+  if (!hasBroker(kinds) || !isSameVirtualHost(brokerUrlOf(queue, rabbitmq), rabbitmq.url)) return undefined;
 
   const name = queue.binding?.exchange ?? realName(rabbitmq, queue.name);
   const broker = { major: 0, prefix: rabbitmq.prefix };

@@ -18,7 +18,7 @@ import { HOLDS_NOTHING, type Tally } from './tally.ts';
 
 /** Connects to the queue's virtual host. Rejects with a `BrokerUnavailableError` or a `ConfigurationError`. */
 export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, name: string): Promise<BrokerConnection> {
-  const isForeign = queue.url !== undefined;
+  const isForeign = queue.url !== undefined || queue.virtualHost !== undefined || queue.isBrokerless === true;
   const connection = await openConnection(brokerUrlOf(queue, rabbitmq), { ...rabbitmq, name, isForeign });
   keepRawProperties(connection);
   return connection;

@@ -10,6 +10,7 @@ export type Step =
   | 'opening'
   | 'checking it'
   | 'checking its virtual host'
+  | 'looking for other desks'
   | 'reading'
   | 'binding'
   | 'checking the lane'

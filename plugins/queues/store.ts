@@ -2,6 +2,7 @@ import type { Message } from 'amqplib';
 import { findCrashers } from '../../consumer/quarantine/reading.ts';
 import { type BeforeCommit, type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
+import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import { idOfBytes, idOfName } from '../../messages/body.ts';
 import { DEAD_OF_READING } from '../../messages/content.ts';
 import { type ReceivedMessage, type Incoming, placedMessageOf } from '../../messages/incoming.ts';
@@ -9,7 +10,6 @@ import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import type { RetryPolicy } from '../../messages/retries.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
-import type { Publish } from '../../rabbitmq/publisher.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { decodeDelivery } from './decode.ts';
 import { describeDelivery } from './headers.ts';
@@ -20,14 +20,14 @@ export interface StoreOptions {
   queueName: string;
   /** The ID of the queue's virtual host. Only set for the kinds of `deadLettersOf`. */
   virtualHost?: string | undefined;
+  /** The name of that virtual host. An import does not need it. */
+  virtualHostName?: string;
   /** The latest survey of that virtual host, if there is one. */
   survey?: Survey | undefined;
   kinds: Kinds;
   lanes: Lanes;
   pool: Pool;
-  /** Publishes to our broker. */
-  publish: Publish;
-  attemptLogTtl: number;
+  record: (records: readonly AttemptRecord[]) => Promise<void>;
   /** Retries a step until it succeeds. Rejects on shutdown. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
   /** Throws if the broker has requeued the deliveries. */

@@ -1,4 +1,5 @@
 import type { QueueInspector, WebPart } from '../../apis/web/plugin.ts';
+import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
 import { realName } from '../../rabbitmq/topology.ts';
@@ -7,7 +8,7 @@ import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { inspectQueue, type Probe, probeQueue, surveyorOf, useBy } from './inspect.ts';
 import { reviewMatches } from './plan/review.ts';
 import { readersOf } from './plan/selection.ts';
-import { queuesOf, type ReadQueue } from './queue.ts';
+import { queuesOf, readQueueOf } from './queue.ts';
 import { connectTo } from './reader.ts';
 import { reportOf, viewOf } from './report.ts';
 
@@ -21,25 +22,26 @@ export const queuesPart: WebPart = {
       by: 'queue',
       queue: {
         name: realName({ prefix: '' }, one.queue.name),
-        inspect: (one.queue.patterns ? inspectorOfMatches : inspectorOf)(one),
+        inspect: (one.queue.patterns ? inspectorOfMatches : inspectorOf)(kinds, one.kind),
         sendsBack: one.kind.sendsBack !== undefined,
       },
     }));
   },
   async noticesOfQueues(kinds, env, pool) {
-    const reviews = queuesOf(kinds).flatMap((one) => (one.queue.patterns ? reviewMatches(one, env, pool) : []));
+    const reviews = queuesOf(kinds).flatMap((one) =>
+      one.queue.patterns ? reviewMatches(kinds, one.kind, env, pool) : [],
+    );
     return (await Promise.all(reviews)).flatMap(({ notices }) => notices);
   },
 };
 
 /** Each queue that the patterns take gets a report. The patterns themselves get one only if the survey fails. */
 const inspectorOfMatches =
-  (read: ReadQueue): QueueInspector =>
+  (kinds: Kinds, kind: AnyKind): QueueInspector =>
   async (env, pool) =>
-    (await reviewMatches(read, env, pool)).reports;
+    (await reviewMatches(kinds, kind, env, pool)).reports;
 
-function inspectorOf(read: ReadQueue): QueueInspector {
-  const { queue } = read;
+function inspectorOf(kinds: Kinds, kind: AnyKind): QueueInspector {
   let probed: { found: Probe; until: number } | undefined;
   async function probe(connection: BrokerConnection, name: string): Promise<Probe> {
     if (probed && performance.now() < probed.until) return probed.found;
@@ -50,6 +52,8 @@ function inspectorOf(read: ReadQueue): QueueInspector {
   }
   return async (env) => {
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
+    const read = readQueueOf(kinds, kind, rabbitmq);
+    const { queue } = read;
     const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
     try {
       const view = await viewOf(surveyorOf(env, queue, rabbitmq));

@@ -128,7 +128,7 @@ function ofOwnRetries(survey: Survey, { name, retriesOf }: Reading): Hazard | un
   if (!retriesOf?.(name)) return undefined;
   // A policy for all queues makes a dead-letter queue feed itself, but no service rejects its messages.
   const services = feedersOf(survey, name).filter(
-    ([queue]) => isServed(queue) || feedersOf(survey, queue.name).length === 0,
+    ([queue]) => retriesOf(name, queue.name) && (isServed(queue) || feedersOf(survey, queue.name).length === 0),
   );
   // Without a key or headers, a route has every queue that some message could reach. This address only finds what is certain.
   return services

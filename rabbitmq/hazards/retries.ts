@@ -3,8 +3,8 @@ import { type Address, addressAfterDeath, deadLetterRouteOf } from '../routing.t
 import type { Survey, SurveyedQueue } from '../survey.ts';
 import { type Hazard, hazard, isOurs, isServed, listOf } from './hazard.ts';
 
-/** Says whether our config retries the letters of a dead-letter queue. Undefined if it does not read that queue. */
-export type RetriesOf = (deadLetterQueue: string) => boolean | undefined;
+/** Says whether our config retries any letters of a dead-letter queue, or those that died in one queue. Undefined if it does not read that queue. */
+export type RetriesOf = (deadLetterQueue: string, diedIn?: string) => boolean | undefined;
 
 export const twoRetriers = (queue: string, deadLetterQueues: readonly string[]): Hazard =>
   hazard(

@@ -1,11 +1,12 @@
 // The command `desk`, inside the test's worker. A process for each step of each framework would take several times as long.
-import { expect } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
-import { definitionOf, type DeskFlags } from '../../cli/desk-config.ts';
-import { KIND, settingsIn } from '../../cli/desk-settings.ts';
+import { definitionOf } from '../../cli/desk-config.ts';
+import type { DeskFlags } from '../../cli/desk-flags.ts';
+import { requireMatches } from '../../cli/desk-run.ts';
+import { settingsIn } from '../../cli/desk-settings.ts';
 import { createWebClient } from '../../cli/desk/client.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
-import { findUnmatched, giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';
+import { giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';
 import { addOperator, createEndput } from '../harness/databases.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import type { World } from './world.ts';
@@ -24,8 +25,8 @@ export async function openDesk({ url, broker, onTestFinished }: World) {
     plan: () => readPlan(settingsIn(brokerSettings)),
     /** `desk --take`. Resolves with a client of its API. */
     async take(flags: DeskFlags) {
-      expect(await findUnmatched(env, flags.take ?? []), 'the patterns that match no queue').toEqual([]);
-      const config = defineConfig(definitionOf(flags, {}));
+      await requireMatches(flags, env);
+      const config = defineConfig(definitionOf(flags, {}, false));
       const consumer = await startConsumer(config, { env, logger: silent });
       onTestFinished(() => consumer.stop());
       const web = await startWeb(config, { env, logger: silent });
@@ -34,10 +35,8 @@ export async function openDesk({ url, broker, onTestFinished }: World) {
     },
     /** `desk --give-back --yes`. Resolves with the letters that stay. */
     giveBack: () =>
-      giveLettersBack(settingsIn(env), {
-        databaseUrl: database.url,
-        deskKind: KIND,
-        confirm: () => Promise.resolve(true),
-      }),
+      giveLettersBack(settingsIn(env), { databaseUrl: database.url, confirm: () => Promise.resolve(true) }).then(
+        (given) => given?.left,
+      ),
   };
 }

@@ -15,7 +15,7 @@ import { call } from '../harness/system.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
 const logger = pino({ level: 'silent' });
-const config = defineConfig(definitionOf({ take: ['*'], retry: ['50ms', '12h'] }, {}));
+const config = defineConfig(definitionOf({ take: ['*'], retry: ['50ms', '12h'] }, {}, true));
 
 type Service = 'billing' | 'mail';
 

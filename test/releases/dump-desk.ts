@@ -1,5 +1,4 @@
 import { expect, onTestFinished } from 'vitest';
-import { KIND } from '../../cli/desk-settings.ts';
 import { giveLettersBack } from '../../plugins/preset/desk.ts';
 import { eventually } from '../harness/eventually.ts';
 import { messagesIn } from '../harness/vhosts.ts';
@@ -45,7 +44,7 @@ export async function dumpDesk(): Promise<{ destination: string; broker: object[
   await kill('mail', 'returned');
   await running.stop();
   const confirm = () => Promise.resolve(true);
-  expect(await giveLettersBack(desk.env, { databaseUrl: desk.url, deskKind: KIND, confirm })).toEqual([]);
+  expect(await giveLettersBack(desk.env, { databaseUrl: desk.url, confirm })).toMatchObject({ left: [] });
   // The desk would read the letter again.
   expect(await desk.channel.purgeQueue('mail.dlq')).toEqual({ messageCount: 1 });
   running = await desk.start();

@@ -31,8 +31,9 @@ export const Reason = Type.Enum([
 
 export const QueueName = Type.String({
   minLength: 1,
-  maxLength: 255,
-  description: "The queue in which another program's letter died, or its dead-letter queue if the letter names none.",
+  maxLength: 511,
+  description:
+    "The queue in which another program's letter died, or its dead-letter queue if the letter names none. Outside the virtual host of `RABBITMQ_URL`, its name is `queue@vhost`.",
 });
 export const ForeignFields = {
   queue: QueueName,

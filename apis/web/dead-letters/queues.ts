@@ -1,6 +1,7 @@
 // Shows the dead letters of other programs by the queue in which they died.
 import Type, { type Static } from 'typebox';
 import { readDeaths } from '../../../db/destination/dead-letters/deaths.ts';
+import { learnVirtualHosts } from '../../../db/destination/dead-letters/origins.ts';
 import { countDeadByQueue, countRetriesByQueue, readRetrying } from '../../../db/destination/dead-letters/queues.ts';
 import { namesOfForeign } from '../../../messages/message-kind.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
@@ -121,13 +122,14 @@ export function registerQueues(
   parts: readonly WebPart[],
   readFacts: Health['readFacts'],
 ): void {
-  const names = namesOfForeign(kinds);
+  const names = () => namesOfForeign(kinds);
   const describe = env && parts.map((part) => part.describeQueues?.(kinds, env)).find(Boolean);
 
   async function read(): Promise<Static<typeof QueueList>> {
+    await learnVirtualHosts(pool, kinds);
     const [dead, retries, { balance, unknownFates = [] }] = await Promise.all([
       countDeadByQueue(pool),
-      countRetriesByQueue(pool, names, RETRY_WINDOW),
+      countRetriesByQueue(pool, names(), RETRY_WINDOW),
       readFacts(),
     ]);
     const reading = new Map(
@@ -169,7 +171,7 @@ export function registerQueues(
   app.get('/v0/queues', { onRequest: guard.reading, schema: listSchema }, () => onDestination(readShared));
 
   app.get('/v0/queue/deaths', { onRequest: guard.reading, schema: deathsSchema }, async ({ query: { name } }) => {
-    const { seconds, bars } = await onDestination(() => readDeaths(pool, names, name));
+    const { seconds, bars } = await onDestination(() => readDeaths(pool, names(), name));
     return { seconds, bars: bars.map((bar) => ({ ...bar, from: new Date(bar.from).toISOString() })) };
   });
 
@@ -182,7 +184,7 @@ export function registerQueues(
         'QUEUE_UNKNOWN',
         `We have no letters of queue ${name}, and read no dead-letter queue that it feeds.`,
       );
-    const next = await onDestination(() => readRetrying(pool, names, name, MAX_RETRYING));
+    const next = await onDestination(() => readRetrying(pool, names(), name, MAX_RETRYING));
     const next_retries = next.map(({ messageId, dueAt, ...rest }) => ({
       ...rest,
       message_id: messageId,

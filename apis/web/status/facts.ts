@@ -3,6 +3,7 @@ import { readTopCauses } from '../../../db/destination/by-kind.ts';
 import { readFloods } from '../../../db/destination/dead-letters/floods.ts';
 import { countUnknownFates, type UnknownFates } from '../../../db/destination/dead-letters/fates.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
+import { learnVirtualHosts } from '../../../db/destination/dead-letters/origins.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';
@@ -140,7 +141,7 @@ export async function createHealth(
     overdue: optional('schedules', shareReading(readOverdue, sharedFor(20, 0, 30_000))),
     retries: optional(
       'retries',
-      shareReading(() => readRetryFacts(services.deskPool), sharedFor(20, 0, 30_000)),
+      shareReading(() => readRetryFacts(services.deskPool, kinds), sharedFor(20, 0, 30_000)),
     ),
     queueNotices: optional('queues of the patterns', readQueueNotices),
     floods: optional('floods', shareReading(readAllFloods, sharedFor(20, 0, 30_000))),
@@ -155,6 +156,7 @@ export async function createHealth(
 
   async function readFacts(): Promise<Facts> {
     const matched = await learnTables(pool, kinds);
+    await learnVirtualHosts(pool, kinds);
     const known = [...named, ...matched].map(({ source, table, kind }) => ({ source, table, kind: kind.name }));
     // Run this query first, so that a destination outage causes one error rather than one per reader.
     const verifications = await readVerifications<TableResult>(pool);

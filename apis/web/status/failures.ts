@@ -9,6 +9,8 @@ import { type FailureStreak, findFailureStreaks, readRetryErrors } from '../../.
 import type { Pool } from '../../../db/pool.ts';
 import { causeOf } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
+import { shownName } from '../../../messages/virtual-hosts.ts';
 import { byKind } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 
@@ -49,7 +51,10 @@ export interface RetryFacts {
 const WINDOW = 60_000;
 const GRACE = 5_000;
 
-export const readRetryFacts = async (pool: Pool): Promise<RetryFacts> => ({
-  queues: await readRetriedQueues(pool, WINDOW, GRACE),
+export const readRetryFacts = async (pool: Pool, kinds: Kinds): Promise<RetryFacts> => ({
+  queues: (await readRetriedQueues(pool, WINDOW, GRACE)).map((one) => ({
+    ...one,
+    queue: shownName(one.queue, kinds.get(one.kind)),
+  })),
   waiting: await readWaitingRetries(pool),
 });

@@ -1,4 +1,5 @@
 // Stores the virtual hosts from which dead letters came, and the one to which each kind belongs.
+import { type Kinds, listKind } from '../../../messages/message-kind.ts';
 import { type Database, hasRow, relationExists, rowsOf } from '../../pool.ts';
 
 export interface VirtualHost {
@@ -46,6 +47,22 @@ export const ORIGIN_OF_KIND = `
 export const readOrigin = async (database: Database, names: readonly string[]): Promise<Origin | undefined> =>
   (await rowsOf<Origin>(database, ORIGIN_OF_KIND, [names]))[0];
 
+/** Maps each kind that has read a virtual host to its decoded name. */
+export async function readVirtualHostNames(database: Database): Promise<Map<string, string>> {
+  const text =
+    'select o.kind, h.name from ingestion.letter_origins o join ingestion.virtual_hosts h on h.id = o.virtual_host';
+  const rows = await rowsOf<{ kind: string; name: string }>(database, text);
+  return new Map(rows.map(({ kind, name }) => [kind, decodeURIComponent(name)]));
+}
+
+/** Adds the kinds of the other virtual hosts that a consumer has entered. Resolves like `readVirtualHostNames`. */
+export async function learnVirtualHosts(database: Database, kinds: Kinds): Promise<Map<string, string>> {
+  if (![...kinds.values()].some(({ inVirtualHost }) => inVirtualHost)) return new Map();
+  const names = await readVirtualHostNames(database);
+  for (const kind of names.keys()) listKind(kinds, kind);
+  return names;
+}
+
 export async function saveOrigin(database: Database, names: readonly string[], { host, replaces, isInUse }: Origin) {
   await database.query(
     `insert into ingestion.letter_origins select unnest($1::text[]), $2, $3, case when $4 then now() end
@@ -77,6 +94,10 @@ export async function listMarkers(database: Database): Promise<string[]> {
   if (!(await relationExists(database, 'ingestion.virtual_hosts'))) return [];
   const text = 'select marker from ingestion.virtual_hosts where marker is not null';
   return (await rowsOf<{ marker: string }>(database, text)).map(({ marker }) => marker);
+}
+
+export async function forgetMarker(database: Database, marker: string): Promise<void> {
+  await database.query('update ingestion.virtual_hosts set marker = null where marker = $1', [marker]);
 }
 
 const HELD = `select from ingestion.messages where kind = any ($1::text[]) and state in ('dead', 'waiting')`;

@@ -32,7 +32,10 @@ export function isEncoded(kinds: Kinds): string {
   const decoding = names.filter((name) => kinds.get(name)?.sendsBack?.hasDecoder);
   // In an envelope, the data directly follows the ID and the origin.
   const lacksData = `position('},"data":' in substring(b.body for 160)) = 0`;
-  return `(m.kind = any (${listOf(decoding)}) or m.kind = any (${listOf(names)}) and ${lacksData})`;
+  // This process may not have heard of a new virtual host yet.
+  const isAmong = (some: readonly string[]) =>
+    `(m.kind = any (${listOf(some)}) or split_part(m.kind, '@', 1) = any (${listOf(some)}))`;
+  return `(${isAmong(decoding)} or ${isAmong(names)} and ${lacksData})`;
 }
 
 /** SQL condition on `messages m` and `message_bodies b`: what the desk shows of this message may contain all the words. */

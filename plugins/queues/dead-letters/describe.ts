@@ -1,5 +1,6 @@
 // Tells the pages about the queues whose dead letters we read.
 import type { QueueFacts, WebPart } from '../../../apis/web/plugin.ts';
+import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { feedersOf } from '../../../rabbitmq/dead-lettering.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
 import { sendingHazards, standingHazards } from '../../../rabbitmq/hazards/sending.ts';
@@ -8,23 +9,29 @@ import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { readConfiguration } from '../../../runtime/configuration.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
-import { queuesOf, type ReadQueue } from '../queue.ts';
+import { type ReadQueue, readQueueOf } from '../queue.ts';
 
 export const describeQueues: NonNullable<WebPart['describeQueues']> = (kinds, env) => {
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
-  const byUrl = new Map(queuesOf(kinds).flatMap((read) => (read.kind.sendsBack ? [[read.queue.url, read]] : [])));
   return async (deadLetterQueues, named) => {
-    const ofBrokers = [...byUrl.values()].map(async (read) => {
+    const foreign = [...kinds.values()].filter(({ sendsBack }) => sendsBack);
+    const byPlace = new Map(foreign.map((kind) => [JSON.stringify([kind.reads?.queue.url, kind.virtualHost]), kind]));
+    const ofPlaces = [...byPlace.values()].map(async (kind) => {
+      const [ownDeadLetterQueues = [], ownNamed = []] = [deadLetterQueues, named].map((names) =>
+        names.flatMap((name) => nameInBroker(name, kind) ?? []),
+      );
+      if (ownDeadLetterQueues.length + ownNamed.length === 0) return [];
+      const read = readQueueOf(kinds, kind, rabbitmq);
       const { survey } = await surveyorOf(env, read.queue, rabbitmq).read();
-      return survey ? describeIn(survey, read, deadLetterQueues, named) : [];
+      return survey ? describeIn(survey, read, ownDeadLetterQueues, ownNamed) : [];
     });
-    return (await Promise.all(ofBrokers)).flat();
+    return (await Promise.all(ofPlaces)).flat();
   };
 };
 
 function describeIn(
   survey: Survey,
-  { readerOf, retriesOf }: ReadQueue,
+  { kind, readerOf, retriesOf }: ReadQueue,
   deadLetterQueues: readonly string[],
   named: readonly string[],
 ): QueueFacts[] {
@@ -45,13 +52,13 @@ function describeIn(
         { survey },
         {
           ...{ ...address, name, deadLetterQueue, bytes: 0, propertyBytes: 0, death: 'rejected' },
-          retriesOf: retriesOf(deadLetterQueue) ? retriesOf : undefined,
+          retriesOf: retriesOf(deadLetterQueue, name) ? retriesOf : undefined,
         },
       ),
     );
     return {
-      ...{ queue: name, consumers, backlog: statistics?.ready ?? null },
-      deadLetterQueues: [...new Set(out.map(([deadLetterQueue]) => deadLetterQueue))],
+      ...{ queue: shownName(name, kind), consumers, backlog: statistics?.ready ?? null },
+      deadLetterQueues: [...new Set(out.map(([deadLetterQueue]) => shownName(deadLetterQueue, kind)))],
       // Several hazards can wait for a consumer, and all have the same remedy.
       hazards: standingHazards(
         hazards.filter((one) => !one.needsConsumer || one === hazards.find(({ needsConsumer }) => needsConsumer)),

@@ -1,27 +1,22 @@
 // The kind for another program's dead letters. Kind definitions import this module, so it must not import a driver.
 import { markHandlerAsBuiltIn } from '../../../messages/around.ts';
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
-import { LONGEST_DELAY } from '../../../messages/failure.ts';
-import { faultOfLink } from '../../../messages/fields/links.ts';
 import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
 import { RETRY_GROUP, textOfKey } from '../../../messages/placement.ts';
 import type { Plugin } from '../../../messages/plugin.ts';
 import { metadataOf, receivedOf } from '../../../messages/received.ts';
-import { faultOfRetries } from '../../../messages/retries.ts';
+import { mostAttemptsIn, retryRulesOf } from '../../../messages/retry-rules.ts';
+import { kindNameIn, shownName } from '../../../messages/virtual-hosts.ts';
 import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { parseDuration } from '../../../runtime/configuration.ts';
-import { faultOfOptions, optionsOf, withoutUndefined } from '../../../runtime/options.ts';
+import { withoutUndefined } from '../../../runtime/options.ts';
 import { queuesPlugin } from '../plugin.ts';
-import { foreignQueueOf } from '../queue.ts';
+import { type ForeignQueue, foreignQueueOf, sourceOfQueue } from '../queue.ts';
 import { bodyOf, changedFieldsOf } from './body.ts';
+import { faultOf, isText } from './faults.ts';
 import { firstAnswer, frameworksOf } from './frameworks/all.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
 import type { DeadLettersOptions } from './options.ts';
-
-const OPTIONS = optionsOf<DeadLettersOptions>({
-  ...{ name: 1, aliases: 1, url: 1, source: 1, patterns: 1 },
-  ...{ errorHeader: 1, returnTo: 1, watch: 1, retries: 1, keep: 1, hide: 1, decode: 1, links: 1 },
-});
 
 /** How many dead letters a consumer sends back concurrently. They share their statements, and a crash can repeat them. */
 const CONCURRENCY = 200;
@@ -52,13 +47,32 @@ const CONCURRENCY = 200;
 export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): Kind<unknown, unknown> {
   const fault = faultOf(queue, options);
   if (fault !== undefined) throw new TypeError(`deadLettersOf(${JSON.stringify(queue)}): ${fault}`);
-  const defaultName = queue.replace(/[^\w.-]/g, '_').slice(0, 100);
-  const { name = defaultName, aliases, keep, hide, errorHeader, returnTo, retries, patterns, watch = '10s' } = options;
+  const { name = queue.replace(/[^\w.-]/g, '_').slice(0, 100), patterns } = options;
+  const kind = kindOf(queue, { ...options, name }, undefined);
+  // Any kind with patterns can have such letters, because an earlier config may have had `virtualHosts`.
+  return patterns
+    ? { ...kind, inVirtualHost: (virtualHost) => kindOf(queue, { ...options, name }, virtualHost) }
+    : kind;
+}
+
+/** The service makes the attempts. Our attempt only fails if the letter cannot be sent. The kinds of all virtual hosts must share this object. */
+const ONE_ATTEMPT = { attempts: 1 };
+
+function kindOf(
+  queue: string,
+  options: DeadLettersOptions & { name: string },
+  virtualHost: string | undefined,
+): AnyKind {
+  const { aliases, keep, hide, errorHeader, returnTo, watch = '10s' } = options;
+  const nameHere = (base: string) => (virtualHost === undefined ? base : kindNameIn(base, virtualHost));
+  const name = nameHere(options.name);
+  const shown = (diedIn: unknown) => (typeof diedIn === 'string' ? shownName(diedIn, { virtualHost }) : undefined);
+  const retries = retryRulesOf(options.retries, options.retriesByQueue);
   const title = (body: unknown) => {
     const { death, properties } = fieldsOf(receivedOf(body));
     const { messageId, correlationId } = fieldsOf(properties);
     const parts = [
-      fieldsOf(death).queue ?? fieldsOf(death).inferredQueue ?? name,
+      shown(fieldsOf(death).queue ?? fieldsOf(death).inferredQueue) ?? name,
       typeOf(body),
       messageId ?? correlationId,
     ];
@@ -66,24 +80,21 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
   };
   return {
     name,
-    ...(aliases && { aliases }),
-    lane: { name, concurrency: CONCURRENCY },
-    // The service makes the attempts. Our attempt only fails if the letter cannot be sent.
-    retries: { attempts: 1 },
-    ...withoutUndefined({ keep, hide, maxDeliveries: retries?.attempts }),
+    ...(aliases && { aliases: aliases.map(nameHere) }),
+    lane: { name: options.name, concurrency: CONCURRENCY },
+    retries: ONE_ATTEMPT,
+    ...withoutUndefined({ keep, hide, virtualHost, maxDeliveries: retries && mostAttemptsIn(retries) }),
     retriesBeginCycles: true,
     forwardsBytes: true,
     checksHazards: true,
     steps: ['send', 'watch'],
     group(body) {
       const letter = keptLetterOf(body);
-      return textOfKey(`${letter?.retry ? RETRY_GROUP : ''}${likelyQueueOf(letter, returnTo) ?? ''}`) ?? name;
+      return textOfKey(`${letter?.retry ? RETRY_GROUP : ''}${shown(likelyQueueOf(letter, returnTo)) ?? ''}`) ?? name;
     },
     plugins: [queuesPlugin, deadLettersPlugin],
     reads: {
-      queue: patterns
-        ? { ...foreignQueueOf({ ...options, queue: `(${name})` }, name), patterns: [...patterns] }
-        : foreignQueueOf({ ...options, queue }, name),
+      queue: queueOf(queue, options, virtualHost),
       store: async () => (await import('./reading/store.ts')).storeLetters,
       watcher: async () => (await import('./watching/watcher.ts')).watcherOf,
     },
@@ -108,6 +119,21 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
   };
 }
 
+function queueOf(
+  queue: string,
+  options: DeadLettersOptions & { name: string },
+  virtualHost: string | undefined,
+): ForeignQueue {
+  const { name, patterns, virtualHosts } = options;
+  if (!patterns) return foreignQueueOf({ ...options, queue }, name);
+  return {
+    ...foreignQueueOf({ ...options, queue: `(${name})` }, name),
+    source: sourceOfQueue(`(${name})`, { virtualHost }),
+    patterns: [...patterns],
+    ...withoutUndefined({ virtualHost, virtualHosts: virtualHosts && [...virtualHosts] }),
+  };
+}
+
 /** The letters of one queue form a group, so that a queue which is full holds up no others. */
 function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOptions['returnTo']): string | undefined {
   const diedIn = letter?.death.queue;
@@ -124,8 +150,6 @@ function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOpti
   }
 }
 
-const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
-
 /** Finds the name of a message's task or class. */
 function typeOf(body: unknown): string | undefined {
   const { type, queue = '', exchange = '', routingKey = '', headers = {}, properties = {} } = receivedOf(body) ?? {};
@@ -140,43 +164,6 @@ function typeOf(body: unknown): string | undefined {
   };
   const named = firstAnswer(frameworksOf(message), (framework) => [framework.typeOf?.(message)].find(isText));
   return [type, named, headers.type].find(isText);
-}
-
-function faultOf(queue: unknown, options: DeadLettersOptions): string | undefined {
-  if (!isText(queue)) return 'queue must be the name of a dead-letter queue';
-  const fault = faultOfOptions('options', options, OPTIONS);
-  if (fault !== undefined) return fault;
-  const { name, errorHeader, returnTo, retries, patterns, decode, links, watch = '0s' } = options;
-  const ofRetries = retries === undefined ? undefined : faultOfRetries(retries);
-  if (ofRetries !== undefined)
-    return `${ofRetries}. For example: retries: { attempts: 4, delays: ['10s', '1m', '10m'] }`;
-  if (patterns !== undefined && !(Array.isArray(patterns) && patterns.length > 0 && patterns.every(isText)))
-    return `patterns must be a list such as ['*.dlq']`;
-  if (patterns && options.source !== undefined)
-    return 'source needs a single queue, because each queue is a separate source';
-  if (name !== undefined && !isText(name)) return 'name must be a string';
-  if (errorHeader !== undefined && !isText(errorHeader)) return 'errorHeader must be the name of a header';
-  if (returnTo !== undefined && !isText(returnTo) && typeof returnTo !== 'function')
-    return 'returnTo must be the name of a queue, or a function that returns one';
-  if (returnTo === queue) return 'returnTo must be the queue of the consumer, not the dead-letter queue';
-  if (decode !== undefined && typeof decode !== 'function') return 'decode must be a function';
-  const ofLinks = links === undefined ? undefined : faultOfLinks(links);
-  if (ofLinks !== undefined) return ofLinks;
-  try {
-    return parseDuration(watch) <= LONGEST_DELAY ? undefined : 'watch must not be longer than 49 days';
-  } catch {
-    return `watch must be a duration such as 10s or 5m, and not ${JSON.stringify(watch)}`;
-  }
-}
-
-function faultOfLinks(links: unknown): string | undefined {
-  if (fieldsOf(links) !== links || Array.isArray(links))
-    return `links must map names to URLs, as in { Logs: 'https://logs.example/?q={traceId}' }`;
-  for (const [name, template] of Object.entries(fieldsOf(links))) {
-    const fault = name.trim() === '' ? 'needs a name' : faultOfLink(template);
-    if (fault !== undefined) return `the link ${JSON.stringify(name)} ${fault}`;
-  }
-  return undefined;
 }
 
 const deadLettersPlugin: Plugin = {

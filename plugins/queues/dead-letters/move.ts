@@ -1,13 +1,31 @@
 // The commands that ask about a kind's virtual host, or change it, without running a consumer.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Origin } from '../../../db/destination/dead-letters/origins.ts';
 import { type Pool, relationExists } from '../../../db/pool.ts';
+import { fieldsOf } from '../../../messages/body.ts';
 import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
-import { type BrokerAccess, type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
-import { markersOf } from '../../../rabbitmq/markers.ts';
+import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.ts';
+import { ignoreManagementError, type Management } from '../../../rabbitmq/management.ts';
+import { MARKER, markersOf } from '../../../rabbitmq/markers.ts';
+import { STATISTICS_LAG } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError, splitUrls } from '../../../runtime/configuration.ts';
-import { withDatabase } from '../plan/read.ts';
+import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
+import { deskOf } from '../plan/selection.ts';
 import { brokerUrlOf } from '../queue.ts';
-import { addressIn, describePlace, examineOrigin, findOrigin, holderOf, placeOf, replaceOrigin } from './origin.ts';
+import { isTiedToBroker } from './leaving.ts';
+import {
+  addressIn,
+  describePlace,
+  examineOrigin,
+  findOrigin,
+  findTwin,
+  holderOf,
+  placeOf,
+  replaceOrigin,
+} from './origin.ts';
+
+/** In milliseconds. */
+const POLL_INTERVAL = 500;
 
 const connectFor = ({ reads }: AnyKind, rabbitmq: BrokerAccess) =>
   openConnection(reads ? brokerUrlOf(reads.queue, rabbitmq) : rabbitmq.url, {
@@ -16,28 +34,53 @@ const connectFor = ({ reads }: AnyKind, rabbitmq: BrokerAccess) =>
     isForeign: true,
   });
 
-/** Rejects with a `WrongVirtualHostError` if the database has the kind's letters from elsewhere. Changes nothing. */
-export const requireOwnOrigin = (url: string, kind: AnyKind, rabbitmq: BrokerAccess): Promise<void> =>
-  withDatabase(url, 'desk: checking', async (pool) => {
-    if (!(await relationExists(pool, 'ingestion.pairing'))) return;
-    const connection = await connectFor(kind, rabbitmq);
-    const holder = holderOf(kind);
-    try {
-      await examineOrigin(pool, connection, holder);
-      if (holder.isAtHome) await refuseCopy(await findOrigin(pool, holder.names), connection, rabbitmq);
-    } finally {
-      await connection.close();
-    }
-  });
+/**
+ * Rejects with a `ConfigurationError` if the database has the kind's letters from elsewhere, or if a desk with another database reads the
+ * virtual host of the URL. Changes nothing.
+ */
+export const requireOwnOrigin = (url: string, kind: AnyKind, env: NodeJS.ProcessEnv): Promise<void> =>
+  withDatabase(url, 'desk: checking', (pool) =>
+    withSurvey(env, undefined, async (look) => {
+      if (await relationExists(pool, 'ingestion.pairing')) {
+        await examineOrigin(pool, look.connection, holderOf(kind));
+        await refuseCopy(await findOrigin(pool, namesOf(kind)), kind, look);
+      }
+      // Pairing keeps a second database away from a desk that has queues of its own.
+      if (!(await isTiedToBroker(pool))) await refuseTwin(pool, look);
+    }),
+  );
+
+async function refuseTwin(pool: Pool, { survey, connection, rabbitmq }: Look): Promise<void> {
+  const twin = await findTwin(pool, survey, deskOf(rabbitmq));
+  if (twin) throw twin;
+  if (survey.exchanges.has(`${rabbitmq.prefix}${MARKER}`) && (await markersOf(connection).hasConsumers()))
+    throw new ConfigurationError(
+      'a desk with another database is running in this virtual host. Use that database, or stop that desk. To take other queues with a ' +
+        'second desk, give that its own RABBITMQ_PREFIX',
+    );
+}
 
 /** A broker that was built from the other's definitions has its markers, too. It only shows as a copy while a desk runs at the original. */
-async function refuseCopy(origin: Origin | undefined, connection: BrokerConnection, { url }: BrokerAccess) {
-  if (!origin?.isInUse || splitUrls(url).map(addressIn).includes(origin.host.address)) return;
-  if (await markersOf(connection).hasConsumers()) return;
+async function refuseCopy(origin: Origin | undefined, kind: AnyKind, { rabbitmq }: Look): Promise<void> {
+  if (!origin?.isInUse || splitUrls(rabbitmq.url).map(addressIn).includes(origin.host.address)) return;
+  if ((await hasConnection(rabbitmq.replication.management, `consumer: ${kind.name}`)) !== false) return;
   throw new ConfigurationError(
     `a desk is using this database with ${describePlace(origin.host)}, and is not connected to this broker. Give each environment ` +
       'its own database. If this broker replaces the other one, stop that desk first. If it was killed, wait a minute',
   );
+}
+
+/** Resolves with undefined if the management API does not show the names of connections. */
+async function hasConnection({ get, vhost }: Management, name: string): Promise<boolean | undefined> {
+  for (const deadline = performance.now() + STATISTICS_LAG; ; await sleep(POLL_INTERVAL)) {
+    const listed = await get(`/vhosts/${vhost}/connections`).catch(ignoreManagementError);
+    const names = Array.isArray(listed)
+      ? listed.map((one) => fieldsOf(fieldsOf(one).client_properties).connection_name)
+      : [];
+    if (names.includes(name)) return true;
+    // Our own connection is listed by now, if any is.
+    if (performance.now() > deadline) return names.includes('desk') ? false : undefined;
+  }
 }
 
 /** Lets the kind's letters go to the virtual host that it reads now, and resolves with a description of that. */

@@ -16,6 +16,14 @@ export interface DeadLettersOptions {
    * This needs the management API. It skips the same queues as `order-ingestion desk`, which also says when a queue needs its exact name.
    */
   patterns?: readonly string[];
+  /**
+   * Applies `patterns` in all virtual hosts of the broker whose names match, such as `['*']`, including those that appear later. Each letter
+   * returns to its own. Outside the virtual host of the URL, a queue is shown as `billing@staging`, and its letters have the kind
+   * `NAME@staging`.
+   *
+   * @defaultValue only the virtual host of the URL
+   */
+  virtualHosts?: readonly string[];
   /** The kind's previous names, oldest first. */
   aliases?: readonly string[];
   /**
@@ -66,6 +74,12 @@ export interface DeadLettersOptions {
    * @defaultValue no retries
    */
   retries?: RetryOptions;
+  /**
+   * Replaces `retries` for the letters that died in certain queues, as in `{ 'payments.*': false, mail: { attempts: 10, delays: ['5m'] } }`.
+   * The keys are patterns for the services' own queues, and the first match applies. `false` exempts a queue. To limit a pattern to a
+   * virtual host, write `'billing@staging'`.
+   */
+  retriesByQueue?: Readonly<Record<string, RetryOptions | false>>;
   /**
    * How long messages stay in your database: `stored` applies after a redrive, `discarded` after a discard, and `dead` while they are dead.
    *

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import {
   hasBrokerChanged,
   holdsLetters,
+  listMarkers,
   listVirtualHostIds,
   LOCK_ORIGINS,
   type Origin,
@@ -17,9 +18,11 @@ import {
 import { readMarker } from '../../../db/destination/recovery/pairing.ts';
 import { type Database, inTransaction, type Pool, relationExists } from '../../../db/pool.ts';
 import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
+import { claimsIn, type Desk, isOfDesk, isOlder } from '../../../rabbitmq/claims.ts';
 import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
 import { virtualHostIn } from '../../../rabbitmq/management.ts';
 import { deskMarkerOf, markersOf } from '../../../rabbitmq/markers.ts';
+import type { Survey } from '../../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { shellWord } from '../../../runtime/shell.ts';
 import type { KeptLetter } from './kept.ts';
@@ -33,7 +36,7 @@ export interface Holder {
 
 export const holderOf = (kind: AnyKind): Holder => ({
   names: namesOf(kind),
-  isAtHome: kind.reads?.queue.url === undefined,
+  isAtHome: kind.reads?.queue.url === undefined && kind.virtualHost === undefined,
 });
 
 type Place = Pick<VirtualHost, 'name' | 'address' | 'cluster'>;
@@ -73,11 +76,30 @@ export class WrongVirtualHostError extends ConfigurationError {
   constructor(kind: string, stored: VirtualHost | undefined, here: Place) {
     const isEmptied = stored?.name === here.name && stored.address === here.address;
     const there = !stored || isEmptied ? 'another broker, or one that has since lost its data' : describePlace(stored);
+    const isNeighbor = stored?.address === here.address && !isEmptied;
+    const both = isNeighbor
+      ? `To read both, keep ${decodeURIComponent(stored.name)} in the URL, and add desk --vhost. `
+      : '';
     super(
       `this database keeps the dead letters of ${there}, and this process uses ${describePlace(here)}. Give each environment its own ` +
-        `database. If this broker replaces the other one, run: ${replaceCommandFor(kind)}`,
+        `database. ${both}If this broker replaces the other one, run: ${replaceCommandFor(kind)}`,
     );
   }
+}
+
+/** Two databases with one prefix would take each other's claims for their own, and each would get a part of the letters. The first one stays. */
+export async function findTwin(
+  database: Database,
+  survey: Survey,
+  desk: Desk,
+): Promise<ConfigurationError | undefined> {
+  const claims = [...claimsIn(survey).values()].flat().filter((claim) => isOfDesk(claim, desk));
+  const [first] = claims.sort((a, b) => (isOlder(a, b) ? -1 : 1));
+  if (!first || (await listMarkers(database)).includes(first.exchange)) return undefined;
+  return new ConfigurationError(
+    `a desk with another database owns queue ${first.queue}. Use that database, or run desk --give-back with it. If it is gone, delete ` +
+      `the exchange ${first.exchange}. To take other queues with a second desk, give that its own RABBITMQ_PREFIX`,
+  );
 }
 
 /** Letters that name no virtual host came from the one with which the database was paired. */

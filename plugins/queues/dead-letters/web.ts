@@ -1,6 +1,7 @@
 import type { RedriveChecker, WebPart } from '../../../apis/web/plugin.ts';
 import { BodyError, parsedOfKept } from '../../../messages/body.ts';
 import { textOf, Unavailable } from '../../../messages/failure.ts';
+import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
 import { hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { standingHazards } from '../../../rabbitmq/hazards/sending.ts';
@@ -9,7 +10,7 @@ import { readConfiguration } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
-import { brokerUrlOf, deadLetterQueueOf, isSameVirtualHost, queuesOf } from '../queue.ts';
+import { brokerUrlOf, deadLetterQueueOf, isSameVirtualHost, readQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
 import { noticesOfCopies } from './discarded-copies.ts';
 import { choicesIn, faultOfChoice, type KnownQueues } from './editing/chosen-queue.ts';
@@ -38,9 +39,12 @@ export const deadLettersPart: WebPart = {
   describeQueues,
   noticesOfQueues: noticesOfCopies,
   foreignLetters(kind, env, kinds) {
-    const { reads, sendsBack } = kind;
-    if (!reads || !sendsBack) return undefined;
+    const { sendsBack } = kind;
+    if (!sendsBack) return undefined;
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
+    const reads = readQueueOf(kinds, kind, rabbitmq);
+    // An operator may name a queue as we show it, or as its broker does.
+    const inBroker = (queue: string) => nameInBroker(queue, kind) ?? queue;
     const surveyor = surveyorOf(env, reads.queue, rabbitmq);
     const sender = createBrokerAccess(reads.queue, rabbitmq, surveyor, responseTimeout(TIMEOUT));
     const planFor = (letter: KeptLetter, lookups: Lookups, isCanary = false) => {
@@ -50,8 +54,8 @@ export const deadLettersPart: WebPart = {
     const knownTo = ({ view }: Lookups): KnownQueues => ({
       survey: view.survey,
       prefix: isSameVirtualHost(brokerUrlOf(reads.queue, rabbitmq), rabbitmq.url) ? rabbitmq.prefix : undefined,
-      deadLetterQueues: queuesOf(kinds)
-        .filter((one) => one.kind.sendsBack && one.queue.url === reads.queue.url)
+      deadLetterQueues: reads.beside
+        .filter((one) => one.kind.sendsBack)
         .flatMap(({ queue }) => queue.patterns ?? realName(rabbitmq, queue.name)),
     });
     async function faultOfTarget(queue: string): Promise<string | undefined> {
@@ -65,7 +69,7 @@ export const deadLettersPart: WebPart = {
     const check: RedriveChecker = async (body, { isCanary, isBrief = false, to }) => {
       const kept = keptLetterOf(body);
       if (!kept) return { refusal: 'it was not read from a queue' };
-      const letter = { ...kept, sendTo: to ?? kept.sendTo };
+      const letter = { ...kept, sendTo: to === undefined ? kept.sendTo : inBroker(to) };
       try {
         const broker = await sender.begin();
         const plan = await planFor(letter, isBrief ? { ...broker, ...BRIEF } : broker, isCanary);
@@ -76,7 +80,12 @@ export const deadLettersPart: WebPart = {
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
         if (depth?.consumers === 0 && !isCanary && !obstacleIn(hazards)) hazards.push(waitsUnserved(queue));
-        return { queue, consumers: depth?.consumers ?? null, hazards, isGuess: plan.route.basis !== 'named' };
+        return {
+          queue: shownName(queue, kind),
+          consumers: depth?.consumers ?? null,
+          hazards,
+          isGuess: plan.route.basis !== 'named',
+        };
       } catch (error) {
         if (error instanceof Unavailable) throw error;
         return { refusal: `returnTo failed: ${textOf(error)}` };
@@ -84,8 +93,8 @@ export const deadLettersPart: WebPart = {
     };
     return {
       check,
-      faultOfTarget,
-      redirect,
+      faultOfTarget: (queue) => faultOfTarget(inBroker(queue)),
+      redirect: (envelope, queue, cycle) => redirect(envelope, inBroker(queue), cycle),
       targets: async () => choicesIn(knownTo(await sender.begin())),
       async draft(envelope) {
         const [letter, broker] = [letterIn(envelope), await sender.begin()];

@@ -62,7 +62,8 @@ for (const { title, broker } of eachBroker()) {
         error_queues: [{ queue: 'orders_error', take: '*_error', obstacle: null }],
         fix: null,
       });
-      expect(await findUnmatched(env, ['orders_error'])).toEqual([]);
+      const patterns = { deadLetterQueues: ['orders_error'], services: [] };
+      expect(await findUnmatched(env, patterns, undefined)).toEqual({ deadLetterQueues: [], services: [] });
 
       await channel.assertQueue('later');
       const { fix } = await readPlan(env);

@@ -27,10 +27,13 @@ export function queuesIn(survey: Survey): { queues: SurveyedQueue[]; fed: Candid
   return { queues, fed };
 }
 
-/** Each installation marks its virtual host with an exchange that has its prefix. */
+/**
+ * An installation with a broker marks its virtual host with an exchange that has its prefix. A desk that has left its broker may have left
+ * its queues behind, so the prefix of its marker counts, too. Without a prefix, their names could be those of another program.
+ */
 export function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
   const prefixes = [...exchanges.keys()].flatMap((name) =>
-    name.endsWith(MARKER) ? name.slice(0, -MARKER.length) : [],
+    name.endsWith(MARKER) || name.indexOf(`${MARKER}.`) > 0 ? name.slice(0, name.lastIndexOf(MARKER)) : [],
   );
   return (name) => prefixes.some((prefix) => name.startsWith(prefix) && isOwnQueue(name.slice(prefix.length)));
 }

@@ -14,7 +14,7 @@ import { claimsIn, isOfDesk, wasClaimed } from '../../../rabbitmq/claims.ts';
 import type { Counts } from '../../../rabbitmq/count-queues.ts';
 import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { shareReading } from '../../../runtime/abort.ts';
-import { type ForeignQueue, hashOfQueue, sourceOfQueue } from '../queue.ts';
+import { hashOfQueue, type Place, sourceOfQueue } from '../queue.ts';
 import { candidatesIn } from './candidates.ts';
 import { type Evidence, type Polls, weigh } from './evidence.ts';
 import type { Selection } from './matches.ts';
@@ -31,7 +31,8 @@ const NO_EVIDENCE: Evidence = {
   ...{ isTaken: false, dead: 0, neverDied: 0, ready: undefined },
 };
 
-interface Options extends Pick<Selection, 'desk' | 'patterns'>, Pick<ForeignQueue, 'url'> {
+interface Options extends Pick<Selection, 'desk' | 'patterns'> {
+  place: Place;
   /** Without a database, only the broker gives evidence. */
   pool: Pool | undefined;
   stores: boolean;
@@ -40,12 +41,22 @@ interface Options extends Pick<Selection, 'desk' | 'patterns'>, Pick<ForeignQueu
 /** Counts these queues over AMQP. The result omits those that the broker refuses to count. */
 export type Count = (queues: readonly string[]) => Promise<ReadonlyMap<string, Counts>>;
 
-export function createObserver({ desk, patterns, url, pool, stores }: Options) {
-  const idOf = (name: string) => hashOfQueue({ url }, name);
-  const readDead = shareReading(
-    async () => (pool ? countDeadBySource(pool) : new Map<string, DeadFromSource>()),
-    (took) => 200 * took,
-  );
+const deadByPool = new WeakMap<Pool, () => Promise<Map<string, DeadFromSource>>>();
+
+/** All virtual hosts share this count. */
+function readDead(pool: Pool): Promise<Map<string, DeadFromSource>> {
+  const read =
+    deadByPool.get(pool) ??
+    shareReading(
+      () => countDeadBySource(pool),
+      (took) => 200 * took,
+    );
+  deadByPool.set(pool, read);
+  return read();
+}
+
+export function createObserver({ desk, patterns, place, pool, stores }: Options) {
+  const idOf = (name: string) => hashOfQueue(place, name);
   let polls = new Map<string, Polls>();
   let countedAt = new Map<string, number>();
   let olderConsumerSeenAt = -Infinity;
@@ -99,16 +110,16 @@ export function createObserver({ desk, patterns, url, pool, stores }: Options) {
     // Our readers note themselves before they subscribe, so these rows must be younger than the counts.
     if (counts.size > 0) storedOf = await readStored();
     const sources = new Set(pool && (await readReceivingSources(pool)));
-    const deadBySource = await readDead();
+    const deadBySource = pool && (await readDead(pool));
     if (pool && (await hasOlderConsumer(pool))) olderConsumerSeenAt = survey.takenAt;
 
     const [evidence, nextPolls] = [new Map<string, Evidence>(), new Map<string, Polls>()];
     for (const [name, queue] of survey.queues) {
-      const source = sourceOfQueue(name);
+      const source = sourceOfQueue(name, place);
       const isTaken = sources.has(source) || (claimsIn(survey).get(name) ?? []).some((one) => isOfDesk(one, desk));
       const known = {
         ...{ isTaken, stored: storedOf(name), counted: counts.get(name) },
-        ...(deadBySource.get(source) ?? { dead: 0, neverDied: 0 }),
+        ...(deadBySource?.get(source) ?? { dead: 0, neverDied: 0 }),
         wasReadByDesk: isTaken || wasClaimed(survey, name),
         hasOlderReader: isTaken && survey.takenAt - olderConsumerSeenAt < OWN_READING_LASTS,
       };

@@ -11,7 +11,7 @@ import { matchesOfKind, selectionOf } from './selection.ts';
 export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: Pool) {
   const { queue: many } = read;
   const selection = selectionOf(read, rabbitmq);
-  const observe = createObserver({ ...selection, url: many.url, pool, stores: true });
+  const observe = createObserver({ ...selection, place: many, pool, stores: true });
   /** When each queue first appeared in a survey, according to `performance.now()`. */
   let listedAt = new Map<string, number>();
 

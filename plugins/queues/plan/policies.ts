@@ -16,7 +16,7 @@ export interface Fix {
 const NAME = 'dead-letters';
 const ADVISED_NAME = new RegExp(String.raw`^${NAME}(-\d+)?$`);
 /** RabbitMQ 4.3 refuses a pattern with more bytes. */
-const LONGEST_PATTERN = 1_024;
+export const LONGEST_PATTERN = 1_024;
 
 /** Names the dead-letter queue for our policies. It prefers one that an operator has declared after an earlier plan. */
 export function targetIn(survey: Survey): string {
@@ -93,4 +93,4 @@ function unusedName(stem: string, isUsed: (name: string) => boolean): string {
   return name;
 }
 
-const escapePattern = (name: string): string => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+export const escapePattern = (name: string): string => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');

@@ -3,10 +3,10 @@ import { connect, type Message } from 'amqplib';
 import { expect } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { definitionOf } from '../../../cli/desk-config.ts';
-import { KIND } from '../../../cli/desk-settings.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { readHeldGroups } from '../../../db/destination/scheduler/held.ts';
 import { defineConfig, startConsumer, startWeb } from '../../../index.ts';
+import { DESK_KIND } from '../../../messages/virtual-hosts.ts';
 import { closeQuietly } from '../../../rabbitmq/connection.ts';
 import type { Closers } from '../../../runtime/lifecycle.ts';
 import { createEndput } from '../../harness/databases.ts';
@@ -88,7 +88,7 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
   const service = await startService(urlOf('home'), closers);
 
   // These times never pass by themselves, so the order of events does not depend on how fast a node stops.
-  const config = defineConfig(definitionOf({ take: ['*'], retry: ['1h', '1h'], watch: '1h' }, {}));
+  const config = defineConfig(definitionOf({ take: ['*'], retry: ['1h', '1h'], watch: '1h' }, {}, false));
   const env = {
     RABBITMQ_URL: connectsTo.map(urlOf).join(),
     RABBITMQ_MANAGEMENT_URL: connectsTo.map((node) => nodes[node].managementUrl).join(),
@@ -134,8 +134,8 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
     async startConsumer(): Promise<void> {
       consumer = await start();
     },
-    makeRetriesDue: () => post('/v0/messages/retry', { kind: KIND }),
-    redrive: () => post('/v0/dead-letters/redrive', { selection: { filter: { kind: KIND } } }),
+    makeRetriesDue: () => post('/v0/messages/retry', { kind: DESK_KIND }),
+    redrive: () => post('/v0/dead-letters/redrive', { selection: { filter: { kind: DESK_KIND } } }),
     async endWatchTime(): Promise<void> {
       await pool.query(`update ingestion.letter_sends set watch_until = now() where state = 'watching'`);
     },

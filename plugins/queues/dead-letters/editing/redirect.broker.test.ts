@@ -122,7 +122,7 @@ for (const { title, broker } of eachBroker()) {
       await system.request({ to: 'invoices' });
       await system.untilAll({ state: 'waiting' });
       const databaseUrl = system.env.DESTINATION_DATABASE_URL;
-      await giveLettersBack(system.env, { databaseUrl, deskKind: 'desk', confirm: () => Promise.resolve(true) });
+      await giveLettersBack(system.env, { databaseUrl, confirm: () => Promise.resolve(true) });
       await system.untilAll({ state: 'discarded' });
       expect(await system.bodies()).toEqual(before);
     });

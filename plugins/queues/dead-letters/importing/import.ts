@@ -2,11 +2,9 @@
 import { userInfo } from 'node:os';
 import type { Message } from 'amqplib';
 import { locateLanes } from '../../../../db/destination/configs.ts';
-import { createDeskBroker } from '../../../../apis/web/transport/broker.ts';
 import { noteOwnReading } from '../../../../db/destination/dead-letters/seen-queues.ts';
 import { readMessages, withLargeBody } from '../../../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../../../db/destination/pool.ts';
-import { registerPrefix } from '../../../../db/destination/prefix.ts';
 import { prepareDestination } from '../../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../../db/destination/access/users.ts';
 import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../../messages/incoming.ts';
@@ -19,11 +17,10 @@ import type { BrokerConnection } from '../../../../rabbitmq/connection.ts';
 import { isDrained } from '../../../../rabbitmq/confirmed-counts.ts';
 import { describeHazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
-import { ticketsNow } from '../../../../rabbitmq/tickets.ts';
 import { follow, pause } from '../../../../runtime/abort.ts';
-import { ConfigurationError, parseDuration, readConfiguration } from '../../../../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';
-import { attemptLogSettings, databaseSettings, destinationSettings } from '../../../../runtime/settings.ts';
+import { databaseSettings, destinationSettings } from '../../../../runtime/settings.ts';
 import { type Inspection, readCounts } from '../../inspect.ts';
 import { OWN_READING_LASTS } from '../../plan/observer.ts';
 import { hashOfQueue } from '../../queue.ts';
@@ -33,6 +30,7 @@ import { messageOf } from '../message.ts';
 import { deathOf } from '../reading/death.ts';
 import { deadOf } from '../letter.ts';
 import { withQueue } from './open.ts';
+import { openOutlet } from './outlet.ts';
 import type { ImportOptions, ImportReport } from '../options.ts';
 import { holderOf, settleOrigin } from '../origin.ts';
 import { storeLetters } from '../reading/store.ts';
@@ -45,7 +43,7 @@ const STUCK = 30_000;
 
 /** Imports the messages currently in the queue. If the import fails, any messages not yet stored remain in the queue. */
 export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: ImportOptions): Promise<ImportReport> {
-  const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...attemptLogSettings }, env);
+  const settings = readConfiguration({ ...databaseSettings, ...destinationSettings }, env);
   const logger = createLogger('import-queue', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
   return withQueue(env, kinds, options, 'import', async (opened) => {
     const { connection, kind, rabbitmq, inspection } = opened;
@@ -62,17 +60,16 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       await pool.end();
       throw error;
     });
-    const broker = createDeskBroker(rabbitmq, lanes, logger);
+    const outlet = await openOutlet(env, { kinds, lanes, lane: lanes.of(kind.name), pool, rabbitmq, logger });
     const storing: StoreOptions = {
-      ...{ kind, kinds, lanes, source, queueName: queue, pool, publish: broker.publishAll },
-      attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
+      ...{ kind, kinds, lanes, source, queueName: queue, pool, record: outlet.record },
       retry: (step) => step(),
     };
     const report: ImportReport = { source, found, taken: 0, received: 0, duplicates: 0, ignored: 0, deadAgain: 0 };
     const audit = (action: string, detail: object) =>
       writeAudit(pool, { actor: actorOf(), action, detail: { queue, kind: kind.name, as, source, ...detail } });
     try {
-      await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
+      await outlet.prepare();
       if (found === 0) return report;
       await noteOwnReading(pool, [hashOfQueue(opened.foreign, queue)], OWN_READING_LASTS);
       if (kind.sendsBack) storing.virtualHost = (await settleOrigin(pool, connection, holderOf(kind))).id;
@@ -86,13 +83,13 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
         report.duplicates = report.taken - report.received - report.ignored - report.deadAgain;
         options.onProgress?.(report);
         // If this fails, the sweeper publishes the tickets.
-        await broker.publishAll(ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: lanes.of(kind.name) }))));
+        await outlet.announce(due);
       });
       const { received, duplicates, ignored, deadAgain } = report;
       await audit('import_ended', { received, duplicates, ignored, dead_again: deadAgain });
       return report;
     } finally {
-      await Promise.all([broker.close(), pool.end()]);
+      await Promise.all([outlet.close(), pool.end()]);
     }
   });
 }

@@ -1,6 +1,6 @@
 // Resolves an import's kind and queue.
 import { requireBroker } from '../../../../config/broker.ts';
-import type { AnyKind, Kinds } from '../../../../messages/message-kind.ts';
+import { type AnyKind, hasBroker, type Kinds } from '../../../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../../rabbitmq/declare.ts';
 import { describeHazard } from '../../../../rabbitmq/hazards/hazard.ts';
@@ -10,7 +10,14 @@ import { reasonOf } from '../../../../runtime/errors.ts';
 import { suggest } from '../../../../runtime/options.ts';
 import { rabbitmqSettings } from '../../../../runtime/settings.ts';
 import { type Inspection, inspectQueue, managementOfQueue, NO_COUNTS } from '../../inspect.ts';
-import { brokerUrlOf, faultOfQueue, type ForeignQueue, foreignQueueOf, isSameVirtualHost } from '../../queue.ts';
+import {
+  brokerUrlOf,
+  faultOfQueue,
+  type ForeignQueue,
+  foreignQueueOf,
+  isSameVirtualHost,
+  sourceOfQueue,
+} from '../../queue.ts';
 import { connectTo } from '../../reader.ts';
 import type { ImportOptions } from '../options.ts';
 
@@ -31,10 +38,10 @@ export async function withQueue<T>(
   purpose: 'import' | 'dry run',
   use: (opened: OpenedQueue) => Promise<T>,
 ): Promise<T> {
-  requireBroker(kinds, 'import-queue');
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   const kind = kindFor(kinds, options);
-  const foreign = queueFor(kind, options);
+  if (!kind.sendsBack) requireBroker(kinds, 'import-queue');
+  const foreign = { ...queueFor(kind, options), isBrokerless: !hasBroker(kinds) };
   const fault = faultOfQueue(foreign, rabbitmq, kinds);
   if (fault !== undefined) throw new ConfigurationError(fault);
   const home = kind.sendsBack && kind.reads && brokerUrlOf(kind.reads.queue, rabbitmq);
@@ -77,11 +84,17 @@ function kindFor(kinds: Kinds, { kind: name, as, errorHeader }: ImportOptions): 
   return errorHeader === undefined ? kind : { ...kind, sendsBack: { ...kind.sendsBack, errorHeader } };
 }
 
-function queueFor({ name, reads }: AnyKind, { queue, url = reads?.queue.url, source }: ImportOptions): ForeignQueue {
+function queueFor(
+  { name, reads, virtualHost }: AnyKind,
+  { queue, url = reads?.queue.url, source }: ImportOptions,
+): ForeignQueue {
   try {
     const foreign = foreignQueueOf({ queue, source, ...(url !== undefined && { url }) }, name);
     const isOfKind = source === undefined && reads?.queue.name === queue && reads.queue.url === url;
-    return isOfKind ? reads.queue : foreign;
+    if (isOfKind) return reads.queue;
+    return virtualHost === undefined
+      ? foreign
+      : { ...foreign, virtualHost, source: sourceOfQueue(source ?? queue, { virtualHost }) };
   } catch (error) {
     throw new ConfigurationError(reasonOf(error));
   }

@@ -41,6 +41,8 @@ export interface DeathOptions {
   /** The header that holds the error message, if configured. */
   errorHeader?: string | undefined;
   survey?: Survey | undefined;
+  /** Set outside the virtual host of the URL, so that queues of the same name have different causes. */
+  virtualHost?: string | undefined;
 }
 
 /** Returns what a framework has recorded about the failure, if that includes an error. */
@@ -88,8 +90,8 @@ function timeOf(report: Report, entry: Headers | undefined, entries: readonly He
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
 }
 
-function describe({ reason, queue }: Record<string, unknown>): string {
-  const where = `queue ${String(queue)}`;
+function describe({ reason, queue }: Record<string, unknown>, virtualHost: string | undefined): string {
+  const where = `queue ${String(queue)}${virtualHost === undefined ? '' : ` in virtual host ${virtualHost}`}`;
   if (reason === 'rejected') return `a consumer of ${where} rejected it`;
   if (reason === 'delivery_limit') return `it exceeded the delivery limit of ${where}`;
   if (reason === 'expired') return `it expired in ${where}`;
@@ -152,7 +154,7 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   const ofService = asksForRetry(headers) ? 'rejected' : hasGivenUp ? 'reported' : undefined;
   const inference = queue === undefined && survey ? inferQueue(message, route ?? {}, survey) : undefined;
   return {
-    message: report.error ?? (entry ? describe(entry) : unexplained(options)),
+    message: report.error ?? (entry ? describe(entry, options.virtualHost) : unexplained(options)),
     stack: report.stack,
     queue,
     inferredQueue: inference?.queue,

@@ -5,6 +5,7 @@ import { type Incoming, type ReceivedMessage, receivedMessageOf } from '../../..
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { groupOf } from '../../../../messages/placement.ts';
 import { policyOf, type RetryPolicy } from '../../../../messages/retries.ts';
+import { retriesIn } from '../../../../messages/retry-rules.ts';
 import { rawPropertiesOf } from '../../../../rabbitmq/raw-properties.ts';
 import { hashOfQueue } from '../../queue.ts';
 import { incomingOf, type StoreOptions } from '../../store.ts';
@@ -33,7 +34,11 @@ export function letterOf(delivery: Message, options: StoreOptions): Letter {
     incoming.metadata = { ...incoming.metadata, type: properties.type, headers, properties };
     incoming.payload = payloadOf(message, kind);
   }
-  const death = deathOf(message, { errorHeader: kind.sendsBack?.errorHeader, survey: options.survey });
+  const death = deathOf(message, {
+    errorHeader: kind.sendsBack?.errorHeader,
+    survey: options.survey,
+    virtualHost: kind.virtualHost,
+  });
   const hashes = hashesOf(delivery, message);
   // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
   // because two identical deliveries may be separate messages. So may those that could be the failures of different services.
@@ -49,8 +54,23 @@ export function letterOf(delivery: Message, options: StoreOptions): Letter {
   };
 }
 
-export const policyIn = ({ kind, policy }: StoreOptions): RetryPolicy | undefined =>
-  policy && kind.sendsBack?.retries && policyOf(kind.sendsBack.retries, policy);
+/** Returns undefined in an import, and if the letters of this queue get no retries. */
+export function policyFor({ queue, inferredQueue }: Death, options: StoreOptions): RetryPolicy | undefined {
+  const { kind, policy, queueName, virtualHostName = '' } = options;
+  const retries = retriesIn(kind.sendsBack?.retries, {
+    name: queue ?? inferredQueue ?? queueName,
+    virtualHost: virtualHostName,
+  });
+  return policy && retries && policyOf(retries, policy);
+}
+
+function decide(death: Death, past: Past, options: StoreOptions): Decision {
+  const isCopied = death.last === 'copied';
+  if (!options.kind.sendsBack?.retries) return { why: isCopied ? 'framework_has_copy' : undefined };
+  const policy = policyFor(death, options);
+  const isExempt = options.policy !== undefined && policy === undefined && !isCopied;
+  return isExempt ? { why: 'exempt' } : decideRetry(death, past, policy, Date.now());
+}
 
 export const queueHashOf = ({ reads, sendsBack }: AnyKind, queue = ''): string | undefined =>
   reads && sendsBack?.retries && hashOfQueue(reads.queue, queue);
@@ -63,9 +83,7 @@ export function rowOf(
   known?: { messageId: string; source: string },
 ): ReceivedMessage {
   const { kind, lanes } = options;
-  const { retry, why }: Decision = kind.sendsBack?.retries
-    ? decideRetry(death, past, policyIn(options), Date.now())
-    : { why: death.last === 'copied' ? 'framework_has_copy' : undefined };
+  const { retry, why } = decide(death, past, options);
   const at = new Date(Date.now() + (retry?.delay ?? 0));
   const { queue, inferredQueue, basis, exchange, routingKey, cc, expiration } = death;
   const metadata: Omit<KeptLetter, 'bytes'> = {
@@ -85,7 +103,7 @@ export function rowOf(
     redelivered: false,
     dead: {
       ...deadOf(death),
-      foreign: { ...foreignDeathOf(queue ?? inferredQueue ?? options.queueName, death.how), notRetried: why },
+      foreign: { ...foreignDeathOf(queue ?? inferredQueue ?? options.queueName, death.how, kind), notRetried: why },
     },
   });
   // A letter that dies for good leaves the group of the retries.

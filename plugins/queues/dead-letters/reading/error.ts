@@ -11,7 +11,7 @@ import { type Death, deathOf } from './death.ts';
 export function errorOfKept(kind: AnyKind, body: unknown): { death: Death; error: Failure } {
   const letter = keptLetterOf(body);
   const failed = letter ? messageOfKept(letter) : messageOf({}, Buffer.alloc(0));
-  const death = deathOf(failed, { errorHeader: kind.sendsBack?.errorHeader });
+  const death = deathOf(failed, { errorHeader: kind.sendsBack?.errorHeader, virtualHost: kind.virtualHost });
   const mask = kind.hide && maskOfBody(kind.hide, withDecodedBody(kind, body));
   const { error } = deadOf(death);
   const { message, stack } = mask ? maskFailure(error, mask) : error;

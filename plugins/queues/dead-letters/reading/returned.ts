@@ -5,7 +5,7 @@ import { namesOf } from '../../../../messages/message-kind.ts';
 import { rawPropertiesOf, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import type { StoreOptions } from '../../store.ts';
 import { returnHashOf } from '../letter.ts';
-import { type Letter, policyIn, rowOf } from './delivery.ts';
+import { type Letter, policyFor, rowOf } from './delivery.ts';
 import { whyNoRetry } from './retry.ts';
 
 /** Resolves with the deliveries that are not such letters, and with the IDs of the letters that wait for their retry again. */
@@ -27,7 +27,7 @@ export async function takeBackReturned(letters: readonly Letter[], options: Stor
     const dead = match && rowOf(letter, { deaths: Infinity }, options).dead;
     if (!match || !dead) continue;
     const { messageId, retryDueAt } = match;
-    const mayRetry = whyNoRetry(letter.death, policyIn(options), Date.now()) === undefined;
+    const mayRetry = whyNoRetry(letter.death, policyFor(letter.death, options), Date.now()) === undefined;
     // A letter that was already dead keeps its reason for having had no retry.
     const foreign = retryDueAt ? dead.foreign : undefined;
     const retaken = { messageId, dead: { ...dead, foreign }, retryAt: retryDueAt && mayRetry ? retryDueAt : undefined };

@@ -16,10 +16,9 @@ import { namesOf } from '../../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../../messages/message.ts';
 import { idOfReceived } from '../../../../messages/outgoing.ts';
 import { recordLastAttempts } from '../../../../messages/record.ts';
-import { recordInQueue } from '../../../../rabbitmq/attempt-records.ts';
 import { receiveAll, type Stored, type StoreOptions } from '../../store.ts';
 import { routeAfter } from './death.ts';
-import { type Letter, letterOf, policyIn, queueHashOf, rowOf } from './delivery.ts';
+import { type Letter, letterOf, policyFor, queueHashOf, rowOf } from './delivery.ts';
 import { deadOf } from '../letter.ts';
 import { type Candidate, recognize } from './recognize.ts';
 import { takeBackReturned } from './returned.ts';
@@ -88,8 +87,9 @@ function withCopiesDiscarded(
  */
 async function newRowsOf(letters: readonly Unknown[], options: StoreOptions) {
   const { kind, pool } = options;
-  const policy = policyIn(options);
-  const candidates = letters.filter(({ death }) => whyNoRetry(death, policy, Date.now()) === undefined);
+  const candidates = letters.filter(
+    ({ death }) => whyNoRetry(death, policyFor(death, options), Date.now()) === undefined,
+  );
   if (candidates.length === 0)
     return { rows: letters.map((letter) => rowOf(letter, { deaths: 0 }, options)), beforeCommit: options.beforeCommit };
 
@@ -146,7 +146,7 @@ interface Round {
 
 /** Settles the deaths of letters that we have sent back, and sorts out the other deliveries. */
 async function classify(letters: readonly Letter[], options: StoreOptions): Promise<Round> {
-  const { kind, kinds, pool, publish, attemptLogTtl } = options;
+  const { kind, kinds, pool, record } = options;
   const round: Round = { unknown: [], duplicates: [], open: [], retried: [] };
   const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
@@ -196,7 +196,7 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
     else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter, options), letter });
   }
 
-  const recording = { kinds, maxAttemptsOf: () => 1, record: recordInQueue(publish, attemptLogTtl) };
+  const recording = { kinds, maxAttemptsOf: () => 1, record };
   await recordLastAttempts(unrecorded, recording);
   const settled = new Set(deaths.size > 0 ? await settleDeaths(pool, [...deaths.values()]) : []);
   const dead: KeptMessage[] = [];

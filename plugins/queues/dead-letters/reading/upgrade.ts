@@ -18,6 +18,7 @@ import { type NotRetried, WHY_NOT_RETRIED } from '../../../../messages/letter-fa
 import { type Kinds, namesOfForeign } from '../../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../../messages/message.ts';
 import { createTasks, type Task } from '../../../../runtime/tasks.ts';
+import { orphansTask } from '../desk-kind.ts';
 import { keptLetterOf } from '../kept.ts';
 import { errorOfKept } from './error.ts';
 
@@ -25,7 +26,8 @@ const AT_ONCE = 500;
 /** An older consumer may still be running, so look again after this many milliseconds. */
 const INTERVAL = 300_000;
 
-export const upgradeLetters: ConsumerPart = async ({ kinds, pool, logger, isConsuming, onState, stop }) => {
+export const upgradeLetters: ConsumerPart = async (context) => {
+  const { kinds, pool, logger, isConsuming, onState, stop } = context;
   onState(undefined);
   const taskOf = (name: string, upgradeSome: () => Promise<boolean>): Task => ({
     name,
@@ -37,6 +39,7 @@ export const upgradeLetters: ConsumerPart = async ({ kinds, pool, logger, isCons
   let after: MixedError['place'] | undefined;
   const tasks = createTasks(logger);
   tasks.start(
+    orphansTask(context),
     taskOf('queues of older letters', () => locateSome(pool, kinds)),
     taskOf('errors of older letters', async () => (after = await separateSome(pool, kinds, after)) !== undefined),
   );

@@ -3,6 +3,7 @@ import { noteWaitForQueue } from '../../../../db/destination/dead-letters/sends.
 import { Unavailable } from '../../../../messages/failure.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import type { Query } from '../../../../messages/steps.ts';
+import { shownName } from '../../../../messages/virtual-hosts.ts';
 import { describeHazard, type Hazard, hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import type { Broker } from './broker.ts';
 import { type Due, sendOf } from './due.ts';
@@ -26,7 +27,7 @@ export function createBatch(kind: AnyKind, query: Query, broker: Broker) {
   function hold(due: Due, queue: string, obstacle: Hazard): void {
     const why = describeHazard(obstacle);
     if (due.standing.age >= LONGEST_WAIT) fail(due, 'not_sent', `it has waited for a day, because ${why}`, queue);
-    else due.resolve({ error: new Unavailable(`queue ${queue} (${why})`, { scope: 'group' }) });
+    else due.resolve({ error: new Unavailable(`queue ${shownName(queue, kind)} (${why})`, { scope: 'group' }) });
   }
 
   return {
@@ -45,7 +46,8 @@ export function createBatch(kind: AnyKind, query: Query, broker: Broker) {
       const outdated = letters.flatMap(({ standing: { operation, waitsFor } }) =>
         operation !== null && waitsFor !== (reason ?? null) ? operation : [],
       );
-      for (const operation of new Set(outdated)) await noteWaitForQueue(query, operation, queue, reason);
+      for (const operation of new Set(outdated))
+        await noteWaitForQueue(query, operation, shownName(queue, kind), reason);
     },
 
     async end(): Promise<void> {

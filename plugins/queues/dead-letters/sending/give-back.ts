@@ -1,27 +1,22 @@
-// Returns dead and retrying letters to the dead-letter queues that we took them from. A letter is published before it is discarded, so a
-// kill loses none, but can repeat one batch.
+// Decides which dead and retrying letters can return to the dead-letter queues that we took them from, and leaves the broker afterward.
 import { writeAudit } from '../../../../db/destination/access/users.ts';
-import { readConfigs } from '../../../../db/destination/configs.ts';
-import { listMarkers } from '../../../../db/destination/dead-letters/origins.ts';
-import type { NewSend } from '../../../../db/destination/dead-letters/sends.ts';
+import { readVirtualHostNames } from '../../../../db/destination/dead-letters/origins.ts';
 import { prepareDestination } from '../../../../db/destination/prepare.ts';
-import { type Pool, queryOf, relationExists } from '../../../../db/pool.ts';
-import { isRunning, overlap } from '../../../../messages/config-summary.ts';
-import { changeClaims, claimsIn } from '../../../../rabbitmq/claims.ts';
+import { type Pool, relationExists } from '../../../../db/pool.ts';
+import { DESK_KIND, shownName, splitKindName } from '../../../../messages/virtual-hosts.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
-import { headerValueOf } from '../../../../rabbitmq/field-tables.ts';
-import { describeHazard, type Hazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
+import { describeHazard, type Hazard, listOf, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import { type Returning, returningHazards } from '../../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
-import { joinProperties, type SplitProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
+import { matchesVirtualHost } from '../../../../rabbitmq/virtual-hosts.ts';
 import { ConfigurationError } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';
-import { type Look, withDatabase, withSurvey } from '../../plan/read.ts';
-import { findKindsWithLetters, heldLetters, lettersOf } from './held.ts';
-import { undoRedirect } from '../editing/redirect.ts';
+import { shellWord } from '../../../../runtime/shell.ts';
+import { brokerIn, homeOf, type Look, withDatabase, withSurvey } from '../../plan/look.ts';
+import { findKindsWithLetters, heldLetters } from './held.ts';
 import type { KeptLetter } from '../kept.ts';
-import { isDeliveryCount, ORIGINAL_USER, returnHashOf } from '../letter.ts';
+import { isTiedToBroker, releaseClaims, removeExchanges } from '../leaving.ts';
 import {
   belongsTo,
   describePlace,
@@ -31,11 +26,12 @@ import {
   placeOf,
   replaceCommandFor,
 } from '../origin.ts';
-import { createPublisher, type Outcome, type Publication, publishAsUser, type Publisher } from './publish.ts';
-import { type Answer, transmit } from './transmit.ts';
+import { createPublisher } from './publish.ts';
+import { requireNoConsumer, returnLetters } from './returns.ts';
 
 /** `refusal` says why the letters of this queue stay with us, and `warning` how the queue may lose them later. */
 export interface Return {
+  /** As we show it. */
   queue: string;
   letters: number;
   refusal?: string | undefined;
@@ -44,103 +40,160 @@ export interface Return {
 
 export interface GivingBack {
   databaseUrl: string;
-  /** The kind of the command `desk`. */
-  deskKind: string;
+  /** Patterns for the virtual hosts. The default is that of the URL. */
+  virtualHosts?: readonly string[] | undefined;
   /** Only gives back the letters that we took from this queue. */
   queue?: string | undefined;
-  /** Gets what would be given back, and a description of the virtual host. Resolves with true to go on. */
+  /** Gets what would be given back, and a description of the virtual hosts. Resolves with true to go on. */
   confirm: (returns: readonly Return[], place: string) => Promise<boolean>;
 }
 
-type Planned = Return & { ids: string[]; bytes: number };
+export interface GivenBack {
+  /** The letters that are still with us. */
+  left: Return[];
+  /** Each text says why our exchanges stay in a virtual host from which we have no such letters. */
+  remnants: string[];
+}
+
+type Planned = Return & { kind: string; name: string; ids: string[]; bytes: number };
+
+/** A virtual host, and the kinds whose letters we try to give back there. */
+interface Visit {
+  virtualHost: string;
+  kinds: string[];
+  planned: Planned[];
+  /** Undefined if we cannot enter it. */
+  place?: string;
+}
 
 /**
- * Resolves with the letters that are still with us, or with undefined if the operator has declined. Rejects with a `ConfigurationError`
- * while a consumer of these letters is running, because it would take them again.
+ * Resolves with undefined if the operator has declined. Rejects with a `ConfigurationError` while a consumer of these letters is running,
+ * because it would take them again.
  */
-export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Promise<Return[] | undefined> =>
+export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Promise<GivenBack | undefined> =>
   withDatabase(options.databaseUrl, 'desk: giving back', async (pool) => {
     if (!(await relationExists(pool, 'ingestion.messages')))
       throw new ConfigurationError(
         'This database has no letters, because we have never used it. Check DESTINATION_DATABASE_URL',
       );
-    const kinds = [...new Set([options.deskKind, ...(await findKindsWithLetters(pool))])];
+    const visits = await chooseVisits(env, pool, options);
+    const kinds = visits.flatMap((visit) => visit.kinds);
     await requireNoConsumer(pool, kinds);
-    return withSurvey(env, async (look) => {
-      const { survey, connection } = look;
-      const planned = await planReturns(pool, kinds, options, connection);
-      for (const one of planned.filter(({ refusal }) => refusal === undefined)) {
-        const hazards = await hazardsOf({ ...one, name: one.queue }, survey, connection);
-        [one.refusal, one.warning] = [obstacleIn(hazards), hazards[0]].map((found) => found && describeHazard(found));
-      }
-      if (!(await options.confirm(planned, describePlace(placeOf(connection))))) return undefined;
-      await requireNoConsumer(pool, kinds);
-      const queues = planned.filter(({ refusal }) => refusal === undefined);
-      if (queues.length > 0) {
-        // An earlier release may have been the last to use the database.
-        const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-        await prepareDestination(options.databaseUrl, new Map(), logger, env.MIGRATE !== 'off');
-        await writeAudit(pool, { actor: 'desk', action: 'give_back', detail: { kinds, queues: queues.length } });
-      }
-      const publisher = createPublisher(connection);
-      for (const one of queues) await returnLetters(pool, kinds, one, publisher);
-      const left = planned.filter(({ letters }) => letters > 0);
-      const isDone = (queue: string) => queue === (options.queue ?? queue) && !left.some((one) => one.queue === queue);
-      await releaseClaims(pool, look, isDone);
-      return left;
-    });
+    for (const visit of visits) await planVisit(env, pool, visit, options);
+    const planned = visits.flatMap((visit) => visit.planned);
+    const places = visits.flatMap((visit) => (visit.planned.some(isOpen) ? (visit.place ?? []) : []));
+    if (!(await options.confirm(planned, listOf(places)))) return undefined;
+    await requireNoConsumer(pool, kinds);
+    if (planned.some(isOpen)) {
+      // An earlier release may have been the last to use the database.
+      const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+      await prepareDestination(options.databaseUrl, new Map(), logger, env.MIGRATE !== 'off');
+      await writeAudit(pool, {
+        actor: 'desk',
+        action: 'give_back',
+        detail: { kinds, queues: planned.filter(isOpen).length },
+      });
+    }
+    const remnants: string[] = [];
+    for (const visit of visits.filter(({ place }) => place !== undefined)) {
+      const why = await withSurvey(env, visit.virtualHost, (look) => returnAll(pool, look, visit, options));
+      if (why !== undefined) remnants.push(`Our exchanges stay in virtual host ${visit.virtualHost}, because ${why}`);
+    }
+    return { left: planned.filter(({ letters }) => letters > 0), remnants };
   });
 
-async function returnLetters(pool: Pool, kinds: readonly string[], planned: Planned, publisher: Publisher) {
-  const { queue } = planned;
-  const refusedUsers = new Set<string>();
-  async function publish(sends: readonly Returned[]): Promise<Answer[]> {
-    const answers = await publishInOrder(publisher, sends, refusedUsers);
-    // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
-    await requireNoConsumer(pool, kinds);
-    return answers;
-  }
-  for await (const batch of lettersOf(pool, planned.ids)) {
-    const sends = batch.map(({ row: { messageId, cycle, attempt, state }, envelope, letter }): Returned => {
-      const send = { messageId, cycle, attempt, origin: 'return', queue, deadLetterQueue: undefined } as const;
-      const restoredBody = state === 'waiting' ? undoRedirect(envelope, cycle) : undefined;
-      return { ...send, restoredBody, ...returnOf(letter, queue) };
-    });
-    const answers = [...(await transmit(sends, { query: queryOf(pool), keepFor: Infinity, publish })).values()];
-    planned.letters -= answers.filter((answer) => 'isConfirmed' in answer).length;
-    planned.refusal = answers.find((answer) => 'refusal' in answer)?.refusal;
-    if (planned.refusal !== undefined) return;
-  }
-}
+const isOpen = ({ refusal }: Return): boolean => refusal === undefined;
 
-/** Lets another desk take the queues from which we hold nothing any more. */
-async function releaseClaims(pool: Pool, { survey, connection }: Look, isDone: (queue: string) => boolean) {
-  const markers = await listMarkers(pool);
-  const claims = [...claimsIn(survey).values()].flat();
-  const done = claims.filter(({ exchange, queue }) => markers.includes(exchange) && isDone(queue));
-  if (done.length > 0) await changeClaims(connection, [], done);
-}
+const isWanted = (name: string, virtualHost: string, { queue }: GivingBack): boolean =>
+  queue === undefined || queue === name || queue === shownName(name, { virtualHost });
 
-async function requireNoConsumer(pool: Pool, letterKinds: readonly string[]): Promise<void> {
-  const configs = (await readConfigs(pool)).filter((one) => one.role === 'consumer' && isRunning(one));
-  if (configs.some(({ kinds }) => kinds.some(({ names }) => overlap(names, letterKinds))))
+/** Without patterns, all kinds are tried at the virtual host of the URL, so that the operator learns where the other letters came from. */
+async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }: GivingBack): Promise<Visit[]> {
+  const home = homeOf(brokerIn(env));
+  const origins = (await relationExists(pool, 'ingestion.letter_origins'))
+    ? await readVirtualHostNames(pool)
+    : new Map<string, string>();
+  const kinds = [...new Set([DESK_KIND, ...origins.keys(), ...(await findKindsWithLetters(pool))])];
+  if (!virtualHosts) return [{ virtualHost: home, kinds, planned: [] }];
+  const hostOf = (kind: string) => origins.get(kind) ?? home;
+  const names = [...new Set(kinds.map(hostOf))].filter((name) => matchesVirtualHost(virtualHosts, name)).sort();
+  const unmatched = virtualHosts.find((pattern) => !names.some((name) => matchesVirtualHost([pattern], name)));
+  if (unmatched !== undefined)
     throw new ConfigurationError(
-      'A desk or a consumer is still running, and would take the letters again. Stop it first. If it was killed, wait a minute',
+      `--vhost: this database has never read a virtual host that matches ${JSON.stringify(unmatched)}`,
     );
+  return names.map((name) => ({
+    virtualHost: name,
+    kinds: kinds.filter((kind) => hostOf(kind) === name),
+    planned: [],
+  }));
 }
 
-/** Groups the letters by their queue, and sets those aside that came from another virtual host. */
-async function planReturns(pool: Pool, kinds: readonly string[], options: GivingBack, connection: BrokerConnection) {
-  const checks = new Map<string, OriginCheck>();
-  for (const kind of kinds) checks.set(kind, await originCheckFor(pool, kind, options, connection));
+/** Fills in what the visit would give back. Of several virtual hosts, one that we cannot enter only keeps its own letters. */
+async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, options: GivingBack): Promise<void> {
+  try {
+    await withSurvey(env, visit.virtualHost, async ({ survey, connection }) => {
+      const checks = new Map<string, OriginCheck>();
+      for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
+      visit.planned = await planReturns(pool, visit, options, (kind, letter) => checks.get(kind)?.(letter));
+      visit.place = describePlace(placeOf(connection));
+      for (const one of visit.planned.filter(isOpen)) {
+        const hazards = await hazardsOf(one, survey, connection);
+        [one.refusal, one.warning] = [obstacleIn(hazards), hazards[0]].map((found) => found && describeHazard(found));
+      }
+    });
+  } catch (error) {
+    if (!(options.virtualHosts && error instanceof ConfigurationError)) throw error;
+    visit.planned = await planReturns(pool, visit, options, () => error.message);
+  }
+}
+
+/** Resolves with the reason if our exchanges have to stay although no letter is left. */
+async function returnAll(pool: Pool, look: Look, { virtualHost, kinds, planned }: Visit, options: GivingBack) {
+  const publisher = createPublisher(look.connection);
+  const here = planned.filter(isOpen);
+  for (const one of here) await returnLetters(pool, kinds, one, publisher);
+  const left = planned.filter(({ letters }) => letters > 0);
+  await releaseClaims(
+    pool,
+    look,
+    (name) => isWanted(name, virtualHost, options) && !left.some((one) => one.name === name),
+  );
+  if (options.queue !== undefined) return undefined;
+  const ownKinds = await kindsAt(pool, kinds, look.connection);
+  return ownKinds.length === 0 || left.some(({ kind }) => ownKinds.includes(kind))
+    ? undefined
+    : removeExchanges(pool, look, ownKinds);
+}
+
+/** Lists those of the kinds whose letters belong to the connection's virtual host. */
+async function kindsAt(pool: Pool, kinds: readonly string[], connection: BrokerConnection): Promise<string[]> {
+  const found: string[] = [];
+  for (const kind of kinds) {
+    const origin = await findOrigin(pool, [kind]);
+    const isHere = origin ? await isAt(connection, origin.host) : kind === DESK_KIND && (await isTiedToBroker(pool));
+    if (isHere) found.push(kind);
+  }
+  return found;
+}
+
+/** Groups the letters by their queue, and sets those aside for which `refusalOf` has a reason. */
+async function planReturns(
+  pool: Pool,
+  { virtualHost, kinds }: Visit,
+  options: GivingBack,
+  refusalOf: (kind: string, letter: KeptLetter) => string | undefined,
+): Promise<Planned[]> {
   const planned = new Map<string, Planned>();
   for await (const batch of heldLetters(pool, kinds))
     for (const { row, letter } of batch) {
-      const { queue = row.source } = letter;
-      if (queue !== (options.queue ?? queue)) continue;
-      const refusal = checks.get(row.kind)?.(letter);
+      const { kind } = row;
+      const { queue: name = row.source } = letter;
+      const place = splitKindName(kind);
+      if (!isWanted(name, place?.virtualHost ?? virtualHost, options)) continue;
+      const [queue, refusal] = [shownName(name, place), refusalOf(kind, letter)];
       const key = JSON.stringify([queue, refusal]);
-      const own = planned.get(key) ?? { queue, refusal, letters: 0, ids: [], bytes: 0 };
+      const own = planned.get(key) ?? { kind, name, queue, refusal, letters: 0, ids: [], bytes: 0 };
       own.letters = own.ids.push(row.messageId);
       own.bytes += Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
       planned.set(key, own);
@@ -151,21 +204,19 @@ async function planReturns(pool: Pool, kinds: readonly string[], options: Giving
 /** Returns why a letter must not go to our virtual host, or undefined if it came from there. */
 type OriginCheck = (letter: KeptLetter) => string | undefined;
 
-async function originCheckFor(
-  pool: Pool,
-  kind: string,
-  { deskKind }: GivingBack,
-  connection: BrokerConnection,
-): Promise<OriginCheck> {
+async function originCheckFor(pool: Pool, kind: string, connection: BrokerConnection): Promise<OriginCheck> {
   const elsewhere = (place = 'another broker or virtual host') =>
     `they came from ${place}. Set RABBITMQ_URL to that. If this one replaces it, run: ${replaceCommandFor(kind)}`;
   const origin = await findOrigin(pool, [kind]);
   if (origin) {
+    const name = decodeURIComponent(origin.host.name);
+    if (splitKindName(kind) && origin.host.name !== placeOf(connection).name)
+      return () => `they came from virtual host ${name}. Add --vhost ${shellWord(name)}`;
     if (!(await isAt(connection, origin.host))) return () => elsewhere(describePlace(origin.host));
     return (letter) => (belongsTo(letter, origin) ? undefined : elsewhere());
   }
   // Only the config knows whether such a kind has a `url`.
-  if (kind !== deskKind)
+  if (kind !== DESK_KIND)
     return () => `an earlier release has not recorded the virtual host of kind ${kind}. Start its consumer once`;
   const isHome = await isHomeOfUnrecorded(pool, connection, { names: [kind], isAtHome: true });
   return () => (isHome ? undefined : elsewhere());
@@ -183,42 +234,4 @@ async function hazardsOf(
     return undefined;
   });
   return returningHazards(survey, { ...letters, ready: (counts ?? statistics)?.ready ?? 0 });
-}
-
-type Returned = NewSend & { user: string | undefined; publicationOf: (keepsUser: boolean) => Publication };
-
-/** Only messages on the same channel keep their order. */
-async function publishInOrder({ publish, isAlone }: Publisher, sends: readonly Returned[], refusedUsers: Set<string>) {
-  const answers: Promise<Answer>[] = [];
-  for (const { user, publicationOf } of sends) {
-    const mayOvertake = isAlone(publicationOf(!refusedUsers.has(user ?? '')));
-    if (mayOvertake) await Promise.all(answers);
-    answers.push(publishAsUser(publish, user, refusedUsers, publicationOf).then(({ outcome }) => answerOf(outcome)));
-    if (mayOvertake) await Promise.all(answers);
-  }
-  return Promise.all(answers);
-}
-
-/** A letter returns as we have read it, without a header of ours. So we recognize it by the hash of its next delivery. */
-function returnOf(letter: KeptLetter, queue: string): Pick<Returned, 'user' | 'publicationOf' | 'deliveryHash'> {
-  const { userId, headers = [], ...properties } = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
-  // The default exchange would send copies to the queues that `CC` names.
-  const kept = headers.flatMap(([name, value]): [string, Buffer][] =>
-    isDeliveryCount(name) || name === 'BCC' ? [] : [[name === 'CC' ? 'x-original-CC' : name, value]],
-  );
-  const body = Buffer.from(letter.bytes, 'base64');
-  const asRead = { ...properties, ...(kept.length > 0 && { headers: kept }), ...(userId && { userId }) };
-  const withoutUser = userId && { ...properties, headers: [...kept, [ORIGINAL_USER, headerValueOf(userId)]] };
-  const publicationOf = (keepsUser: boolean) => ({
-    ...{ exchange: '', routingKey: queue, body },
-    sort: JSON.stringify([queue, keepsUser && userId]),
-    properties: joinProperties(keepsUser || !withoutUser ? asRead : (withoutUser as SplitProperties)),
-  });
-  return { user: userId?.toString(), publicationOf, deliveryHash: returnHashOf(body, asRead, queue) };
-}
-
-function answerOf(outcome: Outcome): Answer {
-  if (outcome === 'confirmed') return { isConfirmed: true };
-  if (outcome === 'rejected') return { refusal: 'it rejects messages, probably because it is full' };
-  return outcome === 'returned' ? { refusal: 'it no longer exists' } : outcome;
 }

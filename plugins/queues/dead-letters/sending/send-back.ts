@@ -6,7 +6,7 @@ import { type LetterStanding, readStandings } from '../../../../db/destination/d
 import { InvalidMessageError, Unavailable } from '../../../../messages/failure.ts';
 import type { AnyKind, Kinds } from '../../../../messages/message-kind.ts';
 import { type HandlerContext, type Query, StepDone } from '../../../../messages/steps.ts';
-import { queuesOf } from '../../queue.ts';
+import { readQueueOf } from '../../queue.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
 import { createOverdueCheck, FALLBACK } from '../watching/overdue.ts';
 import { type Due, NOT_DUE, type Result } from './due.ts';
@@ -20,8 +20,8 @@ interface Call {
 }
 
 export function createSendBack(kind: AnyKind, configuration: ConsumerConfiguration, kinds: Kinds): AnyKind['handle'] {
-  const read = queuesOf(kinds).find((one) => one.kind.name === kind.name);
-  if (!read || !kind.sendsBack) throw new TypeError(`kind "${kind.name}" must be created by deadLettersOf`);
+  if (!kind.sendsBack) throw new TypeError(`kind "${kind.name}" must be created by deadLettersOf`);
+  const read = readQueueOf(kinds, kind, configuration.rabbitmq);
   const { watch } = kind.sendsBack;
   const send = createSender(read, kind.sendsBack, configuration);
   const checkOverdue = createOverdueCheck(read, watch, configuration.rabbitmq);

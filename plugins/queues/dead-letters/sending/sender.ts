@@ -4,13 +4,15 @@ import { type Origin, ORIGIN_OF_KIND } from '../../../../db/destination/dead-let
 import { readLookalikes } from '../../../../db/destination/dead-letters/retried.ts';
 import { textOf, Unavailable } from '../../../../messages/failure.ts';
 import type { SendingBack } from '../../../../messages/from.ts';
+import { WHY_NOT_RETRIED } from '../../../../messages/letter-facts.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
+import { retriesIn } from '../../../../messages/retry-rules.ts';
 import type { Query } from '../../../../messages/steps.ts';
 import { describeHazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
 import { twoRetriers } from '../../../../rabbitmq/hazards/retries.ts';
 import { realName } from '../../../../rabbitmq/topology.ts';
 import { surveyorOf } from '../../inspect.ts';
-import { deadLetterQueueOf, hashOfQueue, type ReadQueue } from '../../queue.ts';
+import { deadLetterQueueOf, hashOfQueue, type ReadQueue, virtualHostNameOf } from '../../queue.ts';
 import { belongsTo, fromElsewhere } from '../origin.ts';
 import { type Batch, createBatch } from './batch.ts';
 import { createBrokerAccess } from './broker.ts';
@@ -32,6 +34,11 @@ export function createSender(read: ReadQueue, sendingBack: SendingBack, configur
   const access = createBrokerAccess(own, rabbitmq, surveyorOf(rabbitmq, own, rabbitmq), timeout);
   const sendPaced = createPacing(kind.name, createDispatch(read, sendingBack), timeout);
   const rivals = beside.filter((one) => one.kind.name !== kind.name && one.kind.sendsBack?.retries);
+  const virtualHost = virtualHostNameOf(own, rabbitmq);
+  const isExempt = (name: string) => {
+    const rules = kind.sendsBack?.retries;
+    return rules !== undefined && retriesIn(rules, { name, virtualHost }) === undefined;
+  };
   const operations = new Set<string | null>();
   const readFrom = ({ letter }: Due) => deadLetterQueueOf(own, rabbitmq, letter.queue);
 
@@ -51,6 +58,9 @@ export function createSender(read: ReadQueue, sendingBack: SendingBack, configur
         ? await planReturn(due.letter, options).catch(refusalOfError)
         : { refusal: fromElsewhere(kind.name) };
       if ('refusal' in plan) batch.refuse(due, plan);
+      // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
+      else if (due.origin === 'retry' && isExempt(plan.route.queue))
+        batch.fail(due, 'not_sent', WHY_NOT_RETRIED.exempt, plan.route.queue);
       else if (isCanceled && obstacleIn(plan.hazards))
         batch.fail(due, 'not_sent', 'its redrive was canceled', plan.route.queue);
       else {

@@ -22,6 +22,7 @@ import {
 import { queryOf } from '../../../../db/pool.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { type Attempt, newMessage } from '../../../../messages/message.ts';
+import { shownName } from '../../../../messages/virtual-hosts.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
 import type { Task } from '../../../../runtime/tasks.ts';
@@ -155,8 +156,9 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     for (const watch of watches) {
       const hasStatistics = round?.survey?.hasStatistics === true;
       for (const [operation, reason] of waitsOf(watch, { now: round?.now ?? 0, duration, hasStatistics })) {
-        if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, watch.queue, reason);
-        waiting.set(operation, waiting.get(operation) ?? watch.queue);
+        const queue = shownName(watch.queue, kind);
+        if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, reason);
+        waiting.set(operation, waiting.get(operation) ?? queue);
       }
     }
     for (const [operation, queue] of noted)

@@ -1,0 +1,36 @@
+// What `doctor` checks for the command `desk`.
+import { destinationIn } from '../config/database.ts';
+import { runDoctor } from '../doctor/doctor.ts';
+import { createReport, type Finding } from '../doctor/finding.ts';
+import { adaptConfig } from '../plugins/preset/adapt.ts';
+import { reasonOf } from '../runtime/errors.ts';
+import { openDesk } from './desk-config.ts';
+import type { DeskFlags } from './desk-flags.ts';
+import { requireMatches, requireOwnBroker } from './desk-run.ts';
+import { settingsIn } from './desk-settings.ts';
+
+export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<Finding[]> {
+  const own: Finding[] = [];
+  const report = createReport('desk', own);
+  const url = destinationIn(given);
+  // The defaults of these settings are for the demonstration.
+  if (!settingsIn(given).RABBITMQ_URL)
+    report.problem('settings', 'set RABBITMQ_URL, as in amqp://user:password@localhost:5672/staging');
+  if (url === undefined)
+    report.problem('settings', 'set DESTINATION_DATABASE_URL, as in postgres://user:password@localhost:5432/app');
+  if (url === undefined || own.length > 0) return own;
+
+  const { config, env } = await openDesk(flags, given);
+  const found = await runDoctor({ ...env, ATTEMPT_LOG_URL: env.ATTEMPT_LOG_URL ?? url }, adaptConfig(config));
+  // The desk serves the health of its consumer on the port of its pages.
+  const findings = found.filter(({ subject }) => subject !== 'consumer');
+  if (findings.some(({ status }) => status === 'problem')) return findings;
+  try {
+    await requireMatches(flags, given);
+    await requireOwnBroker(flags, config.kinds, env, url);
+    report.ok('start', 'the command desk can start with these flags');
+  } catch (error) {
+    report.problem('start', reasonOf(error));
+  }
+  return [...findings, ...own];
+}

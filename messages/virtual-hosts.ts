@@ -1,0 +1,44 @@
+// A kind of dead letters can read several virtual hosts. Each of them, except that of its URL, gets a kind of its own, such as
+// `dead-letters@staging`. So everything that is kept by kind is also kept by virtual host. Their queues are shown as `billing@staging`.
+import { fits } from '../runtime/wildcards.ts';
+
+/** The kind of the command `desk`. */
+export const DESK_KIND = 'dead-letters';
+
+export const kindNameIn = (name: string, virtualHost: string): string => `${name}@${encodeURIComponent(virtualHost)}`;
+
+/** Reverses `kindNameIn`. Returns undefined for any other name. */
+export function splitKindName(name: string): { base: string; virtualHost: string } | undefined {
+  const at = name.lastIndexOf('@');
+  try {
+    const parts = { base: name.slice(0, at), virtualHost: decodeURIComponent(name.slice(at + 1)) };
+    return parts.virtualHost !== '' && kindNameIn(parts.base, parts.virtualHost) === name ? parts : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** A kind or a queue. `virtualHost` is only set if it is another one than that of the URL. */
+export interface Placed {
+  virtualHost?: string | undefined;
+}
+
+/** Returns the name under which we store and show a queue. */
+export const shownName = (queue: string, place: Placed | undefined): string =>
+  place?.virtualHost === undefined ? queue : `${queue}@${place.virtualHost}`;
+
+/** Returns the broker's name for a shown queue, or undefined if that belongs to another virtual host. */
+export function nameInBroker(shown: string, place: Placed | undefined): string | undefined {
+  const suffix = shownName('', place);
+  return shown.endsWith(suffix) ? shown.slice(0, shown.length - suffix.length) : undefined;
+}
+
+/** A queue as its broker knows it. */
+export interface QueueAddress {
+  name: string;
+  virtualHost: string;
+}
+
+/** `billing.*` matches those queues in all virtual hosts, and `*@staging` all queues in that one. */
+export const matchesQueue = (pattern: string, { name, virtualHost }: QueueAddress): boolean =>
+  fits(pattern.split('*'), name) || (pattern.includes('@') && fits(pattern.split('*'), `${name}@${virtualHost}`));

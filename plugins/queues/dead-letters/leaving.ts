@@ -1,0 +1,97 @@
+// Removes what a desk has declared in a broker.
+import { forgetMarker, holdsLetters, listMarkers } from '../../../db/destination/dead-letters/origins.ts';
+import { readPrefix } from '../../../db/destination/prefix.ts';
+import { checkLeaving } from '../../../db/destination/recovery/leave-broker.ts';
+import { usesBroker } from '../../../db/destination/recovery/pairing.ts';
+import { readProcesses } from '../../../db/destination/status/presence.ts';
+import { isDatabaseError } from '../../../db/errors.ts';
+import { type Database, type Pool, withClient } from '../../../db/pool.ts';
+import { changeClaims, claimsIn, passOnReleased } from '../../../rabbitmq/claims.ts';
+import { onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { formerBroker } from '../../../rabbitmq/former-broker.ts';
+import { isDeskMarker, MARKER } from '../../../rabbitmq/markers.ts';
+import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
+import { boundQueue, isOwnQueue, OWN_EXCHANGES, realName } from '../../../rabbitmq/topology.ts';
+import { ConfigurationError } from '../../../runtime/configuration.ts';
+import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
+
+/** Lets another desk take the queues from which we hold nothing any more. */
+export async function releaseClaims(pool: Pool, { survey, connection }: Look, isDone: (queue: string) => boolean) {
+  const markers = await listMarkers(pool);
+  const claims = [...claimsIn(survey).values()].flat();
+  const done = claims.filter(({ exchange, queue }) => markers.includes(exchange) && isDone(queue));
+  if (done.length > 0) await changeClaims(connection, [], done);
+}
+
+/**
+ * Deletes our markers in this virtual host, and the exchanges for sending back unless another installation may use them. Resolves with the
+ * reason if they have to stay.
+ */
+export async function removeExchanges(pool: Pool, look: Look, kinds: readonly string[]): Promise<string | undefined> {
+  const { survey, connection } = look;
+  if (await holdsLetters(pool, kinds))
+    return 'we are still watching letters that we have sent back. Run the desk until they are done, and repeat this command';
+  const exchanges = [...survey.exchanges.keys()];
+  const markers = await listMarkers(pool);
+  const own = exchanges.filter((name) => markers.includes(name));
+  const pairing = (await isTiedToBroker(pool)) ? `${(await readPrefix(pool)) ?? ''}${MARKER}` : undefined;
+  const others = exchanges.filter((name) => name.includes(MARKER) && name !== pairing && !own.includes(name));
+  for (const heir of others.filter(isDeskMarker)) await passOnReleased(connection, survey, own, heir);
+  try {
+    await onChannel(connection, async (channel) => {
+      for (const name of others.length > 0 ? [] : exchanges.filter(isRedriveExchange))
+        await channel.deleteExchange(name);
+      for (const name of own) await channel.deleteExchange(name);
+    });
+  } catch (error) {
+    if (replyCodeOf(error) !== 403) throw error;
+    return 'our user may not delete them. Give it the permission configure on them, and repeat this command';
+  }
+  for (const name of own) await forgetMarker(pool, name);
+  return undefined;
+}
+
+/** Whether the database has queues of its own in a broker, as that of a desk of release 1.7.0 does. It may not have been migrated yet. */
+export const isTiedToBroker = (database: Database): Promise<boolean> =>
+  usesBroker(database).catch((error: unknown) => {
+    if (!isDatabaseError(error, 'undefined_table', 'undefined_column')) throw error;
+    return false;
+  });
+
+/** Unties the database from the broker, and deletes its queues and exchanges there. Resolves with their names. It can be repeated. */
+export const removeOwnQueues = (env: NodeJS.ProcessEnv, databaseUrl: string): Promise<string[]> =>
+  withDatabase(databaseUrl, 'desk: removing queues', (pool) =>
+    withSurvey(env, undefined, async ({ survey, connection, rabbitmq }) => {
+      const isTied = await isTiedToBroker(pool);
+      const prefix = (isTied ? await readPrefix(pool) : undefined) ?? rabbitmq.prefix;
+      if (!isTied && survey.exchanges.has(`${prefix}${MARKER}`))
+        throw new ConfigurationError(
+          `The queues with the prefix "${prefix}" belong to another database. Set DESTINATION_DATABASE_URL to that one`,
+        );
+      // Only the marker shows that queues without a prefix are ours.
+      if (!isTied && prefix === '') return [];
+      if (isTied) await leave(pool, formerBroker(rabbitmq));
+      // A queue for `from` holds messages that we have not stored yet.
+      const isBound = (name: string) => name.startsWith(realName({ prefix }, boundQueue('')));
+      const queues = [...survey.queues.keys()].filter(
+        (name) => name.startsWith(prefix) && isOwnQueue(name.slice(prefix.length)) && !isBound(name),
+      );
+      const exchanges = OWN_EXCHANGES.map((name) => realName({ prefix }, name)).filter((name) =>
+        survey.exchanges.has(name),
+      );
+      await onChannel(connection, async (channel) => {
+        for (const name of exchanges) await channel.deleteExchange(name);
+        for (const name of queues) await channel.deleteQueue(name);
+      });
+      return [...queues, ...exchanges];
+    }),
+  );
+
+async function leave(pool: Pool, broker: ReturnType<typeof formerBroker>): Promise<void> {
+  const users = (await readProcesses(pool)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));
+  if (users.length > 0)
+    throw new ConfigurationError(
+      `These processes still use the queues: ${users.join(', ')}. Stop them first. If they were killed, wait a minute`,
+    );
+  await withClient(pool, (client) => checkLeaving(client, broker, true));
+}

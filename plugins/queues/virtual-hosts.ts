@@ -1,0 +1,171 @@
+// Reads the dead-letter queues of all virtual hosts that a kind selects. Each has its own connection and its own problems, so it stops no other.
+import type { PartContext } from '../../consumer/plugin.ts';
+import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
+import { readOpenWatches } from '../../db/destination/dead-letters/watches.ts';
+import { type AnyKind, listKind, namesOfForeign } from '../../messages/message-kind.ts';
+import { BrokerUnavailableError } from '../../rabbitmq/connection.ts';
+import {
+  listVirtualHosts,
+  matchesNoVirtualHost,
+  matchesVirtualHost,
+  mayNotEnter,
+} from '../../rabbitmq/virtual-hosts.ts';
+import { follow, pause, shareReading, unlessAborted } from '../../runtime/abort.ts';
+import { reasonOf } from '../../runtime/errors.ts';
+import { keepRunning } from '../../runtime/keep-running.ts';
+import { createTasks } from '../../runtime/tasks.ts';
+import { managementOfQueue } from './inspect.ts';
+import { openLaneAccess } from './lane-access.ts';
+import { consumeMatches } from './many.ts';
+import { needsManagement } from './plan/matches.ts';
+import { kindIn, kindsOfOtherHosts, type ReadQueue, readQueueOf } from './queue.ts';
+import { connectTo } from './reader.ts';
+import { createTallies, type Tallies } from './tally.ts';
+
+/** How often to list the virtual hosts, and how soon to try one again that has refused us, in milliseconds. */
+const LIST_INTERVAL = 5_000;
+const REFUSAL_INTERVAL = 30_000;
+/** The pause between the starts of two readers, in milliseconds. Each begins with a survey. */
+const STAGGER = 50;
+/** How long the watchers share their look for open sends, in milliseconds. */
+const WATCHES_LAST = 1_000;
+
+interface Reader {
+  end: AbortController;
+  ended: Promise<void>;
+}
+
+/** `onProblem` gets what keeps us from listing the virtual hosts. `onFailing` gets the source of each one, and whether it has a problem. */
+export async function consumeVirtualHosts(
+  base: ReadQueue & { tallies: Tallies },
+  context: PartContext,
+  onProblem: (problem: string | undefined) => void,
+  onFailing: (source: string, isFailing: boolean) => void,
+): Promise<void> {
+  const { kinds, pool, stop } = context;
+  const { rabbitmq } = context.configuration;
+  const { virtualHosts: patterns } = base.queue;
+  const logger = context.logger.child({ kind: base.kind.name });
+  const lane = openLaneAccess(context.lanes.of(base.kind.name), `consumer: tickets of ${base.kind.name}`, context);
+  const tasks = createTasks(logger);
+  const watched = new Map([[base.kind.name, base]]);
+  const readers = new Map<string, Reader>();
+  const refusedAt = new Map<string, number>();
+  const readWatches = shareReading(
+    () => readOpenWatches(pool, namesOfForeign(kinds)),
+    () => WATCHES_LAST,
+  );
+
+  /** Operators can redrive the letters of a virtual host that we no longer read, so its watcher keeps running. */
+  async function watch(kind: AnyKind) {
+    const known = watched.get(kind.name);
+    if (known) return known;
+    const read = { ...readQueueOf(kinds, kind, rabbitmq), tallies: createTallies() };
+    watched.set(kind.name, read);
+    listKind(kinds, kind.name);
+    const watcher = (await read.watcher?.())?.(read, read.tallies, context);
+    let isBusy = false;
+    if (watcher)
+      tasks.start({
+        ...watcher,
+        // An idle watcher would cost a query each second. Its last run has to see that its sends have ended.
+        async runOnce(signal) {
+          const wasBusy = isBusy;
+          isBusy =
+            context.isConsuming() &&
+            (await readWatches()).watches.some((one) => kinds.get(one.kind)?.name === kind.name);
+          return isBusy || wasBusy ? watcher.runOnce(signal) : { nextIn: WATCHES_LAST };
+        },
+      });
+    return read;
+  }
+
+  /** A virtual host that we have never entered may be closed to us on purpose, so its refusal is not a problem of the consumer. */
+  async function mayEnter(name: string, kind: AnyKind): Promise<boolean> {
+    if (performance.now() - (refusedAt.get(name) ?? -Infinity) < REFUSAL_INTERVAL) return false;
+    try {
+      await (await connectTo(readQueueOf(kinds, kind, rabbitmq).queue, rabbitmq, `consumer: ${kind.name}`)).close();
+    } catch (error) {
+      if (!(error instanceof BrokerUnavailableError)) throw error;
+      if (!refusedAt.has(name)) logger.warn({ reason: error.message }, mayNotEnter(name));
+      refusedAt.set(name, performance.now());
+      return false;
+    }
+    refusedAt.delete(name);
+    return true;
+  }
+
+  async function startReader(name: string, kind: AnyKind): Promise<void> {
+    const read = await watch(kind);
+    const end = new AbortController();
+    const { signal, release } = follow(stop, end.signal);
+    const problems = new Map<object, string | undefined>();
+    function report(owner: object, problem: string | undefined): void {
+      problems.set(owner, problem && `virtual host ${name}: ${problem}`);
+      const found = end.signal.aborted ? undefined : [...problems.values()].find(Boolean);
+      context.onProblem(end, found);
+      onFailing(read.queue.source, found !== undefined);
+    }
+    const own = { ...context, logger: context.logger.child({ vhost: name }), stop: signal, onProblem: report };
+    const ended = consumeMatches(read, own, { lane, neighbors: () => readers.size }, (problem) =>
+      report(read, problem),
+    );
+    readers.set(name, {
+      end,
+      ended: ended.finally(() => {
+        release();
+        report(read, undefined);
+      }),
+    });
+  }
+
+  async function stopReader(name: string, { end, ended }: Reader): Promise<void> {
+    end.abort();
+    await ended;
+    readers.delete(name);
+  }
+
+  async function update(wanted: readonly string[], entered: ReadonlySet<string>): Promise<void> {
+    const listed = await unlessAborted(listVirtualHosts(managementOfQueue(base.queue, rabbitmq), wanted), stop);
+    onProblem(undefined);
+    for (const pattern of unmatched)
+      if (!listed.some((name) => matchesVirtualHost([pattern], name))) logger.warn(matchesNoVirtualHost(pattern));
+    unmatched = [];
+    for (const [name, reader] of readers) if (!listed.includes(name)) await stopReader(name, reader);
+    for (const name of listed) {
+      const kind = kindIn(kinds, base.kind, name, rabbitmq);
+      if (stop.aborted || readers.has(name) || !(entered.has(kind.name) || (await mayEnter(name, kind)))) continue;
+      await startReader(name, kind);
+      await pause(STAGGER, stop);
+    }
+  }
+  let unmatched = patterns ?? [];
+
+  async function session(works: () => void): Promise<void> {
+    while (!stop.aborted) {
+      if (!context.isConsuming()) {
+        await pause(STAGGER, stop);
+        continue;
+      }
+      const entered = new Set((await unlessAborted(learnVirtualHosts(pool, kinds), stop)).keys());
+      for (const kind of kindsOfOtherHosts(kinds, base.kind)) await watch(kind);
+      if (patterns) await update(patterns, entered);
+      works();
+      await pause(patterns ? LIST_INTERVAL : REFUSAL_INTERVAL, stop);
+    }
+  }
+
+  function onFailure(error: unknown): void {
+    if (patterns) onProblem(needsManagement(reasonOf(error)));
+  }
+
+  try {
+    await Promise.all([
+      keepRunning(session, { stop, onFailure }),
+      patterns ? undefined : consumeMatches(base, context, { lane, neighbors: () => 1 }, onProblem),
+    ]);
+  } finally {
+    await Promise.all([...readers].map(([name, reader]) => stopReader(name, reader)));
+    await Promise.all([tasks.stop(), lane.close()]);
+  }
+}

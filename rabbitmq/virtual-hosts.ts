@@ -1,0 +1,25 @@
+import { fieldsOf } from '../messages/body.ts';
+import { fits } from '../runtime/wildcards.ts';
+import { type Management, ManagementError } from './management.ts';
+
+export const matchesVirtualHost = (patterns: readonly string[], name: string): boolean =>
+  patterns.some((pattern) => fits(pattern.split('*'), name));
+
+/**
+ * Lists the virtual hosts whose names match, in alphabetical order. A user with the tag `monitoring` also sees those that it may not enter.
+ * Rejects with a `ManagementError`.
+ */
+export async function listVirtualHosts({ get }: Management, patterns: readonly string[]): Promise<string[]> {
+  const listed = await get('/vhosts?disable_stats=true&columns=name');
+  if (!Array.isArray(listed)) throw new ManagementError('its answer is not a list. Check RABBITMQ_MANAGEMENT_URL');
+  return listed
+    .map((one) => String(fieldsOf(one).name))
+    .filter((name) => matchesVirtualHost(patterns, name))
+    .sort();
+}
+
+export const matchesNoVirtualHost = (pattern: string): string =>
+  `the pattern ${JSON.stringify(pattern)} matches no virtual host that our user can see. Check its name, and the permissions of that user`;
+
+export const mayNotEnter = (name: string): string =>
+  `we cannot enter virtual host ${name}. Give our RabbitMQ user permissions there, or choose patterns that leave it out`;
