@@ -52,6 +52,7 @@ const TABLES = {
   peers: 'Compared with other tools',
   'dead-letters': "Another program's dead letters",
   explaining: 'Explaining and filtering dead letters',
+  'virtual-hosts': 'One desk for many virtual hosts',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',

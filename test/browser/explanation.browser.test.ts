@@ -93,11 +93,7 @@ describeInChromium('the page of a queue', (chromium) => {
     ]);
     expect((await groups.first().boundingBox())?.y).toBeLessThan(viewport.height / 2);
     await expectTidy(page);
-    if (SCREENSHOT)
-      await page.screenshot({
-        path: viewport === DESKTOP ? SCREENSHOT : `${SCREENSHOT}.phone.png`,
-        fullPage: viewport !== DESKTOP,
-      });
+    if (SCREENSHOT && viewport === DESKTOP) await page.screenshot({ path: SCREENSHOT });
 
     await page.locator('#explained').getByRole('button', { name: 'body.currency=CHF', exact: true }).click();
     await untilRows(page, SWISS.length);
