@@ -16,7 +16,7 @@ import { broker, createUser, definitionsOf, desk, openWorld, runCommand, startDe
 async function declare(channel: ConfirmChannel, ...queues: string[]) {
   await channel.assertExchange('events', 'topic');
   await channel.assertQueue('shared.dlq');
-  const services = [];
+  const services: Awaited<ReturnType<typeof startService>>[] = [];
   for (const queue of queues) {
     await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: 'shared.dlq' });
     await channel.bindQueue(queue, 'events', '#');
@@ -55,7 +55,9 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
     'mail.ingestion-redrive.events',
   ]);
   await eventually(async () =>
-    expect(await queryOnce(database.url, `select from ingestion_log.attempts where document->>'outcome' = 'dead'`)).toHaveLength(2),
+    expect(
+      await queryOnce(database.url, `select from ingestion_log.attempts where document->>'outcome' = 'dead'`),
+    ).toHaveLength(2),
   );
   await running.stop();
   expect(await desk(limited, '--give-back', '--yes')).toContain('Given back: 2');

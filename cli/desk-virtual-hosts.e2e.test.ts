@@ -24,7 +24,9 @@ async function openBroker() {
     const path = encodeURIComponent(name);
     await manage(`/vhosts/${path}`, 'PUT');
     const remove = () => manage(`/vhosts/${path}`, 'DELETE').catch(() => undefined);
-    onTestFinished(async () => void (await remove()));
+    onTestFinished(async () => {
+      await remove();
+    });
     await allowVhost(broker.managementUrl, path);
     const channel = await openChannel(urlOf(name));
     await channel.assertExchange('events', 'topic');

@@ -37,7 +37,9 @@ export async function openChannel(url: string) {
 export async function createUser(tags = 'monitoring') {
   const username = `desk-${randomUUID()}`;
   await callManagement(broker.managementUrl, `/users/${username}`, 'PUT', { password: PASSWORD, tags });
-  onTestFinished(async () => void (await callManagement(broker.managementUrl, `/users/${username}`, 'DELETE')));
+  onTestFinished(async () => {
+    await callManagement(broker.managementUrl, `/users/${username}`, 'DELETE');
+  });
   const loggedIn = (url: string) => Object.assign(new URL(url), { username, password: PASSWORD }).href;
   return {
     /** `vhost` is URL-encoded. */

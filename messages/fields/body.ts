@@ -107,7 +107,10 @@ export function withBody(envelope: unknown, body: LetterBody): unknown {
 }
 
 /** Call this before you mask with an envelope. It only changes the letters of a kind that has both `sendsBack` and `hide`. */
-export function withDecodedBody(kind: { hide?: Hide; sendsBack?: ShowingLetters } | undefined, envelope: unknown): unknown {
+export function withDecodedBody(
+  kind: { hide?: Hide; sendsBack?: ShowingLetters } | undefined,
+  envelope: unknown,
+): unknown {
   const body = kind?.hide && kind.sendsBack?.bodyOf(envelope);
   return body ? withBody(envelope, body) : envelope;
 }

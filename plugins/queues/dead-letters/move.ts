@@ -72,7 +72,8 @@ async function refuseCopy(origin: Origin | undefined, kind: AnyKind, { rabbitmq 
 
 /** Resolves with undefined if the management API does not show the names of connections. */
 async function hasConnection({ get, vhost }: Management, name: string): Promise<boolean | undefined> {
-  for (const deadline = performance.now() + STATISTICS_LAG; ; await sleep(POLL_INTERVAL)) {
+  const deadline = performance.now() + STATISTICS_LAG;
+  for (;;) {
     const listed = await get(`/vhosts/${vhost}/connections`).catch(ignoreManagementError);
     const names = Array.isArray(listed)
       ? listed.map((one) => fieldsOf(fieldsOf(one).client_properties).connection_name)
@@ -80,6 +81,7 @@ async function hasConnection({ get, vhost }: Management, name: string): Promise<
     if (names.includes(name)) return true;
     // Our own connection is listed by now, if any is.
     if (performance.now() > deadline) return names.includes('desk') ? false : undefined;
+    await sleep(POLL_INTERVAL);
   }
 }
 

@@ -45,7 +45,9 @@ export async function openOutlet(env: NodeJS.ProcessEnv, options: Options): Prom
     prepare: () => attemptLog.prepare({ expires: false }),
     // Without a broker, we only import dead letters, which are never due.
     announce: () => Promise.resolve(),
-    record: async (records) => void (await writeOrReport({ attemptLog, logger }, records)),
+    async record(records) {
+      await writeOrReport({ attemptLog, logger }, records);
+    },
     close: () => attemptLog.close(),
   };
 }
