@@ -68,7 +68,14 @@ export function definitionsOf(plans: readonly (Plan & { virtual_host: string })[
       exists ? [] : { vhost, name, durable: true, auto_delete: false, arguments: {} },
     ),
     policies: fixes.flatMap(({ vhost, policies }) =>
-      policies.map(({ extends: _, ...policy }) => ({ vhost, ...policy })),
+      policies.map(({ name, pattern, priority, definition, 'apply-to': applyTo }) => ({
+        vhost,
+        name,
+        pattern,
+        'apply-to': applyTo,
+        priority,
+        definition,
+      })),
     ),
   };
 }
