@@ -121,11 +121,13 @@ export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] =
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
   // A source that only SOURCE_API_URLS names belongs to another config, and may have tables.
   const hasTables = pluginSourceOf(kinds) !== undefined || (kinds.ofTables ?? sourceApis).length > 0;
+  const hasJobs = !isOnlyForeign(kinds) || hasTables;
   const has = {
-    broker: hasBroker(kinds),
+    // Without a broker, the pages speak of jobs. The letters of other programs stay messages.
+    broker: hasBroker(kinds) || !hasJobs,
     sources: hasTables || kinds.ofTables !== undefined,
     tables: hasTables,
-    jobs: !isOnlyForeign(kinds) || hasTables,
+    jobs: hasJobs,
   };
   const lacks = (['broker', 'jobs', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
   return webPages(sampleOf(kinds), additions, lacks, namesOfForeign(kinds).length > 0);

@@ -38,6 +38,7 @@ describeInChromium('the page of a queue', (chromium) => {
   beforeAll(async () => {
     const links = { Logs: 'https://logs.example/?q={traceId}' };
     system = await startSystem(installedBroker(), {
+      hasOwnQueues: false,
       kinds: [deadLettersOf('billing.dlq', { watch: '1s', retries: { attempts: 2, delays: ['50ms'] }, links })],
     });
     const { channel } = system;

@@ -16,7 +16,6 @@ test.each([
   [/sources.shop: .*attached tables/, { sources: { shop: { url: '', tables: { items: { kind: api.copyOf() } } } } }],
   [/sources.shop: .*outbox/, { sources: { shop: { url: '' } } }],
   [/kind "job": from needs RabbitMQ/, { kinds: [defineKind({ ...job, from: { queue: 'theirs' } })] }],
-  [/deadLettersOf needs RabbitMQ/, { kinds: [api.deadLettersOf('theirs.dlq')] }],
 ])('only a config without a broker is refused with %s', (error, more: api.ConfigDefinition) => {
   defineConfig({ kinds, ...more, broker: true });
   expect(() => defineConfig({ kinds, ...more, broker: false })).toThrow(error);

@@ -25,6 +25,7 @@ const RANKING = [
 
 beforeAll(async () => {
   system = await startSystem(installedBroker(), {
+    hasOwnQueues: false,
     kinds: [deadLettersOf('billing.dlq', { watch: '1s', retries: { attempts: 2, delays: ['50ms'] } })],
     async prepare(channel) {
       const to = { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' };

@@ -32,6 +32,7 @@ const afterFix: number[] = [];
 
 beforeAll(async () => {
   system = await startSystem(installedBroker(), {
+    hasOwnQueues: false,
     kinds: [deadLettersOf('billing.dlq', { watch: '1s', retries: { attempts: 2, delays: ['50ms'] } })],
   });
   const { channel } = system;

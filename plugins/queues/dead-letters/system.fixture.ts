@@ -38,11 +38,13 @@ interface Letter {
 
 interface Setup {
   kinds?: AnyKind[];
+  /** Pass false to run as `desk` does. */
+  hasOwnQueues?: boolean;
   /** Runs before the processes start, and can return settings for them. */
   prepare?: (channel: ConfirmChannel, url: string) => Promise<object | undefined>;
 }
 
-export async function startSystem(broker: RunningBroker, { kinds, prepare }: Setup = {}) {
+export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOwnQueues = true }: Setup = {}) {
   const closers = createClosers(silent);
   const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
   closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));
@@ -63,6 +65,7 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare }: Set
 
   const handled: unknown[] = [];
   const config = defineConfig({
+    broker: hasOwnQueues,
     kinds: kinds ?? [
       defineKind({ name: 'fee', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
       deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),

@@ -117,7 +117,7 @@ export function createLetters(page, filter, sum) {
           >
           <span class="letter-error small">
             ${hasError ? foreignText(letter.error_message.slice(0, 400), 'clamp') : nothing}
-            ${preview && foreignText(preview.body ?? text(`format.${preview.format}`), 'letter-start clamp')}
+            ${preview && foreignText(preview.body ?? text(`format.${preview.format}`), 'letter-start')}
           </span>
           <span class="row-line line note">
             <span class="row-label toned firm">${page.text.reason({ reason, death: letter.death })}</span>
