@@ -40,7 +40,7 @@ const channelsIn = (env: NodeJS.ProcessEnv) => [
 ];
 
 /**
- * A desk needs no queues of its own, but one that has them keeps them, because it may run beside release 1.7.0. MongoDB and Kafka get their
+ * A desk that has already declared queues keeps them, because release 1.7.0 may still be running. MongoDB and Kafka get their
  * records through such queues. Rejects if the database is unavailable.
  */
 export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {
@@ -58,7 +58,7 @@ export const definitionOf = (flags: DeskFlags, env: NodeJS.ProcessEnv, broker: b
   settings: SETTINGS,
 });
 
-/** Builds the project of a desk for a command that runs beside it. Such a command reports an unavailable database itself. */
+/** Builds a desk's project for another command, which reports an unavailable database itself. */
 export async function openDesk(flags: DeskFlags, given: NodeJS.ProcessEnv) {
   const config = defineConfig(definitionOf(flags, given, await needsOwnQueues(given).catch(() => false)));
   return { config, env: environmentOf(config, given) };

@@ -50,7 +50,7 @@ export async function giveBack(
     ].join('\n'),
   );
   if (queue === undefined && (await withDatabase(databaseUrl, 'desk: checking', isTiedToBroker)))
-    print('This desk also has queues of its own. To delete them, run: order-ingestion desk --remove-queues');
+    print('This desk has also declared queues. To delete them, run: order-ingestion desk --remove-queues');
   return left.length === 0 ? 0 : 1;
 }
 
@@ -58,7 +58,7 @@ export async function removeQueues(env: NodeJS.ProcessEnv): Promise<void> {
   const removed = await removeOwnQueues(settingsIn(env), await databaseIn(env));
   print(
     removed.length === 0
-      ? 'This desk has no queues of its own.'
+      ? 'This desk has declared no queues.'
       : `Deleted ${plain(removed.join(', '))}. The desk now runs without them.`,
   );
 }

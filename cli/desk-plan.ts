@@ -25,7 +25,7 @@ export async function printPlan(given: NodeJS.ProcessEnv, { vhost, json, definit
   if (definitions) {
     for (const one of all)
       if ('error' in one)
-        process.stderr.write(`Virtual host ${plain(one.virtual_host)} is left out. ${plain(one.error)}\n`);
+        process.stderr.write(`Virtual host ${plain(one.virtual_host)} is left out: ${plain(one.error)}\n`);
     print(escapedJson(definitionsOf(plans), 2));
   } else if (json) print(escapedJson(vhost ? { virtual_hosts: all } : all[0], 2));
   else print(describePlans(all, vhost, process.stdout.isTTY ? process.stdout.columns : Infinity));
@@ -40,7 +40,7 @@ function describePlans(
   return [
     ...all.flatMap((one) => [
       ...(patterns ? [`== Virtual host ${plain(one.virtual_host)} ==`, ''] : []),
-      ...('error' in one ? [...wrap(`We leave it alone. ${one.error}`, width), ''] : describePlan(one, width)),
+      ...('error' in one ? [...wrap(`We leave it alone: ${one.error}`, width), ''] : describePlan(one, width)),
     ]),
     `Nothing was changed.${isWorthIt ? ` To take the dead-letter queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
   ].join('\n');

@@ -5,6 +5,7 @@ import { startService } from '../plugins/queues/dead-letters/service.fixture.ts'
 import { createEndput } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
+import { queryOnce } from '../test/harness/query-once.ts';
 import { allowVhost } from '../test/harness/secret.ts';
 import { broker, createUser, definitionsOf, desk, openChannel, runCommand, startDesk } from './desk.fixture.ts';
 
@@ -136,6 +137,28 @@ test('a virtual host that appears later is taken, and one that is deleted stops 
   await eventually(async () => expect(await deadByQueue(running)).toMatchObject({ [`billing@${later.name}`]: 1 }));
   expect(later.service.counts()).toEqual({ hopeless: 2 });
   await eventually(async () => expect(await running.overview()).not.toContain(`virtual host ${first.name}: `));
+});
+
+test('a retry that waits for a deleted virtual host holds up no other', async () => {
+  const { env, addVhost, all } = await openBroker();
+  const [home, gone] = [await addVhost('home'), await addVhost('gone')];
+  const running = await startDesk(env, [...all, '--take', 'billing.dlq', '--retry', '1h']);
+  const retry = async ({ id }: { id: string }) =>
+    fetch(`${running.url}/v0/messages/${id}/run`, { method: 'POST', headers: running.headers });
+  const query = <Row extends object>(text: string) => queryOnce<Row>(env.DESTINATION_DATABASE_URL, text);
+  for (const host of [home, gone]) host.send('hopeless');
+  const [ofHome, ofGone] = await eventually(async () => {
+    const letters = await query<{ id: string }>('select id from ingestion.jobs order by length(kind)');
+    expect(letters).toHaveLength(2);
+    return letters as [{ id: string }, { id: string }];
+  });
+  await gone.remove();
+  await retry(ofGone);
+  await eventually(async () =>
+    expect(await query('select from ingestion.groups where held_for is not null')).toHaveLength(1),
+  );
+  await retry(ofHome);
+  await eventually(() => expect(home.service.counts()).toEqual({ hopeless: 2 }));
 });
 
 test('doctor checks each virtual host with the flags of desk', async () => {

@@ -14,7 +14,7 @@ export function faultsOfBroker(broker: unknown, kinds: readonly (AnyKind | undef
     ...Object.keys(sources).map((name) =>
       needsBroker(`sources.${name}: publishing attached tables or an outbox`, 'remove the source'),
     ),
-    // Dead letters come from a broker, but need no queues of ours on it.
+    // Dead letters come from a broker, but we need no queues there.
     ...kinds.flatMap((kind) =>
       kind?.reads && !kind.sendsBack ? needsBroker(`kind "${kind.name}": from`, 'remove from') : [],
     ),

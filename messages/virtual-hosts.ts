@@ -1,4 +1,4 @@
-// A kind of dead letters can read several virtual hosts. Each of them, except that of its URL, gets a kind of its own, such as
+// A kind of dead letters can read several virtual hosts. Each of them, except that of its URL, gets a separate kind, such as
 // `dead-letters@staging`. So everything that is kept by kind is also kept by virtual host. Their queues are shown as `billing@staging`.
 import { fits } from '../runtime/wildcards.ts';
 
@@ -16,6 +16,12 @@ export function splitKindName(name: string): { base: string; virtualHost: string
   } catch {
     return undefined;
   }
+}
+
+/** Returns the end of a sentence about a kind, which is empty unless it is that of another virtual host. */
+export function inVirtualHost(kind: string): string {
+  const parts = splitKindName(kind);
+  return parts ? ` in virtual host ${parts.virtualHost}` : '';
 }
 
 /** A kind or a queue. `virtualHost` is only set if it is another one than that of the URL. */

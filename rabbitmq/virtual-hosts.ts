@@ -1,4 +1,5 @@
 import { fieldsOf } from '../messages/body.ts';
+import { isError, reasonOf } from '../runtime/errors.ts';
 import { fits } from '../runtime/wildcards.ts';
 import { type Management, ManagementError } from './management.ts';
 
@@ -22,4 +23,8 @@ export const matchesNoVirtualHost = (pattern: string): string =>
   `the pattern ${JSON.stringify(pattern)} matches no virtual host that our user can see. Check its name, and the permissions of that user`;
 
 export const mayNotEnter = (name: string): string =>
-  `we cannot enter virtual host ${name}. Give our RabbitMQ user permissions there, or choose patterns that leave it out`;
+  `we cannot enter virtual host ${name}. Give our RabbitMQ user permissions there with rabbitmqctl set_permissions, or choose patterns that leave it out`;
+
+/** Whether the broker has accepted the login of a connection, but not its virtual host. */
+export const isRefusedVirtualHost = (error: unknown): boolean =>
+  isError(error) && reasonOf(error.cause).includes('ConnectionOpenOk');

@@ -57,7 +57,7 @@ function restOf({ letters, unexplained, recovered, frequent, estimated }: Explan
   const count = `${estimated && unexplained < letters ? 'About ' : ''}${counted(unexplained, 'letter')}`;
   const why =
     frequent.length > 0
-      ? `${recovered > 0 ? ' Too few retries succeeded among them to compare with.' : ''} Healthy messages may have these values, too:`
+      ? `${recovered > 0 ? ' Too few retries succeeded among them to compare with.' : ''} Healthy messages may have these values, too${unexplained < letters ? '. The counts include the letters above' : ''}:`
       : recovered > 0
         ? ' We found no field in which they differ from the recovered ones by more than chance.'
         : '';
@@ -93,6 +93,11 @@ export async function explainLetters(terminal: Terminal, options: FilterOptions)
           ...sentences([
             ...(found.unread > 0
               ? [`We cannot read the fields in the body of ${counted(found.unread, 'letter')}.`]
+              : []),
+            ...(found.unknown_fates > 0
+              ? [
+                  `The fate of ${counted(found.unknown_fates, 'letter')} is unknown, so we did not compare them. List them with --fate unknown.`,
+                ]
               : []),
             ...(found.estimated ? ['The counts come from a sample. With --json, they are exact.'] : []),
           ]),

@@ -117,7 +117,7 @@ async function checkQueue(terminal: Terminal, name: string): Promise<void> {
   throw mistake(
     feeders.length > 0
       ? `${name} is a dead-letter queue. --queue takes the queue in which the letters died: ${listOf(feeders)}`
-      : `We have no dead letters of queue ${name}, and don't watch it. "order-ingestion dead-letters queues" lists the queues.`,
+      : `We have no dead letters of queue ${name}, and don't watch it.${name.includes('@') ? ' In the virtual host of RABBITMQ_URL, leave out the @.' : ''} "order-ingestion dead-letters queues" lists the queues.`,
   );
 }
 

@@ -6,7 +6,7 @@
 
 /** A row of dead letters counts for at most this many times the median row. */
 const ROW_CAP = 3;
-/** With less than this, even a perfect split is no evidence. */
+/** With less than this, even a perfect split is not evidence. */
 const LEAST = { letters: 5, weight: 3, recovered: 5 };
 /** A condition must be this many times more frequent among the dead letters. */
 const CONTRAST = 20;

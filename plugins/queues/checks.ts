@@ -19,7 +19,13 @@ import { readQueue } from '../../rabbitmq/management.ts';
 import { deskMarkerOf } from '../../rabbitmq/markers.ts';
 import { findMissingToRead, findMissingToRoute, mayPublish, TOPIC } from '../../rabbitmq/permissions.ts';
 import { laneQueue, realName } from '../../rabbitmq/topology.ts';
-import { listVirtualHosts, matchesNoVirtualHost, matchesVirtualHost } from '../../rabbitmq/virtual-hosts.ts';
+import {
+  isRefusedVirtualHost,
+  listVirtualHosts,
+  matchesNoVirtualHost,
+  matchesVirtualHost,
+  mayNotEnter,
+} from '../../rabbitmq/virtual-hosts.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/errors.ts';
@@ -40,6 +46,7 @@ import {
   queuesOf,
   type ReadQueue,
   readQueueOf,
+  virtualHostNameOf,
 } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -100,7 +107,9 @@ async function checkQueue(report: Report, kind: AnyKind, { env, kinds, rabbitmq,
   const target = targetOf(queue.url === undefined ? env : { [setting]: url }, setting, splitUrls(url)[0] ?? '', 5672);
   const connection = await connectTo(queue, rabbitmq, 'doctor').catch((error: unknown) =>
     // One of several virtual hosts may be closed to us on purpose.
-    report[queue.virtualHosts ? 'warning' : 'problem']('connection', explainConnectionError(error, target)),
+    queue.virtualHosts && isRefusedVirtualHost(error)
+      ? report.warning('connection', mayNotEnter(virtualHostNameOf(queue, rabbitmq)))
+      : report.problem('connection', explainConnectionError(error, target)),
   );
   if (!connection) return;
   try {

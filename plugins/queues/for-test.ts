@@ -20,7 +20,7 @@ export async function onPrivateBroker(kind: AnyKind, url: string): Promise<AnyKi
   } finally {
     await connection.close();
   }
-  // The test broker has one virtual host, whatever its name is.
+  // The test broker has only one virtual host.
   const { virtualHosts: _, ...here } = queue;
   return { ...kind, reads: { ...kind.reads, queue: { ...here, url: undefined } } };
 }

@@ -37,7 +37,7 @@ export interface ForeignQueue {
   virtualHosts?: readonly string[];
   /** Replaces the virtual host of the URL. */
   virtualHost?: string | undefined;
-  /** Set by `readQueueOf` if the config has `broker: false`, so that not even the virtual host of `RABBITMQ_URL` has queues of ours. */
+  /** Set by `readQueueOf` if the config has `broker: false`, so that the health check of a connection has no queue to use. */
   isBrokerless?: boolean;
   /** Set if we own the queue and bind it to another program's exchange. */
   binding?: { exchange: string; routingKeys: readonly string[] };
@@ -81,13 +81,13 @@ const readingOf = (kind: AnyKind): KindReading[] => (kind.reads ? [{ ...kind.rea
 export const queuesOf = (kinds: Kinds): KindReading[] =>
   [...kinds.values()].flatMap((kind) => (kind.virtualHost === undefined ? readingOf(kind) : []));
 
-/** Lists the kinds that hold the letters of this one in other virtual hosts, as far as this process has learned of them. */
+/** Lists the kinds for this one's other virtual hosts that this process has learned of. */
 export const kindsOfOtherHosts = (kinds: Kinds, { name }: AnyKind): AnyKind[] =>
   [...kinds.values()].filter(
     (kind) => kind.virtualHost !== undefined && kind.name === kindNameIn(name, kind.virtualHost),
   );
 
-/** Returns the kind that holds the letters of `base` in a virtual host. Once that has a kind of its own, it keeps it, even if the URL changes. */
+/** Returns the kind that holds the letters of `base` in a virtual host. Once that has a separate kind, it keeps it, even if the URL changes. */
 export function kindIn(kinds: Kinds, base: AnyKind, virtualHost: string, rabbitmq: Pick<OwnBroker, 'url'>): AnyKind {
   const name = kindNameIn(base.name, virtualHost);
   const isOfUrl = base.reads && virtualHostNameOf(base.reads.queue, rabbitmq) === virtualHost;

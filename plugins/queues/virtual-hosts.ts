@@ -3,8 +3,9 @@ import type { PartContext } from '../../consumer/plugin.ts';
 import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
 import { readOpenWatches } from '../../db/destination/dead-letters/watches.ts';
 import { type AnyKind, listKind, namesOfForeign } from '../../messages/message-kind.ts';
-import { BrokerUnavailableError } from '../../rabbitmq/connection.ts';
+import { ManagementError } from '../../rabbitmq/management.ts';
 import {
+  isRefusedVirtualHost,
   listVirtualHosts,
   matchesNoVirtualHost,
   matchesVirtualHost,
@@ -22,9 +23,11 @@ import { kindIn, kindsOfOtherHosts, type ReadQueue, readQueueOf } from './queue.
 import { connectTo } from './reader.ts';
 import { createTallies, type Tallies } from './tally.ts';
 
-/** How often to list the virtual hosts, and how soon to try one again that has refused us, in milliseconds. */
+/** How often to list the virtual hosts, and how often a kind without `virtualHosts` looks for letters of others, in milliseconds. */
 const LIST_INTERVAL = 5_000;
-const REFUSAL_INTERVAL = 30_000;
+const LEARN_INTERVAL = 30_000;
+/** The broker logs each refusal, so our pauses after one double up to this many milliseconds. */
+const LONGEST_PAUSE = 300_000;
 /** The pause between the starts of two readers, in milliseconds. Each begins with a survey. */
 const STAGGER = 50;
 /** How long the watchers share their look for open sends, in milliseconds. */
@@ -50,7 +53,10 @@ export async function consumeVirtualHosts(
   const tasks = createTasks(logger);
   const watched = new Map([[base.kind.name, base]]);
   const readers = new Map<string, Reader>();
-  const refusedAt = new Map<string, number>();
+  /** When each virtual host first refused us, and when to try it again. */
+  const refusals = new Map<string, { since: number; nextAt: number }>();
+  /** The patterns that we still have to compare with a list, in order to warn once. */
+  let unchecked = patterns ?? [];
   const readWatches = shareReading(
     () => readOpenWatches(pool, namesOfForeign(kinds)),
     () => WATCHES_LAST,
@@ -82,16 +88,18 @@ export async function consumeVirtualHosts(
 
   /** A virtual host that we have never entered may be closed to us on purpose, so its refusal is not a problem of the consumer. */
   async function mayEnter(name: string, kind: AnyKind): Promise<boolean> {
-    if (performance.now() - (refusedAt.get(name) ?? -Infinity) < REFUSAL_INTERVAL) return false;
+    const [now, refusal] = [performance.now(), refusals.get(name)];
+    if (refusal && now < refusal.nextAt) return false;
     try {
       await (await connectTo(readQueueOf(kinds, kind, rabbitmq).queue, rabbitmq, `consumer: ${kind.name}`)).close();
     } catch (error) {
-      if (!(error instanceof BrokerUnavailableError)) throw error;
-      if (!refusedAt.has(name)) logger.warn({ reason: error.message }, mayNotEnter(name));
-      refusedAt.set(name, performance.now());
+      if (!isRefusedVirtualHost(error)) throw error;
+      if (!refusal) logger.warn(mayNotEnter(name));
+      const since = refusal?.since ?? now;
+      refusals.set(name, { since, nextAt: now + Math.min(LONGEST_PAUSE, now - since) });
       return false;
     }
-    refusedAt.delete(name);
+    refusals.delete(name);
     return true;
   }
 
@@ -128,9 +136,9 @@ export async function consumeVirtualHosts(
   async function update(wanted: readonly string[], entered: ReadonlySet<string>): Promise<void> {
     const listed = await unlessAborted(listVirtualHosts(managementOfQueue(base.queue, rabbitmq), wanted), stop);
     onProblem(undefined);
-    for (const pattern of unmatched)
+    for (const pattern of unchecked)
       if (!listed.some((name) => matchesVirtualHost([pattern], name))) logger.warn(matchesNoVirtualHost(pattern));
-    unmatched = [];
+    unchecked = [];
     for (const [name, reader] of readers) if (!listed.includes(name)) await stopReader(name, reader);
     for (const name of listed) {
       const kind = kindIn(kinds, base.kind, name, rabbitmq);
@@ -139,7 +147,6 @@ export async function consumeVirtualHosts(
       await pause(STAGGER, stop);
     }
   }
-  let unmatched = patterns ?? [];
 
   async function session(works: () => void): Promise<void> {
     while (!stop.aborted) {
@@ -151,12 +158,12 @@ export async function consumeVirtualHosts(
       for (const kind of kindsOfOtherHosts(kinds, base.kind)) await watch(kind);
       if (patterns) await update(patterns, entered);
       works();
-      await pause(patterns ? LIST_INTERVAL : REFUSAL_INTERVAL, stop);
+      await pause(patterns ? LIST_INTERVAL : LEARN_INTERVAL, stop);
     }
   }
 
   function onFailure(error: unknown): void {
-    if (patterns) onProblem(needsManagement(reasonOf(error)));
+    if (patterns) onProblem(error instanceof ManagementError ? needsManagement(error.message) : reasonOf(error));
   }
 
   try {

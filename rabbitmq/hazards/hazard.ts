@@ -25,7 +25,10 @@ export const obstacleIn = <T extends Hazard>(hazards: readonly T[]): T | undefin
 export const remedyForManagement = (error: string): string =>
   remedyForRefusal(error) ??
   (missedAddressIn(error)
-    ? withHostedAddress('Enable the plugin rabbitmq_management, or set RABBITMQ_MANAGEMENT_URL to its address', error)
+    ? withHostedAddress(
+        'Check that RabbitMQ is running. Enable the plugin rabbitmq_management, or set RABBITMQ_MANAGEMENT_URL to its address',
+        error,
+      )
     : 'Set RABBITMQ_MANAGEMENT_URL, and give our user the tag monitoring');
 
 export const unchecked = (what: string, error = 'it does not list the queue'): Hazard => ({

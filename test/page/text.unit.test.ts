@@ -47,7 +47,7 @@ test('the texts about orders replace texts about messages, with the same placeho
 
 /** These texts only appear in a project that has sources, reads the queues of other programs, or has a broker in some process. */
 const NEEDS_BROKER =
-  /^(deaths\.|table\.|unaccounted\.|queue\.|received\.queue|overview\.(tables|unpublished)|flow\.table|error\.code\.(SOURCE_|ORDER_|MESSAGE_OF_TABLE)|problem\.(broker_|source_|table_|differences|drift|column_|not_watched|lagging)|balance\.(stopped|verified|walk|drift|changed|different|filtered|unpublished|away|none|missing|too-many)|(message\.)?state\.deleted|message\.version|event\.updated|connection\.away\.broker|operation\.waits|dry-run\.unchecked|jobs\.(in-broker|at-least))/;
+  /^(table\.|unaccounted\.|queue\.|received\.queue|overview\.(tables|unpublished)|flow\.table|error\.code\.(SOURCE_|ORDER_|MESSAGE_OF_TABLE)|problem\.(broker_|source_|table_|differences|drift|column_|not_watched|lagging)|balance\.(stopped|verified|walk|drift|changed|different|filtered|unpublished|away|none|missing|too-many)|(message\.)?state\.deleted|message\.version|event\.updated|connection\.away\.broker|operation\.waits|dry-run\.unchecked|jobs\.(in-broker|at-least))/;
 
 test.each([
   [

@@ -6,6 +6,7 @@ import {
   previewCommand,
   readSelected,
 } from '../../../db/destination/dead-letters/commands.ts';
+import { countUnknownAmong } from '../../../db/destination/dead-letters/fates.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
@@ -80,6 +81,11 @@ const MAX_CHECKED = 50_000;
 const CHECK_TIMEOUT = 5_000;
 const PAGE_SIZE = 100;
 
+const MAY_BE_PROCESSED = {
+  verdict: 'go on',
+  text: 'its fate is unknown, so its service may have processed it already. Check such letters first, and discard those that it has processed',
+} as const;
+
 export async function dryRun(command: Command, context: Context, givenUp: AbortSignal): Promise<Answer> {
   const { kinds, pool } = context;
   const { causes, ...counted } = await previewCommand(pool, command, givenUp);
@@ -117,7 +123,10 @@ async function checkLetters(
   for (const { kind: name } of own) {
     try {
       choices.push((await (await lettersOf(name))?.targets()) ?? []);
-      for await (const letter of withBodies(pool, await readSelected(pool, command, name, MAX_CHECKED))) {
+      const ids = await readSelected(pool, command, name, MAX_CHECKED);
+      const unknown = await countUnknownAmong(pool, { sql: 'm.message_id = any ($1::uuid[])', values: [ids] });
+      if (unknown > 0) hazards.add(MAY_BE_PROCESSED, unknown);
+      for await (const letter of withBodies(pool, ids)) {
         if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;
         const { queue, consumers = null, refusal, candidates, ...found } = (await forecastOf(letter, options)) ?? {};
         deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
@@ -144,7 +153,8 @@ function commonTo([first = [], ...others]: readonly string[][]): string[] {
 function createTally<T>(keyOf: (item: T) => string) {
   const counts = new Map<string, T & { count: number }>();
   return {
-    add: (item: T) => counts.set(keyOf(item), { ...item, count: (counts.get(keyOf(item))?.count ?? 0) + 1 }),
+    add: (item: T, times = 1) =>
+      counts.set(keyOf(item), { ...item, count: (counts.get(keyOf(item))?.count ?? 0) + times }),
     top: (limit: number) => [...counts.values()].sort((a, b) => b.count - a.count).slice(0, limit),
   };
 }

@@ -1,7 +1,8 @@
 // Explains some dead letters: searches a sample for conditions, and then counts the letters that those select.
 import { setImmediate } from 'node:timers/promises';
 import { withBodies } from '../../../db/destination/dead-letters/bodies.ts';
-import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { type Condition, conditionOf } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { countUnknownAmong } from '../../../db/destination/dead-letters/fates.ts';
 import {
   type Extent,
   readExtent,
@@ -39,6 +40,8 @@ export interface Explanation extends Extent {
   unexplained: number;
   /** The letters whose body has no fields that we can read. */
   unread: number;
+  /** The letters of unknown fate, which the sample leaves out. */
+  unknownFates: number;
   isEstimate: boolean;
   isInRow: boolean;
 }
@@ -164,5 +167,15 @@ export async function explainLetters(
     }
   }
   const { explained, ...counted } = counter.result(isEstimate ? letters / Math.max(1, dead.length) : 1);
-  return { ...extent, ...counted, letters, recovered, unexplained: letters - explained, isEstimate, isInRow };
+  const unknownFates = await countUnknownAmong(pool, conditionOf(filter, 1));
+  return {
+    ...extent,
+    ...counted,
+    letters,
+    recovered,
+    unknownFates,
+    unexplained: letters - explained,
+    isEstimate,
+    isInRow,
+  };
 }

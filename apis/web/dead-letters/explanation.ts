@@ -41,6 +41,9 @@ export const Explanation = named('Explanation', {
   unread: Type.Integer({
     description: 'The letters whose body is binary, hidden, too large, too deep or has too many values.',
   }),
+  unknown_fates: Type.Integer({
+    description: 'The letters that their service may have processed. They are counted, but not compared.',
+  }),
   estimated: Type.Boolean({ description: 'True if the counts, except `letters`, are estimates from a sample.' }),
 });
 export type Explanation = Static<typeof Explanation>;
@@ -103,6 +106,7 @@ export function registerExplanation(app: HttpServer, { kinds, deskPool: pool, gu
         groups: found.groups.map(shownGroup),
         frequent: found.frequent.map(shownGroup),
         failed_in_row: found.isInRow,
+        unknown_fates: found.unknownFates,
         estimated: found.isEstimate,
       };
     },

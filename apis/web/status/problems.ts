@@ -1,6 +1,7 @@
 // Defines every problem that the system can detect. The pages, the CLI and notifications only display the findings. To add a problem, add
 // its code to schema.ts. The compiler then requires a rule here, UI strings, and a test case.
 import { LOSSES } from '../../../db/destination/recovery/losses.ts';
+import { inVirtualHost } from '../../../messages/virtual-hosts.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
 import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
@@ -341,7 +342,8 @@ export const RULES: Record<ProblemType, Rule> = {
     severity: 'problem',
     section: 'groups',
     find: (facts) => eachKind(facts, ({ dead }) => ifAny(dead)),
-    summary: ({ count }) => `${counted(count, 'dead letter needs', 'dead letters need')} a decision`,
+    summary: ({ count, kind }) =>
+      `${counted(count, 'dead letter needs', 'dead letters need')} a decision${inVirtualHost(kind)}`,
     // Channels get one digest per cause rather than per kind. See notifications/plan.ts.
     notifiedAs: 'dead_letters',
   }),

@@ -77,6 +77,19 @@ export interface UnknownFates {
 export const DEAD_OF_UNKNOWN_FATE = `ingestion.letter_sends s
   join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle and m.state = 'dead' and s.state = 'unknown' and ${HAS_FATE}`;
 
+/** SQL condition on `messages m`. The service of such a letter may have processed it. */
+export const HAS_UNKNOWN_FATE = `exists (${fateOf('')} and s.state = 'unknown')`;
+
+/** Counts the dead letters of unknown fate that meet a condition on `messages m`. */
+export async function countUnknownAmong(
+  pool: Pool,
+  { sql, values }: { sql: string; values: unknown[] },
+): Promise<number> {
+  const text = `select count(*)::int as n from ingestion.messages m
+                 where m.message_id = any (array(select m.message_id from ${DEAD_OF_UNKNOWN_FATE})) and ${sql}`;
+  return (await rowsOf<{ n: number }>(pool, text, values))[0]?.n ?? 0;
+}
+
 export const countUnknownFates = (pool: Pool): Promise<UnknownFates[]> =>
   rowsOf(
     pool,

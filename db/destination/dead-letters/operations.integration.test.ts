@@ -66,6 +66,15 @@ async function act(what: Action, messageIds: readonly string[]): Promise<Operati
 }
 const standing = async (id: string) => (await readMessages(pool, [id])).get(id);
 
+test('an operation with more IDs than a worker loads takes all of them, and no other letter', async () => {
+  const [[first = '', last = ''], [other = '']] = [await letters(2), await letters(1)];
+  const gone = Array.from({ length: 20_000 }, () => randomUUID());
+  const { id } = await order('discard', [first, ...gone, last]);
+  expect(await readOperation(pool, id)).toMatchObject({ hasMoreIds: true });
+  expect([...(await take(id, 1)), ...(await take(id, 1)), ...(await take(id))].sort()).toEqual([first, last]);
+  expect(await standing(other)).toMatchObject({ state: 'dead' });
+});
+
 test('a redrive starts a new cycle, a discard and a restore keep the position of the message', async () => {
   const [id = ''] = await letters(1);
   await act('discard', [id]);

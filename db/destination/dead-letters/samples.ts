@@ -5,6 +5,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { mayShow } from '../messages/text-filter.ts';
 import { SMALL_BODY, withBodies } from './bodies.ts';
 import { type Condition, conditionOf, firstLetters } from './dead-letters.ts';
+import { HAS_UNKNOWN_FATE } from './fates.ts';
 import { IS_RECOVERED } from './queues.ts';
 import { epochOf, timeOf } from './watches.ts';
 
@@ -18,9 +19,11 @@ export interface SampledLetter extends Named {
 /** The hash gives a random order that stays the same, so the beginning of a sample is a sample, too. */
 const RANDOM = 'uuid_hash(message_id)';
 
+/** A letter of unknown fate is neither dead nor recovered for certain, so it would blur the comparison. */
 const sampledOf = (ids: string) => `
   select message_id as "messageId", m.kind, m.died_in as queue, ${epochOf('m.first_seen_at')} as "failedAt", ${SMALL_BODY} as body
-    from (${ids}) i join ingestion.messages m using (message_id) join ingestion.message_bodies b using (message_id) order by ${RANDOM}`;
+    from (${ids}) i join ingestion.messages m using (message_id) join ingestion.message_bodies b using (message_id)
+   where not ${HAS_UNKNOWN_FATE} order by ${RANDOM}`;
 
 export interface Extent {
   letters: number;

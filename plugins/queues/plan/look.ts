@@ -8,7 +8,13 @@ import { remedyForManagement } from '../../../rabbitmq/hazards/hazard.ts';
 import { isLavinMq, ManagementError } from '../../../rabbitmq/management.ts';
 import { LAVINMQ, remedyForRefusal } from '../../../rabbitmq/management-refusals.ts';
 import { type Survey, takeSurvey } from '../../../rabbitmq/survey.ts';
-import { listVirtualHosts, matchesNoVirtualHost, matchesVirtualHost } from '../../../rabbitmq/virtual-hosts.ts';
+import {
+  isRefusedVirtualHost,
+  listVirtualHosts,
+  matchesNoVirtualHost,
+  matchesVirtualHost,
+  mayNotEnter,
+} from '../../../rabbitmq/virtual-hosts.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { rabbitmqSettings } from '../../../runtime/settings.ts';
@@ -84,6 +90,7 @@ export async function withSurvey<T>(
   // The health check of our own connections binds a queue, and a look must change nothing.
   const connection = await openConnection(url, { ...rabbitmq, name: 'desk', isForeign: true }).catch(
     (error: unknown) => {
+      if (name !== undefined && isRefusedVirtualHost(error)) throw new ConfigurationError(mayNotEnter(name));
       throw new ConfigurationError(`RabbitMQ cannot be used: ${explainConnectionError(error, target)}`);
     },
   );

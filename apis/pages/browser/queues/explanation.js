@@ -105,6 +105,7 @@ export function createExplanation(desk, filter) {
       ${unexplained > 0 ? html`<p class="small">${count('explanation.unexplained', unexplained)} ${why}</p>` : nothing}
       ${list('frequent', frequent, of)}
       ${unread > 0 ? html`<p class="note">${count('explanation.unread', unread)}</p>` : nothing}
+      ${of.unknown_fates > 0 ? html`<p class="note">${count('explanation.unknown', of.unknown_fates)}</p>` : nothing}
       ${of.estimated ? html`<p class="note">${text('explanation.estimated')}</p>` : nothing}
     </div>`;
   }

@@ -69,6 +69,10 @@ export const queueTexts = {
     'These are their most frequent values. Too few retries succeeded among them to compare with, so healthy messages may have these, too.',
     'Estes são seus valores mais frequentes. Poucas novas tentativas deram certo entre elas para comparar, então mensagens saudáveis também podem tê-los.',
   ],
+  'explanation.unknown': [
+    'The fate of {n} {letter|letters} is unknown, so we did not compare {it|them}.',
+    'O resultado de {n} {mensagem|mensagens} é desconhecido, por isso não {a|as} comparamos.',
+  ],
   'explanation.unread': [
     'We cannot read the fields in the body of {n} {letter|letters}.',
     'Não conseguimos ler os campos no corpo de {n} {mensagem|mensagens}.',
@@ -88,6 +92,6 @@ export const queueTexts = {
   'deaths.recovered': ['Recovered', 'Recuperadas'],
   'deaths.now': ['now', 'agora'],
   'deaths.from': ['From', 'A partir de'],
-  'deaths.table': ['Show as a table', 'Mostrar como tabela'],
+  'deaths.table': ['Show the numbers', 'Mostrar os números'],
   'queues.next': ['the next {shown} of {n}', 'as próximas {shown} de {n}'],
 };

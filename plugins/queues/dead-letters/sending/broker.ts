@@ -64,6 +64,8 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
   let validSince = performance.now();
   /** The other program's exchanges that have refused or returned a letter, although the survey and our permissions allow them. */
   const avoided = new Set<string>();
+  /** The ways that our user may take. Each probe leaves errors in the broker's log, and a later refusal of a letter is reported anyway. */
+  const permitted = new Set<string>();
   const close = () => {
     void sessions.close();
     sessions = open();
@@ -97,6 +99,7 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
     forget(): void {
       validSince = performance.now();
       avoided.clear();
+      permitted.clear();
     },
     /** Returns the broker operations for one batch of letters. */
     async begin(): Promise<Broker> {
@@ -111,10 +114,15 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
         ...{ view, major, deadline },
         depthOf: (name, since) =>
           request(deadline, async ({ counter }) => withStatistics(await counter(name)(since), name, view.survey)),
-        missingPermissions: async (through) =>
-          typeof through === 'string' && avoided.has(through)
-            ? [`write exchange ${through}`]
-            : request(deadline, (cache) => cache.missingPermissions(through)),
+        async missingPermissions(through) {
+          if (typeof through === 'string' && avoided.has(through)) return [`write exchange ${through}`];
+          const key = JSON.stringify(through);
+          const missing = permitted.has(key)
+            ? []
+            : await request(deadline, (cache) => cache.missingPermissions(through));
+          if (missing.length === 0) permitted.add(key);
+          return missing;
+        },
         isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
         async send(plan, letters) {
           const answers: Answer[] = [];

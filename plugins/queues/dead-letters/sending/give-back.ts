@@ -129,10 +129,10 @@ async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }
   }));
 }
 
-/** Fills in what the visit would give back. Of several virtual hosts, one that we cannot enter only keeps its own letters. */
+/** Fills in what the visit would give back. With patterns, a virtual host that we cannot enter does not stop the others. */
 async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, options: GivingBack): Promise<void> {
   try {
-    await withSurvey(env, visit.virtualHost, async ({ survey, connection }) => {
+    await withSurvey(env, options.virtualHosts && visit.virtualHost, async ({ survey, connection }) => {
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
       visit.planned = await planReturns(pool, visit, options, (kind, letter) => checks.get(kind)?.(letter));

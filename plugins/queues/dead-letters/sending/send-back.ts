@@ -25,6 +25,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
   const { watch } = kind.sendsBack;
   const send = createSender(read, kind.sendsBack, configuration);
   const checkOverdue = createOverdueCheck(read, watch, configuration.rabbitmq);
+  const sharesLane = (read.queue.virtualHosts ?? kind.virtualHost) !== undefined;
   let gathered: Call[] | undefined;
 
   async function runBatch(calls: readonly Call[], query: Query): Promise<void> {
@@ -67,11 +68,15 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
       ? await new Promise<Result>((resolve) => void gather({ body, letter, context, resolve }))
       : NOT_DUE;
     if (result === NOT_DUE) throw new InvalidMessageError('only a redrive sends a dead letter back');
-    if ('error' in result) throw result.error;
+    if ('error' in result) throw sharesLane ? holdingOnlyGroup(result.error) : result.error;
     // If the sender has returned the letter to the desk, this attempt has lost its position, and is dropped.
     return new StepDone('send', { queue: result.queue }, result.checkIn ?? watch + FALLBACK);
   };
 }
+
+/** All virtual hosts of a kind share its lane, so one that is deleted or closed must only hold its own queues. */
+const holdingOnlyGroup = (error: unknown): unknown =>
+  error instanceof Unavailable ? new Unavailable(error.service, { cause: error.cause, scope: 'group' }) : error;
 
 /** The death before a retry is the first attempt of its cycle. A redrive has none, even if its letter was once meant to be retried. */
 function originOf(standing: LetterStanding, { retry }: KeptLetter, context: HandlerContext): Due['origin'] | undefined {
