@@ -90,6 +90,15 @@ test('a desk that has queues of its own keeps them until --remove-queues', async
   expect(await definitionsOf(vhost.name)).toEqual(before);
 });
 
+test('--remove-queues leaves a queue with messages that is not known to be ours', async () => {
+  const { env, channel } = await openWorld();
+  await channel.assertQueue('ingestion.primary_queue');
+  channel.sendToQueue('ingestion.primary_queue', Buffer.from('{}'));
+  await channel.waitForConfirms();
+  await expect(desk(env, '--remove-queues')).rejects.toThrow('No queue was deleted');
+  expect(await channel.checkQueue('ingestion.primary_queue')).toMatchObject({ messageCount: 1 });
+});
+
 test('a second database with the same prefix is refused, as a command and as a config', async () => {
   const { env, channel, untilStates } = await openWorld();
   const { send } = await declare(channel, 'billing');

@@ -7,11 +7,12 @@ import { readProcesses } from '../../../db/destination/status/presence.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import { type Database, type Pool, withClient } from '../../../db/pool.ts';
 import { changeClaims, claimsIn, passOnReleased } from '../../../rabbitmq/claims.ts';
-import { onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { formerBroker } from '../../../rabbitmq/former-broker.ts';
+import { readQueue } from '../../../rabbitmq/management.ts';
 import { isDeskMarker, MARKER } from '../../../rabbitmq/markers.ts';
 import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
-import { boundQueue, isOwnQueue, OWN_EXCHANGES, realName } from '../../../rabbitmq/topology.ts';
+import { boundQueue, DEAD_LETTER_QUEUE, isOwnQueue, OWN_EXCHANGES, realName } from '../../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
 
@@ -76,6 +77,8 @@ export const removeOwnQueues = (env: NodeJS.ProcessEnv, databaseUrl: string): Pr
       const queues = [...survey.queues.keys()].filter(
         (name) => name.startsWith(prefix) && isOwnQueue(name.slice(prefix.length)) && !isBound(name),
       );
+      // `leave` has checked the queues of this database more thoroughly.
+      for (const name of isTied ? [] : queues) await requireUnused(connection, name, prefix);
       const exchanges = OWN_EXCHANGES.map((name) => realName({ prefix }, name)).filter((name) =>
         survey.exchanges.has(name),
       );
@@ -86,6 +89,16 @@ export const removeOwnQueues = (env: NodeJS.ProcessEnv, databaseUrl: string): Pr
       return [...queues, ...exchanges];
     }),
   );
+
+/** Only copies of dead letters and the tickets of delayed retries may be deleted with their queue. */
+async function requireUnused(connection: BrokerConnection, queue: string, prefix: string): Promise<void> {
+  const { ready, consumers } = await readQueue(connection, queue);
+  const isExpendable = queue === realName({ prefix }, DEAD_LETTER_QUEUE) || queue.startsWith(`${prefix}wait_`);
+  if (consumers > 0 || (ready > 0 && !isExpendable))
+    throw new ConfigurationError(
+      `Queue ${queue} has ${consumers > 0 ? 'a consumer' : 'messages'}, so another installation may use it. No queue was deleted. Check RABBITMQ_PREFIX and DESTINATION_DATABASE_URL`,
+    );
+}
 
 async function leave(pool: Pool, broker: ReturnType<typeof formerBroker>): Promise<void> {
   const users = (await readProcesses(pool)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));

@@ -43,7 +43,7 @@ export const requireOwnOrigin = (url: string, kind: AnyKind, env: NodeJS.Process
     withSurvey(env, undefined, async (look) => {
       if (await relationExists(pool, 'ingestion.pairing')) {
         await examineOrigin(pool, look.connection, holderOf(kind));
-        await refuseCopy(await findOrigin(pool, namesOf(kind)), kind, look);
+        await refuseCopy(await findOrigin(pool, namesOf(kind)), look);
       }
       // Pairing keeps a second database away from a desk that has queues of its own.
       if (!(await isTiedToBroker(pool))) await refuseTwin(pool, look);
@@ -61,9 +61,9 @@ async function refuseTwin(pool: Pool, { survey, connection, rabbitmq }: Look): P
 }
 
 /** A broker that was built from the other's definitions has its markers, too. It only shows as a copy while a desk runs at the original. */
-async function refuseCopy(origin: Origin | undefined, kind: AnyKind, { rabbitmq }: Look): Promise<void> {
+async function refuseCopy(origin: Origin | undefined, { rabbitmq }: Look): Promise<void> {
   if (!origin?.isInUse || splitUrls(rabbitmq.url).map(addressIn).includes(origin.host.address)) return;
-  if ((await hasConnection(rabbitmq.replication.management, `consumer: ${kind.name}`)) !== false) return;
+  if ((await hasOurConsumer(rabbitmq.replication.management)) !== false) return;
   throw new ConfigurationError(
     `a desk is using this database with ${describePlace(origin.host)}, and is not connected to this broker. Give each environment ` +
       'its own database. If this broker replaces the other one, stop that desk first. If it was killed, wait a minute',
@@ -71,14 +71,14 @@ async function refuseCopy(origin: Origin | undefined, kind: AnyKind, { rabbitmq 
 }
 
 /** Resolves with undefined if the management API does not show the names of connections. */
-async function hasConnection({ get, vhost }: Management, name: string): Promise<boolean | undefined> {
+async function hasOurConsumer({ get, vhost }: Management): Promise<boolean | undefined> {
   const deadline = performance.now() + STATISTICS_LAG;
   for (;;) {
     const listed = await get(`/vhosts/${vhost}/connections`).catch(ignoreManagementError);
     const names = Array.isArray(listed)
       ? listed.map((one) => fieldsOf(fieldsOf(one).client_properties).connection_name)
       : [];
-    if (names.includes(name)) return true;
+    if (names.some((name) => String(name).startsWith('consumer: '))) return true;
     // Our own connection is listed by now, if any is.
     if (performance.now() > deadline) return names.includes('desk') ? false : undefined;
     await sleep(POLL_INTERVAL);

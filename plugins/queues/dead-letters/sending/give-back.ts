@@ -171,7 +171,11 @@ async function kindsAt(pool: Pool, kinds: readonly string[], connection: BrokerC
   const found: string[] = [];
   for (const kind of kinds) {
     const origin = await findOrigin(pool, [kind]);
-    const isHere = origin ? await isAt(connection, origin.host) : kind === DESK_KIND && (await isTiedToBroker(pool));
+    const isOfOlderDesk = async () =>
+      kind === DESK_KIND &&
+      (await isTiedToBroker(pool)) &&
+      isHomeOfUnrecorded(pool, connection, { names: [kind], isAtHome: true });
+    const isHere = origin ? await isAt(connection, origin.host) : await isOfOlderDesk();
     if (isHere) found.push(kind);
   }
   return found;
