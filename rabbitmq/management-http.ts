@@ -1,6 +1,5 @@
 // Sends a request to the management API. `fetch` cannot take certificates, so a URL that names some goes through `node:https`.
 import type { IncomingMessage } from 'node:http';
-import { Agent, get } from 'node:https';
 import { text as readText } from 'node:stream/consumers';
 import type { TlsParameters } from '../runtime/tls-parameters.ts';
 import { readTlsOptions } from './tls.ts';
@@ -28,6 +27,8 @@ const MAX_REDIRECTS = 20;
 
 export function senderFor(parameters: TlsParameters): Send {
   if (Object.values(parameters).every((value) => value === undefined)) return sendWithFetch;
+  // Applications bundle the publisher, so it must not import what only certificates need.
+  const { Agent, get } = process.getBuiltinModule('node:https');
   // The agent keeps connections apart by their certificates, so a renewed one gets a new connection.
   const agent = new Agent({ keepAlive: true, timeout: IDLE_TIMEOUT, maxCachedSessions: 0 });
   return async (first, { headers, redirect, signal }) => {

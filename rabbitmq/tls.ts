@@ -1,9 +1,11 @@
 // Reads the certificates for a connection to the broker or its management API, and explains why a server refuses them.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { describeError, reasonOf } from '../runtime/errors.ts';
 import type { TlsParameters } from '../runtime/tls-parameters.ts';
+
+/** Applications bundle the publisher, so it must not import what only certificates need. */
+const readText = (path: string) => process.getBuiltinModule('node:fs/promises').readFile(path, 'utf8');
 
 /** A problem with certificates, or with the login that uses them. Its message has no remedy: see `remedyForCertificate`. */
 export class CertificateError extends Error {
@@ -73,7 +75,7 @@ export async function readTlsOptions(parameters: TlsParameters): Promise<TlsOpti
 }
 
 const read = (path: string): Promise<string> =>
-  readFile(path, 'utf8').catch((error: unknown) => {
+  readText(path).catch((error: unknown) => {
     const reason = reasonOf(error);
     throw new CertificateError(`${UNREADABLE} (${reason.includes(path) ? reason : `${path}: ${reason}`})`);
   });

@@ -39,7 +39,7 @@ const ROUTES = {
   reading: [
     ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
-    ...['GET /v0/queues', 'GET /v0/queue'],
+    ...['GET /v0/queues', 'GET /v0/queue', 'GET /v0/queue/deaths'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
     ...['GET /v0/lanes', 'GET /v0/scheduled-messages', 'GET /v0/running-jobs', 'GET /v0/held-groups'],
@@ -53,7 +53,7 @@ const ROUTES = {
     ...['', '/:message_id', '/:message_id/document'].map((part) => `GET /v0/my-orders${part}`),
   ],
   sender: ['POST /closed'],
-  viewer: ['GET /v0/audit', 'GET /v0/dead-letters/export'],
+  viewer: ['GET /v0/audit', 'GET /v0/dead-letters/export', 'GET /v0/dead-letters/explanation'],
   operator: [
     ...['redrive', 'discard', 'restore', 'rebuild', ':message_id/edit'].map((act) => `POST /v0/dead-letters/${act}`),
     ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/:id/${change}`),
