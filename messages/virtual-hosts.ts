@@ -18,8 +18,8 @@ export function splitKindName(name: string): { base: string; virtualHost: string
   }
 }
 
-/** Returns the end of a sentence about a kind, which is empty unless it is that of another virtual host. */
-export function inVirtualHost(kind: string): string {
+/** Returns the end of a sentence about a kind, which is empty unless it is that of another virtual host. A table's problem has no kind. */
+export function inVirtualHost(kind = ''): string {
   const parts = splitKindName(kind);
   return parts ? ` in virtual host ${parts.virtualHost}` : '';
 }
