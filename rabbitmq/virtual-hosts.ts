@@ -6,6 +6,10 @@ import { type Management, ManagementError } from './management.ts';
 export const matchesVirtualHost = (patterns: readonly string[], name: string): boolean =>
   patterns.some((pattern) => fits(pattern.split('*'), name));
 
+/** Returns the patterns that match none of these virtual hosts. */
+export const unmatchedAmong = (patterns: readonly string[], names: readonly string[]): string[] =>
+  patterns.filter((pattern) => !names.some((name) => matchesVirtualHost([pattern], name)));
+
 /**
  * Lists the virtual hosts whose names match, in alphabetical order. A user with the tag `monitoring` also sees those that it may not enter.
  * Rejects with a `ManagementError`.

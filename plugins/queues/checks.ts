@@ -23,8 +23,8 @@ import {
   isRefusedVirtualHost,
   listVirtualHosts,
   matchesNoVirtualHost,
-  matchesVirtualHost,
   mayNotEnter,
+  unmatchedAmong,
 } from '../../rabbitmq/virtual-hosts.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
@@ -88,9 +88,7 @@ async function checkVirtualHosts(
     report.problem('management', needsManagement(reasonOf(error))),
   );
   if (!names) return;
-  for (const pattern of patterns)
-    if (!names.some((name) => matchesVirtualHost([pattern], name)))
-      report.warning('virtual host', matchesNoVirtualHost(pattern));
+  for (const pattern of unmatchedAmong(patterns, names)) report.warning('virtual host', matchesNoVirtualHost(pattern));
   await pLimit(HOSTS_AT_ONCE).map(names, (name) => {
     const about = (status: keyof Report) => (check: string, message: string) =>
       report[status](check, `virtual host ${name}: ${message}`);

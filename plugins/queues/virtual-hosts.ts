@@ -8,8 +8,8 @@ import {
   isRefusedVirtualHost,
   listVirtualHosts,
   matchesNoVirtualHost,
-  matchesVirtualHost,
   mayNotEnter,
+  unmatchedAmong,
 } from '../../rabbitmq/virtual-hosts.ts';
 import { follow, pause, shareReading, unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
@@ -136,8 +136,7 @@ export async function consumeVirtualHosts(
   async function update(wanted: readonly string[], entered: ReadonlySet<string>): Promise<void> {
     const listed = await unlessAborted(listVirtualHosts(managementOfQueue(base.queue, rabbitmq), wanted), stop);
     onProblem(undefined);
-    for (const pattern of unchecked)
-      if (!listed.some((name) => matchesVirtualHost([pattern], name))) logger.warn(matchesNoVirtualHost(pattern));
+    for (const pattern of unmatchedAmong(unchecked, listed)) logger.warn(matchesNoVirtualHost(pattern));
     unchecked = [];
     for (const [name, reader] of readers) if (!listed.includes(name)) await stopReader(name, reader);
     for (const name of listed) {

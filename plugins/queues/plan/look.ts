@@ -14,6 +14,7 @@ import {
   matchesNoVirtualHost,
   matchesVirtualHost,
   mayNotEnter,
+  unmatchedAmong,
 } from '../../../rabbitmq/virtual-hosts.ts';
 import { ConfigurationError, readConfiguration, splitUrls } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
@@ -71,7 +72,7 @@ export async function chooseVirtualHosts(
   const names = await listVirtualHosts(brokerIn(env).replication.management, patterns).catch((error: unknown) =>
     explainManagement(error, env, 'the virtual hosts'),
   );
-  const unmatched = patterns.find((pattern) => !names.some((name) => matchesVirtualHost([pattern], name)));
+  const [unmatched] = unmatchedAmong(patterns, names);
   if (mustMatch && unmatched !== undefined) throw new ConfigurationError(`--vhost: ${matchesNoVirtualHost(unmatched)}`);
   return names;
 }

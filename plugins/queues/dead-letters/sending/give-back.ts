@@ -9,7 +9,7 @@ import { describeHazard, type Hazard, listOf, obstacleIn } from '../../../../rab
 import { type Returning, returningHazards } from '../../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
-import { matchesVirtualHost } from '../../../../rabbitmq/virtual-hosts.ts';
+import { matchesVirtualHost, unmatchedAmong } from '../../../../rabbitmq/virtual-hosts.ts';
 import { ConfigurationError } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';
 import { shellWord } from '../../../../runtime/shell.ts';
@@ -117,7 +117,7 @@ async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }
   if (!virtualHosts) return [{ virtualHost: home, kinds, planned: [] }];
   const hostOf = (kind: string) => origins.get(kind) ?? home;
   const names = [...new Set(kinds.map(hostOf))].filter((name) => matchesVirtualHost(virtualHosts, name)).sort();
-  const unmatched = virtualHosts.find((pattern) => !names.some((name) => matchesVirtualHost([pattern], name)));
+  const [unmatched] = unmatchedAmong(virtualHosts, names);
   if (unmatched !== undefined)
     throw new ConfigurationError(
       `--vhost: this database has never read a virtual host that matches ${JSON.stringify(unmatched)}`,
