@@ -37,6 +37,11 @@ export async function saveWatermark(pool: Pool, kind: string, queue: string, { u
   );
 }
 
+export async function forgetTotals(pool: Pool, kind: string, queue: string): Promise<void> {
+  const text = 'update ingestion.watermarks set delivered = null, fetched = null where kind = $1 and queue = $2';
+  await pool.query(text, [kind, encodeQueue(queue)]);
+}
+
 /** A reader that has been silent for this many milliseconds no longer holds up the watermarks of the others. */
 export const READER_TIMEOUT = 15_000;
 

@@ -22,8 +22,9 @@ export interface Letter {
   state: string;
   cycle: number;
   error: string | null;
-  /** The state of its send in this cycle, if it has one. */
+  /** The state of its send in this cycle, if it has one, and why that has failed. */
   send: string | null;
+  why: string | null;
 }
 
 interface DryRun {
@@ -45,9 +46,10 @@ const TRIGGERS = `
 
 const ID = `substring(title from '\\S+$') as id`;
 const LETTERS = `
-  select ${ID}, message_id as "messageId", kind, state, cycle, error_message as error,
-         (select state from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) as send
-    from ingestion.messages m order by 1`;
+  select ${ID}, message_id as "messageId", m.kind, m.state, m.cycle, error_message as error, s.state as send, s.why
+    from ingestion.messages m left join lateral (
+      select state, why from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) s on true
+   order by 1`;
 
 export type Desk = Awaited<ReturnType<typeof openDesk>>;
 

@@ -28,7 +28,11 @@ export function createCounting({ kind, queue }: ReadQueue, rabbitmq: BrokerAcces
     };
   });
 
+  const missingAt = new Map<string, number>();
+
   return {
+    /** Returns the value of `performance.now()` at which a count last found that the queue did not exist. */
+    lastMissingAt: (queue: string): number => missingAt.get(queue) ?? -Infinity,
     /** A queue is missing from the result if the broker has not answered. Never rejects. */
     async count(queues: readonly string[], survey: Survey | undefined): Promise<Map<string, Counted>> {
       const counts = new Map<string, Counted>();
@@ -44,6 +48,7 @@ export function createCounting({ kind, queue }: ReadQueue, rabbitmq: BrokerAcces
         return true;
       });
       if (!(await inTime(counting, responseTimeout(TIMEOUT)).catch(() => true))) sessions.disconnect();
+      for (const [name, counted] of counts) if (counted === 'missing') missingAt.set(name, performance.now());
       return new Map(counts);
     },
     rest: sessions.disconnect,

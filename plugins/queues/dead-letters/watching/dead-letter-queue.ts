@@ -1,5 +1,10 @@
 // Follows a dead-letter queue while sends depend on it: how far we have read it, and whether it can have missed a death.
-import { saveWatermark, READER_TIMEOUT, type Watermark } from '../../../../db/destination/dead-letters/watermarks.ts';
+import {
+  forgetTotals,
+  saveWatermark,
+  READER_TIMEOUT,
+  type Watermark,
+} from '../../../../db/destination/dead-letters/watermarks.ts';
 import type { Exposure } from '../../../../db/destination/dead-letters/watches.ts';
 import type { Pool } from '../../../../db/pool.ts';
 import { describeOutage, outageOf } from '../../../../rabbitmq/hazards/failures.ts';
@@ -18,6 +23,8 @@ export interface Round {
   timeOf: (at: number) => number;
   survey: Survey | undefined;
   counts: ReadonlyMap<string, Counted>;
+  /** Unlike the other times, this is a value of `performance.now()`. */
+  lastMissingAt: (queue: string) => number;
   othersStoredUntil: number;
   readUptimes: () => Promise<ReadonlyMap<string, number>>;
 }
@@ -41,8 +48,19 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
   /** The queues that dead-lettered to this one according to the last survey. */
   let feeders = new Set<string>();
 
+  /** A survey from before a deletion says nothing about the bindings and the totals of the queue that has this name now. */
+  const surveySinceDeletion = ({ survey, lastMissingAt }: Round) =>
+    survey && survey.takenAt > lastMissingAt(name) ? survey : undefined;
+
+  /** The next queue with this name starts without bindings and totals, which would look like another loss. */
+  async function forgetDeleted(): Promise<void> {
+    feeders.clear();
+    await forgetTotals(pool, kind.name, name);
+  }
+
   /** Finds the queues whose policy, dead-letter exchange or binding has been removed. */
-  function lossesByRoute(queues: readonly string[], { survey, now }: Round): Loss[] {
+  function lossesByRoute(queues: readonly string[], round: Round): Loss[] {
+    const survey = surveySinceDeletion(round);
     if (!survey) return [];
     const routeOf = (queue: string) => {
       const found = survey.queues.get(queue);
@@ -54,12 +72,13 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     return cut.map(({ queue }) => ({
       queue,
       sends: 'all',
-      startedBefore: now,
+      startedBefore: round.now,
       why: `queue ${queue} stopped dead-lettering to ${name}`,
     }));
   }
 
-  function totalsIn({ survey }: Round): Watermark['totals'] {
+  function totalsIn(round: Round): Watermark['totals'] {
+    const survey = surveySinceDeletion(round);
     const statistics = survey?.seesPollers ? survey.queues.get(name)?.statistics : undefined;
     return statistics ? { delivered: statistics.delivered, fetched: statistics.fetched } : null;
   }
@@ -98,6 +117,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     const depth = counts.get(name);
     const outage = outageOf(survey?.queues.get(name), depth);
     if (outage) await lose({ sends: 'all', startedBefore: now, why: describeOutage(name, outage) });
+    if (outage === 'missing') await forgetDeleted();
     if (outage || typeof depth === 'string' || !counts.has(name) || depth?.ready === Infinity) {
       // A slow answer is more often a busy broker than one without a leader.
       hasFailed ||= !counts.has(name) || outage !== undefined;

@@ -6,6 +6,7 @@ import { silent } from '../../../../apis/web/dead-letters/letters.fixture.ts';
 import { readOperation } from '../../../../db/destination/dead-letters/operations.ts';
 import { deadLettersOf, startConsumer } from '../../../../index.ts';
 import { managementOf } from '../../../../rabbitmq/management.ts';
+import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
@@ -37,6 +38,15 @@ for (const { title, broker } of eachBroker()) {
       const valueOf = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows[0]?.[0] as unknown;
       const countSends = (state: string) =>
         valueOf(`select count(*)::int from ingestion.letter_sends where state = '${state}'`);
+      /** Keeps the locks that the statements take until the returned function is called. */
+      async function holdLocks(statements: string) {
+        const client = await pool.connect();
+        const held = [client];
+        const release = () => held.pop()?.release(true);
+        onTestFinished(release);
+        await client.query(statements);
+        return release;
+      }
       return {
         ...system,
         valueOf,
@@ -59,13 +69,12 @@ for (const { title, broker } of eachBroker()) {
                                          + interval '${milliseconds} ms' from ingestion.watermarks`;
             expect(await valueOf(text)).toBe(true);
           }),
+        untilTotalDelivered: (count: number) =>
+          eventually(async () => expect(await valueOf('select delivered::int from ingestion.watermarks')).toBe(count)),
+        blockWatcher: () => holdLocks('begin; lock ingestion.letter_readers'),
         /** Keeps the reader from storing the letter `blocker`, and so all letters behind it, until the returned function is called. */
         async blockReader() {
-          const client = await pool.connect();
-          const held = [client];
-          const release = () => held.pop()?.release(true);
-          onTestFinished(release);
-          await client.query(`
+          const release = await holdLocks(`
             create function public.block() returns trigger language plpgsql as $$
               begin perform pg_advisory_xact_lock_shared(1); return new; end $$;
             create trigger block before insert on ingestion.messages for each row when (new.title like '%blocker') execute function public.block();
@@ -182,18 +191,24 @@ for (const { title, broker } of eachBroker()) {
       expect(await system.countSends('queued')).toBe(1);
     });
 
-    test('keeps the letter if the dead-letter queue is deleted, and a redrive sends it again', async () => {
+    test('keeps the letter if the dead-letter queue is deleted, and does not hold that against its next redrive', async () => {
       const system = await start({ watch: '1h' });
       await system.addDead('a');
       await system.redrive('');
       await system.untilSends('watching', 1);
+      await system.untilTotalDelivered(1);
       await system.channel.deleteQueue('billing.dlq');
       await system.reject('billing');
       const why = containing('billing.dlq was deleted');
       await system.untilLetters('', [{ state: 'dead', error_message: REJECTED, send: 'unknown', why }]);
       await system.channel.assertQueue('billing.dlq');
+      // The first count comes late, as it does after a slow survey. By then, the new queue has totals.
+      const unblock = await system.blockWatcher();
       await system.redrive('');
       expect((await system.take('billing')).properties.messageId).toBe('a');
+      await sleep(STATISTICS_LAG);
+      unblock();
+      await system.untilLetters('', [{ state: 'waiting', send: 'watching' }]);
     });
 
     test('keeps the letter if its queue stops dead-lettering', async () => {
@@ -256,9 +271,7 @@ for (const { title, broker } of eachBroker()) {
       const system = await start({ watch: '1h' });
       await system.addDead('a');
       await system.redrive('');
-      await eventually(async () =>
-        expect(await system.valueOf('select delivered::int from ingestion.watermarks')).toBe(1),
-      );
+      await system.untilTotalDelivered(1);
       await system.consumer.stop();
       await system.channel.deleteQueue('billing.dlq');
       await system.channel.assertQueue('billing.dlq');

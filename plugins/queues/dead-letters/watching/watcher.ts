@@ -213,6 +213,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     const round: Round = {
       ...{ now, survey, counts, othersStoredUntil },
       timeOf: (at) => at + offset,
+      lastMissingAt: counting.lastMissingAt,
       readUptimes: () => (uptimes ??= readUptimes(management)),
     };
 
