@@ -80,8 +80,9 @@ test('start --watch restarts our processes after a change, survives mistakes, an
   await save('kinds/all.ts', kindsNamed('first', 'second'));
   await says('intger');
   await saveTable('second');
-  // The waiting consumer reads the corrected file, so the first restart can end before the watcher begins another one.
   await says('Changed: kinds/second.sql');
+  // The waiting consumer reads the corrected file, so the first restart can end at any time until the next one stops it.
+  await says('stopping on SIG');
   await says('The processes have restarted.');
   await stores('second');
   expect(await startedAt()).toEqual(started);
