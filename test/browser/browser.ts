@@ -24,9 +24,17 @@ export async function startBrowser(): Promise<Browser> {
   });
 }
 
-/** Creates an English context for a desktop, whose pages wait as long as `eventually` does. */
+/** The option for tests of moving things. Without a GPU, an endless animation costs more CPU than the rest of a test. */
+export const WITH_MOTION = { reducedMotion: 'no-preference' } as const;
+
+/** Creates an English context for a desktop without animations, whose pages wait as long as `eventually` does. */
 export async function newContext(browser: Browser, options: BrowserContextOptions = {}): Promise<BrowserContext> {
-  const context = await browser.newContext({ locale: 'en-US', viewport: { width: 1440, height: 900 }, ...options });
+  const context = await browser.newContext({
+    locale: 'en-US',
+    viewport: { width: 1440, height: 900 },
+    reducedMotion: 'reduce',
+    ...options,
+  });
   context.setDefaultTimeout(LONGEST_WAIT);
   return context;
 }

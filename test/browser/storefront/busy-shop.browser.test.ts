@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
-import { numberIn } from '../browser.ts';
+import { numberIn, WITH_MOTION } from '../browser.ts';
 import { startBusyShop } from '../fake-shop.ts';
 import { describeStorefront } from './describe-storefront.ts';
 
@@ -44,7 +44,7 @@ describeStorefront((shop) => {
   test('limits its work per frame and shows a sample at 20,000 attempts per second', async () => {
     const busy = startBusyShop(shop, 20_000);
     try {
-      const { page, allErrors } = await shop.open();
+      const { page, allErrors } = await shop.open(WITH_MOTION);
       // The amount of change per frame is limited. The benchmark measures the time it takes.
       await page.evaluate(NOTE_CHANGES);
       await page.getByText(/^showing \d+ of \d[\d,]+ attempts per second$/).waitFor();

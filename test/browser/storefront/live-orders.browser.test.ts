@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { eventually } from '../../harness/eventually.ts';
-import { expectAccessible, numberIn } from '../browser.ts';
+import { expectAccessible, numberIn, WITH_MOTION } from '../browser.ts';
 import { ID } from '../fake-id.ts';
 import { waitingOrder } from '../fake-orders.ts';
 import { fakeAttempt, fakeTotals } from '../fake-shop.ts';
@@ -9,7 +9,7 @@ import { describeStorefront } from './describe-storefront.ts';
 describeStorefront((shop) => {
   test('shows how to load sample orders if there are none, and continues without a reload', async () => {
     shop.feed.totals(fakeTotals());
-    const { page, allErrors } = await shop.open();
+    const { page, allErrors } = await shop.open(WITH_MOTION);
     await page.getByRole('heading', { name: 'No orders yet' }).waitFor();
     expect(await page.locator('.command code').innerText()).toBe('make sample');
     await expectAccessible(page);
@@ -22,7 +22,7 @@ describeStorefront((shop) => {
 
   test('groups notifications of new orders, and can turn them off', async () => {
     shop.fill();
-    const { page } = await shop.open();
+    const { page } = await shop.open(WITH_MOTION);
     const stored = (times: number) => {
       for (let n = 0; n < times; n += 1)
         shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle', message_id: `${ID}${n}` }));
@@ -77,7 +77,7 @@ describeStorefront((shop) => {
 
   test('shows a burst completely, a few attempts at a time', async () => {
     shop.fill();
-    const { page } = await shop.open();
+    const { page } = await shop.open(WITH_MOTION);
     await page.locator('#message-stream .row').nth(2).waitFor();
     for (let n = 0; n < 17; n += 1)
       shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle' }));
