@@ -1,8 +1,7 @@
 // Reads the dead-letter queues of all virtual hosts that a kind selects. Each has its own connection and its own problems, so it stops no other.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
-import { readOpenWatches } from '../../db/destination/dead-letters/watches.ts';
-import { type AnyKind, listKind, namesOfForeign } from '../../messages/message-kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { ManagementError } from '../../rabbitmq/management.ts';
 import {
   isRefusedVirtualHost,
@@ -11,17 +10,17 @@ import {
   mayNotEnter,
   unmatchedAmong,
 } from '../../rabbitmq/virtual-hosts.ts';
-import { follow, pause, shareReading, unlessAborted } from '../../runtime/abort.ts';
+import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
-import { createTasks } from '../../runtime/tasks.ts';
+import { createHostWatchers } from './host-watchers.ts';
 import { managementOfQueue } from './inspect.ts';
 import { openLaneAccess } from './lane-access.ts';
 import { consumeMatches } from './many.ts';
 import { needsManagement } from './plan/matches.ts';
 import { kindIn, kindsOfOtherHosts, type ReadQueue, readQueueOf } from './queue.ts';
 import { connectTo } from './reader.ts';
-import { createTallies, type Tallies } from './tally.ts';
+import type { Tallies } from './tally.ts';
 
 /** How often to list the virtual hosts, and how often a kind without `virtualHosts` looks for letters of others, in milliseconds. */
 const LIST_INTERVAL = 5_000;
@@ -30,8 +29,6 @@ const LEARN_INTERVAL = 30_000;
 const LONGEST_PAUSE = 300_000;
 /** The pause between the starts of two readers, in milliseconds. Each begins with a survey. */
 const STAGGER = 50;
-/** How long the watchers share their look for open sends, in milliseconds. */
-const WATCHES_LAST = 1_000;
 
 interface Reader {
   end: AbortController;
@@ -50,41 +47,12 @@ export async function consumeVirtualHosts(
   const { virtualHosts: patterns } = base.queue;
   const logger = context.logger.child({ kind: base.kind.name });
   const lane = openLaneAccess(context.lanes.of(base.kind.name), `consumer: tickets of ${base.kind.name}`, context);
-  const tasks = createTasks(logger);
-  const watched = new Map([[base.kind.name, base]]);
+  const watchers = createHostWatchers(base, context);
   const readers = new Map<string, Reader>();
   /** When each virtual host first refused us, and when to try it again. */
   const refusals = new Map<string, { since: number; nextAt: number }>();
   /** The patterns that we still have to compare with a list, in order to warn once. */
   let unchecked = patterns ?? [];
-  const readWatches = shareReading(
-    () => readOpenWatches(pool, namesOfForeign(kinds)),
-    () => WATCHES_LAST,
-  );
-
-  /** Operators can redrive the letters of a virtual host that we no longer read, so its watcher keeps running. */
-  async function watch(kind: AnyKind) {
-    const known = watched.get(kind.name);
-    if (known) return known;
-    const read = { ...readQueueOf(kinds, kind, rabbitmq), tallies: createTallies() };
-    watched.set(kind.name, read);
-    listKind(kinds, kind.name);
-    const watcher = (await read.watcher?.())?.(read, read.tallies, context);
-    let isBusy = false;
-    if (watcher)
-      tasks.start({
-        ...watcher,
-        // An idle watcher would cost a query each second. Its last run has to see that its sends have ended.
-        async runOnce(signal) {
-          const wasBusy = isBusy;
-          isBusy =
-            context.isConsuming() &&
-            (await readWatches()).watches.some((one) => kinds.get(one.kind)?.name === kind.name);
-          return isBusy || wasBusy ? watcher.runOnce(signal) : { nextIn: WATCHES_LAST };
-        },
-      });
-    return read;
-  }
 
   /** A virtual host that we have never entered may be closed to us on purpose, so its refusal is not a problem of the consumer. */
   async function mayEnter(name: string, kind: AnyKind): Promise<boolean> {
@@ -104,7 +72,7 @@ export async function consumeVirtualHosts(
   }
 
   async function startReader(name: string, kind: AnyKind): Promise<void> {
-    const read = await watch(kind);
+    const read = await watchers.watch(kind);
     const end = new AbortController();
     const { signal, release } = follow(stop, end.signal);
     const problems = new Map<object, string | undefined>();
@@ -154,7 +122,7 @@ export async function consumeVirtualHosts(
         continue;
       }
       const entered = new Set((await unlessAborted(learnVirtualHosts(pool, kinds), stop)).keys());
-      for (const kind of kindsOfOtherHosts(kinds, base.kind)) await watch(kind);
+      for (const kind of kindsOfOtherHosts(kinds, base.kind)) await watchers.watch(kind);
       if (patterns) await update(patterns, entered);
       works();
       await pause(patterns ? LIST_INTERVAL : LEARN_INTERVAL, stop);
@@ -172,6 +140,6 @@ export async function consumeVirtualHosts(
     ]);
   } finally {
     await Promise.all([...readers].map(([name, reader]) => stopReader(name, reader)));
-    await Promise.all([tasks.stop(), lane.close()]);
+    await Promise.all([watchers.stop(), lane.close()]);
   }
 }
