@@ -1,5 +1,5 @@
 // What a desk declares in a broker, and what it needs there.
-import type { ConfirmChannel } from 'amqplib';
+import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../index.ts';
@@ -61,6 +61,42 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
   );
   await running.stop();
   expect(await desk(limited, '--give-back', '--yes')).toContain('Given back: 2');
+  expect(await definitionsOf(vhost.name)).toEqual(before);
+});
+
+test('--give-back leaves our exchange while Celery may publish a retry to it, and warns of unknown fates', async () => {
+  const { vhost, database, env, channel, untilStates } = await openWorld();
+  await declare(channel, 'mail');
+  await channel.assertQueue('tasks', { deadLetterExchange: '', deadLetterRoutingKey: 'shared.dlq' });
+  await channel.bindQueue('tasks', 'events', '#');
+  const before = await definitionsOf(vhost.name);
+  const held: ConsumeMessage[] = [];
+  const worker = await channel.consume('tasks', (task) => {
+    if (task?.fields.exchange === 'events') channel.reject(task, false);
+    else if (task) held.push(task);
+  });
+  const running = await startDesk(env, TAKE);
+  channel.publish('events', 'order.paid', Buffer.from('{"name":"hopeless"}'), { headers: { task: 'bill', id: '1' } });
+  await untilStates('dead', 'stored');
+  await running.stop();
+  await channel.cancel(worker.consumerTag);
+  for (const task of held) channel.reject(task, true);
+  await eventually(async () => expect(await channel.checkQueue('tasks')).toMatchObject({ messageCount: 1 }));
+  await queryOnce(
+    database.url,
+    `update ingestion.letter_sends s set state = 'unknown', cycle = m.cycle from ingestion.messages m
+      where m.message_id = s.message_id and m.state = 'dead'`,
+  );
+
+  const output = await desk(env, '--give-back', '--yes');
+  expect(output).toContain('The fate of 1 of them is unknown');
+  expect(output).toContain('queue tasks has messages, and Celery publishes');
+  await channel.checkExchange('tasks.ingestion-redrive.events');
+  await channel.purgeQueue('tasks');
+  await eventually(async () =>
+    expect(await callManagement(broker.managementUrl, `/queues/${vhost.name}/tasks`)).toMatchObject({ messages: 0 }),
+  );
+  await desk(env, '--give-back', '--yes');
   expect(await definitionsOf(vhost.name)).toEqual(before);
 });
 

@@ -1,6 +1,7 @@
 // What `desk` does with --give-back and with --remove-queues.
 import { createInterface } from 'node:readline/promises';
-import { giveLettersBack, isTiedToBroker, removeOwnQueues, type Return, withDatabase } from '../plugins/preset/desk.ts';
+import { isTiedToBroker } from '../db/destination/recovery/pairing.ts';
+import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../plugins/preset/desk.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { databaseIn } from './desk-run.ts';
 import { settingsIn } from './desk-settings.ts';
@@ -29,6 +30,11 @@ export async function giveBack(
     print([`Dead and retrying letters: ${number(total)}`, ...returns.map(lineOf)].join('\n'));
     if (returns.every(({ refusal }) => refusal !== undefined)) return true;
     print(`They go to ${plain(place)}.`);
+    const unknownFates = returns.reduce((sum, one) => sum + (one.unknownFates ?? 0), 0);
+    if (unknownFates > 0)
+      print(
+        `The fate of ${number(unknownFates)} of them is unknown, so their services may have processed them already. To check them, run the desk, and: order-ingestion dead-letters list --fate unknown`,
+      );
     if (isConfirmed) return true;
     if (!process.stdin.isTTY)
       throw new ConfigurationError('Nothing was changed. To give them back without a question, add --yes');

@@ -2,8 +2,7 @@
 import type pg from 'pg';
 import { destinationIn, type DatabaseOptions } from '../config/database.ts';
 import { Client } from '../db/client.ts';
-import { usesBroker } from '../db/destination/recovery/pairing.ts';
-import { isDatabaseError } from '../db/errors.ts';
+import { isTiedToBroker } from '../db/destination/recovery/pairing.ts';
 import { rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient } from '../db/pooler.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
@@ -57,9 +56,5 @@ async function findFault(
       : `role ${role} may not create the schema ${name}. Connect as the database's owner, or have the owner run: grant create on database ${database} to ${role}`;
   }
   if (hasBroker) return undefined;
-  const isPaired = await usesBroker(client).catch((error: unknown) => {
-    // The database has not been migrated yet.
-    if (!isDatabaseError(error, 'undefined_table', 'undefined_column')) throw error;
-  });
-  return isPaired ? HAS_BROKER : undefined;
+  return (await isTiedToBroker(client)) ? HAS_BROKER : undefined;
 }

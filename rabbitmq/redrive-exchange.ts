@@ -1,5 +1,5 @@
 // A dead letter must keep its routing keys, because its consumer and dead-letter exchange may depend on them. If the original exchange would
-// also deliver it to other queues, we add an exchange that is bound only to the target queue. We leave that exchange in place, because
+// also deliver it to other queues, we add an exchange that is bound only to the target queue. It stays until `--give-back`, because
 // consumers such as Celery publish retries to a delivery's exchange, possibly days later.
 import { hash } from 'node:crypto';
 import type { Channel } from 'amqplib';

@@ -1,6 +1,6 @@
 // Exposes the plugin for queues to the commands `desk` and `recovery`.
 export { giveLettersBack, type Return } from '../queues/dead-letters/sending/give-back.ts';
-export { isTiedToBroker, removeOwnQueues } from '../queues/dead-letters/leaving.ts';
+export { removeOwnQueues } from '../queues/dead-letters/leaving.ts';
 export { replaceBroker, requireOwnOrigin } from '../queues/dead-letters/move.ts';
 export { canEnterHome, withDatabase } from '../queues/plan/look.ts';
 export { matchesNothing } from '../queues/plan/matches.ts';

@@ -6,7 +6,7 @@ import {
   previewCommand,
   readSelected,
 } from '../../../db/destination/dead-letters/commands.ts';
-import { countUnknownAmong } from '../../../db/destination/dead-letters/fates.ts';
+import { countUnknownAmong, hasIdAmong } from '../../../db/destination/dead-letters/fates.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
@@ -124,7 +124,7 @@ async function checkLetters(
     try {
       choices.push((await (await lettersOf(name))?.targets()) ?? []);
       const ids = await readSelected(pool, command, name, MAX_CHECKED);
-      const unknown = await countUnknownAmong(pool, { sql: 'm.message_id = any ($1::uuid[])', values: [ids] });
+      const unknown = await countUnknownAmong(pool, hasIdAmong(ids));
       if (unknown > 0) hazards.add(MAY_BE_PROCESSED, unknown);
       for await (const letter of withBodies(pool, ids)) {
         if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;

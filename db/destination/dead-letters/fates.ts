@@ -1,6 +1,7 @@
 // Reads what became of our sends of other programs' letters, for the desk and the status.
 import type { NotRetried, SendOrigin, SendState } from '../../../messages/letter-facts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
+import { encodeQueue } from './sends.ts';
 import { IS_GIVEN_BACK } from './sent-back.ts';
 
 /** A send that ends in one of these states returns its letter to the desk, although the letter has not died again. */
@@ -63,6 +64,17 @@ export async function readSends(pool: Pool, messageId: string): Promise<KnownSen
   }));
 }
 
+/** Resolves with the ID of the last letter that we have sent to each of these queues. It reads all sends of the kinds. */
+export async function readLastSentTo(pool: Pool, kinds: readonly string[], queues: readonly string[]) {
+  const rows = await rowsOf<{ queue: string; messageId: string }>(
+    pool,
+    `select distinct on (queue) queue, message_id as "messageId" from ingestion.letter_sends
+      where kind = any ($1::text[]) and queue = any ($2::text[]) order by queue, started_at desc`,
+    [kinds, queues.map((queue) => encodeQueue(queue))],
+  );
+  return new Map(rows.map(({ queue, messageId }) => [decodeURIComponent(queue), messageId]));
+}
+
 export interface UnknownFates {
   /** The queue in which the letters died. */
   queue: string;
@@ -79,6 +91,8 @@ export const DEAD_OF_UNKNOWN_FATE = `ingestion.letter_sends s
 
 /** SQL condition on `messages m`. The service of such a letter may have processed it. */
 export const HAS_UNKNOWN_FATE = `exists (${fateOf('')} and s.state = 'unknown')`;
+
+export const hasIdAmong = (ids: readonly string[]) => ({ sql: 'm.message_id = any ($1::uuid[])', values: [ids] });
 
 /** Counts the dead letters of unknown fate that meet a condition on `messages m`. */
 export async function countUnknownAmong(

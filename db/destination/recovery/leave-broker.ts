@@ -4,7 +4,7 @@ import { CodedError } from '../../../runtime/errors.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { type Pool, rowsOf, transactionOn, withClient } from '../../pool.ts';
 import { readPrefix } from '../prefix.ts';
-import { PRESENCE_TTL, readProcesses } from '../status/presence.ts';
+import { listBrokerUsers, PRESENCE_TTL } from '../status/presence.ts';
 import { examinePairing, LOCK_PAIRING, type Markers, usesBroker } from './pairing.ts';
 
 type Step = 'preview' | 'confirm' | 'close';
@@ -25,7 +25,7 @@ export class BrokerInUseError extends CodedError {
 
 async function takeStep(client: pg.ClientBase, broker: FormerBroker, step: Step): Promise<boolean> {
   if (!(await usesBroker(client))) return false;
-  const users = (await readProcesses(client)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));
+  const users = await listBrokerUsers(client);
   if (users.length > 0)
     throw new BrokerInUseError(
       `these processes use RabbitMQ: ${users.join(', ')}. Remove that option, or stop them once the queues are empty. ` +

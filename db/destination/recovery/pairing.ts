@@ -4,6 +4,7 @@ import type pg from 'pg';
 import { idOfName } from '../../../messages/body.ts';
 import { CodedError } from '../../../runtime/errors.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { isDatabaseError } from '../../errors.ts';
 import { type Database, hasRow, inTransaction, type Pool, rowsOf, withClient } from '../../pool.ts';
 import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../same-database.ts';
 import { noteLoss } from './losses.ts';
@@ -125,6 +126,13 @@ export async function usesBroker(database: Database): Promise<boolean> {
   await database.query(`select ${SHARE_PAIRING}`);
   return hasRow(database, `select where ${USES_BROKER}`);
 }
+
+/** Like `usesBroker`, for a database that may not have been migrated yet. */
+export const isTiedToBroker = (database: Database): Promise<boolean> =>
+  usesBroker(database).catch((error: unknown) => {
+    if (!isDatabaseError(error, 'undefined_table', 'undefined_column')) throw error;
+    return false;
+  });
 
 const whileLocked = <T>(
   pool: Pool,

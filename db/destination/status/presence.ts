@@ -77,3 +77,7 @@ export function createPresence(role: string, hasBroker: boolean, pool: Pool, { l
     return renew(database);
   };
 }
+
+/** Lists the names of the running processes that use queues of our own. */
+export const listBrokerUsers = async (database: Database): Promise<string[]> =>
+  (await readProcesses(database)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));

@@ -2,10 +2,9 @@
 import { forgetMarker, holdsLetters, listMarkers } from '../../../db/destination/dead-letters/origins.ts';
 import { readPrefix } from '../../../db/destination/prefix.ts';
 import { checkLeaving } from '../../../db/destination/recovery/leave-broker.ts';
-import { usesBroker } from '../../../db/destination/recovery/pairing.ts';
-import { readProcesses } from '../../../db/destination/status/presence.ts';
-import { isDatabaseError } from '../../../db/errors.ts';
-import { type Database, type Pool, withClient } from '../../../db/pool.ts';
+import { isTiedToBroker } from '../../../db/destination/recovery/pairing.ts';
+import { listBrokerUsers } from '../../../db/destination/status/presence.ts';
+import { type Pool, withClient } from '../../../db/pool.ts';
 import { changeClaims, claimsIn, passOnReleased } from '../../../rabbitmq/claims.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { formerBroker } from '../../../rabbitmq/former-broker.ts';
@@ -15,6 +14,7 @@ import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
 import { boundQueue, DEAD_LETTER_QUEUE, isOwnQueue, OWN_EXCHANGES, realName } from '../../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
+import { findExchangeUser } from './exchange-users.ts';
 
 /** Lets another desk take the queues from which we hold nothing any more. */
 export async function releaseClaims(pool: Pool, { survey, connection }: Look, isDone: (queue: string) => boolean) {
@@ -32,6 +32,9 @@ export async function removeExchanges(pool: Pool, look: Look, kinds: readonly st
   const { survey, connection } = look;
   if (await holdsLetters(pool, kinds))
     return 'we are still watching letters that we have sent back. Run the desk until they are done, and repeat this command';
+  const user = await findExchangeUser(pool, look, kinds);
+  if (user)
+    return `queue ${user.queue} has messages, and ${user.framework} publishes the retries of a letter that we have sent back to our exchange. Repeat this command once that queue is empty`;
   const exchanges = [...survey.exchanges.keys()];
   const markers = await listMarkers(pool);
   const own = exchanges.filter((name) => markers.includes(name));
@@ -51,13 +54,6 @@ export async function removeExchanges(pool: Pool, look: Look, kinds: readonly st
   for (const name of own) await forgetMarker(pool, name);
   return undefined;
 }
-
-/** Whether the database has queues of its own in a broker, as that of a desk of release 1.7.0 does. It may not have been migrated yet. */
-export const isTiedToBroker = (database: Database): Promise<boolean> =>
-  usesBroker(database).catch((error: unknown) => {
-    if (!isDatabaseError(error, 'undefined_table', 'undefined_column')) throw error;
-    return false;
-  });
 
 /** Unties the database from the broker, and deletes its queues and exchanges there. Resolves with their names. It can be repeated. */
 export const removeOwnQueues = (env: NodeJS.ProcessEnv, databaseUrl: string): Promise<string[]> =>
@@ -101,7 +97,7 @@ async function requireUnused(connection: BrokerConnection, queue: string, prefix
 }
 
 async function leave(pool: Pool, broker: ReturnType<typeof formerBroker>): Promise<void> {
-  const users = (await readProcesses(pool)).flatMap(({ process, hasBroker }) => (hasBroker ? process : []));
+  const users = await listBrokerUsers(pool);
   if (users.length > 0)
     throw new ConfigurationError(
       `These processes still use the queues: ${users.join(', ')}. Stop them first. If they were killed, wait a minute`,

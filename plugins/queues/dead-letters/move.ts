@@ -1,6 +1,7 @@
 // The commands that ask about a kind's virtual host, or change it, without running a consumer.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Origin } from '../../../db/destination/dead-letters/origins.ts';
+import { isTiedToBroker } from '../../../db/destination/recovery/pairing.ts';
 import { type Pool, relationExists } from '../../../db/pool.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { type AnyKind, namesOf } from '../../../messages/message-kind.ts';
@@ -12,7 +13,6 @@ import { ConfigurationError, splitUrls } from '../../../runtime/configuration.ts
 import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
 import { deskOf } from '../plan/selection.ts';
 import { brokerUrlOf } from '../queue.ts';
-import { isTiedToBroker } from './leaving.ts';
 import {
   addressIn,
   describePlace,

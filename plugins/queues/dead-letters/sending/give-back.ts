@@ -1,7 +1,9 @@
 // Decides which dead and retrying letters can return to the dead-letter queues that we took them from, and leaves the broker afterward.
 import { writeAudit } from '../../../../db/destination/access/users.ts';
+import { countUnknownAmong, hasIdAmong } from '../../../../db/destination/dead-letters/fates.ts';
 import { readVirtualHostNames } from '../../../../db/destination/dead-letters/origins.ts';
 import { prepareDestination } from '../../../../db/destination/prepare.ts';
+import { isTiedToBroker } from '../../../../db/destination/recovery/pairing.ts';
 import { type Pool, relationExists } from '../../../../db/pool.ts';
 import { DESK_KIND, shownName, splitKindName } from '../../../../messages/virtual-hosts.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
@@ -16,7 +18,7 @@ import { shellWord } from '../../../../runtime/shell.ts';
 import { brokerIn, homeOf, type Look, withDatabase, withSurvey } from '../../plan/look.ts';
 import { findKindsWithLetters, heldLetters } from './held.ts';
 import type { KeptLetter } from '../kept.ts';
-import { isTiedToBroker, releaseClaims, removeExchanges } from '../leaving.ts';
+import { releaseClaims, removeExchanges } from '../leaving.ts';
 import {
   belongsTo,
   describePlace,
@@ -34,6 +36,8 @@ export interface Return {
   /** As we show it. */
   queue: string;
   letters: number;
+  /** How many of them their service may have processed. */
+  unknownFates?: number;
   refusal?: string | undefined;
   warning?: string | undefined;
 }
@@ -81,6 +85,9 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
     await requireNoConsumer(pool, kinds);
     for (const visit of visits) await planVisit(env, pool, visit, options);
     const planned = visits.flatMap((visit) => visit.planned);
+    // Release 1.7.0 keeps no record of its sends.
+    if (await relationExists(pool, 'ingestion.letter_sends'))
+      for (const one of planned.filter(isOpen)) one.unknownFates = await countUnknownAmong(pool, hasIdAmong(one.ids));
     const places = visits.flatMap((visit) => (visit.planned.some(isOpen) ? (visit.place ?? []) : []));
     if (!(await options.confirm(planned, listOf(places)))) return undefined;
     await requireNoConsumer(pool, kinds);
