@@ -39,9 +39,12 @@ test('several consumers create one run for each time, even under two names, and 
   const seconds = (await stage.runs()).map((at) => at.getTime() / 1_000);
   expect(seconds).toEqual([...new Set(seconds.map(Math.floor))]);
   expect(await stage.column(CRONS)).toEqual([EVERY_SECOND]);
-  expect((await call(web, 'GET', '/v0/balance')).body).toMatchObject({
-    sources: [{ source: 'ingestion:schedule', received: { unaccounted: 0 } }],
-  });
+  // A request can share the read that began when the web process started, before the first run.
+  await eventually(async () =>
+    expect((await call(web, 'GET', '/v0/balance')).body).toMatchObject({
+      sources: [{ source: 'ingestion:schedule', received: { unaccounted: 0 } }],
+    }),
+  );
 });
 
 test.each([OLD, NEW])('after downtime, the latest missed time runs once if consumers return with %s', async (cron) => {

@@ -91,9 +91,11 @@ for (const { title, broker } of eachBroker()) {
           { delivery: 4, outcome: 'dead', error: { message: 'a consumer of queue billing rejected it' } },
         ]);
       });
-      const { sources } = await system.get('/v0/balance');
-      expect(sources).toMatchObject([{ received: { messages: 5, unaccounted: 0 } }]);
-      expect(JSON.stringify(sources)).not.toContain('repeated');
+      await eventually(async () => {
+        const { sources } = await system.get('/v0/balance');
+        expect(sources).toMatchObject([{ received: { messages: 5, waiting: 0, unaccounted: 0 } }]);
+        expect(JSON.stringify(sources)).not.toContain('repeated');
+      });
       // Otherwise, `doctor` and the next consumer would report a change of the config.
       const kinds = new Map([['billing.dlq', deadLettersOf('billing.dlq', { retries: RETRIES })]]);
       expect(await sampleMoves(system.pool, { kinds, lanes: lanesOf(kinds), stored: new Map() })).toEqual([]);
@@ -250,7 +252,9 @@ for (const { title, broker } of eachBroker()) {
       await system.post(`/v0/messages/${(await system.details('')).message_id}/run`, {});
       await system.until({ stored: 1 });
       expect((await system.details('')).timeline.at(-1)).toMatchObject({ repeated: true });
-      expect(await system.get('/v0/balance')).toMatchObject({ sources: [{ received: { repeated: 1 } }] });
+      await eventually(async () =>
+        expect(await system.get('/v0/balance')).toMatchObject({ sources: [{ received: { repeated: 1 } }] }),
+      );
     });
 
     test('report a queue whose messages keep coming back under new identities', async () => {
