@@ -21,7 +21,7 @@ export async function giveBack(
   isConfirmed: boolean,
 ): Promise<number> {
   let total = 0;
-  async function confirm(returns: readonly Return[], place: string): Promise<boolean> {
+  async function confirm(returns: readonly Return[], place: string, unknownFates: number): Promise<boolean> {
     total = totalOf(returns);
     if (queue !== undefined && total === 0)
       throw new ConfigurationError(
@@ -30,7 +30,6 @@ export async function giveBack(
     print([`Dead and retrying letters: ${number(total)}`, ...returns.map(lineOf)].join('\n'));
     if (returns.every(({ refusal }) => refusal !== undefined)) return true;
     print(`They go to ${plain(place)}.`);
-    const unknownFates = returns.reduce((sum, one) => sum + (one.unknownFates ?? 0), 0);
     if (unknownFates > 0)
       print(
         `The fate of ${number(unknownFates)} of them is unknown, so their services may have processed them already. To check them, run the desk, and: order-ingestion dead-letters list --fate unknown`,

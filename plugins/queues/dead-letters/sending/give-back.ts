@@ -36,8 +36,6 @@ export interface Return {
   /** As we show it. */
   queue: string;
   letters: number;
-  /** How many of them their service may have processed. */
-  unknownFates?: number;
   refusal?: string | undefined;
   warning?: string | undefined;
 }
@@ -48,8 +46,8 @@ export interface GivingBack {
   virtualHosts?: readonly string[] | undefined;
   /** Only gives back the letters that we took from this queue. */
   queue?: string | undefined;
-  /** Gets what would be given back, and a description of the virtual hosts. Resolves with true to go on. */
-  confirm: (returns: readonly Return[], place: string) => Promise<boolean>;
+  /** Gets what would be given back, a description of the virtual hosts, and the number of letters of unknown fate. Resolves with true to go on. */
+  confirm: (returns: readonly Return[], place: string, unknownFates: number) => Promise<boolean>;
 }
 
 export interface GivenBack {
@@ -85,11 +83,8 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
     await requireNoConsumer(pool, kinds);
     for (const visit of visits) await planVisit(env, pool, visit, options);
     const planned = visits.flatMap((visit) => visit.planned);
-    // Release 1.7.0 keeps no record of its sends.
-    if (await relationExists(pool, 'ingestion.letter_sends'))
-      for (const one of planned.filter(isOpen)) one.unknownFates = await countUnknownAmong(pool, hasIdAmong(one.ids));
     const places = visits.flatMap((visit) => (visit.planned.some(isOpen) ? (visit.place ?? []) : []));
-    if (!(await options.confirm(planned, listOf(places)))) return undefined;
+    if (!(await options.confirm(planned, listOf(places), await countUnknownFatesIn(pool, planned)))) return undefined;
     await requireNoConsumer(pool, kinds);
     if (planned.some(isOpen)) {
       // An earlier release may have been the last to use the database.
@@ -110,6 +105,12 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
   });
 
 const isOpen = ({ refusal }: Return): boolean => refusal === undefined;
+
+async function countUnknownFatesIn(pool: Pool, planned: readonly Planned[]): Promise<number> {
+  // Release 1.7.0 keeps no record of its sends.
+  if (!(await relationExists(pool, 'ingestion.letter_sends'))) return 0;
+  return countUnknownAmong(pool, hasIdAmong(planned.filter(isOpen).flatMap(({ ids }) => ids)));
+}
 
 const isWanted = (name: string, virtualHost: string, { queue }: GivingBack): boolean =>
   queue === undefined || queue === name || queue === shownName(name, { virtualHost });
