@@ -8,12 +8,12 @@ import { createTasks, type Task } from '../../runtime/tasks.ts';
 import { type ReadQueue, readQueueOf } from './queue.ts';
 import { createTallies, type Tallies } from './tally.ts';
 
-/** How long the watchers share their look for open sends, in milliseconds. */
+/** How long the watchers reuse one query for open sends, in milliseconds. */
 const WATCHES_LAST = 1_000;
 
-type TalliedQueue = ReadQueue & { tallies: Tallies };
+export type TalliedQueue = ReadQueue & { tallies: Tallies };
 
-/** The watcher of `base` is already running. */
+/** `base` is the kind's queue in the virtual host of its URL. The caller has already started the watcher for that one. */
 export function createHostWatchers(base: TalliedQueue, context: PartContext) {
   const { kinds, pool } = context;
   const tasks = createTasks(context.logger.child({ kind: base.kind.name }));

@@ -13,14 +13,13 @@ import {
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
-import { createHostWatchers } from './host-watchers.ts';
+import { createHostWatchers, type TalliedQueue } from './host-watchers.ts';
 import { managementOfQueue } from './inspect.ts';
 import { openLaneAccess } from './lane-access.ts';
 import { consumeMatches } from './many.ts';
 import { needsManagement } from './plan/matches.ts';
-import { kindIn, kindsOfOtherHosts, type ReadQueue, readQueueOf } from './queue.ts';
+import { kindIn, kindsOfOtherHosts, readQueueOf } from './queue.ts';
 import { connectTo } from './reader.ts';
-import type { Tallies } from './tally.ts';
 
 /** How often to list the virtual hosts, and how often a kind without `virtualHosts` looks for letters of others, in milliseconds. */
 const LIST_INTERVAL = 5_000;
@@ -37,7 +36,7 @@ interface Reader {
 
 /** `onProblem` gets what keeps us from listing the virtual hosts. `onFailing` gets the source of each one, and whether it has a problem. */
 export async function consumeVirtualHosts(
-  base: ReadQueue & { tallies: Tallies },
+  base: TalliedQueue,
   context: PartContext,
   onProblem: (problem: string | undefined) => void,
   onFailing: (source: string, isFailing: boolean) => void,

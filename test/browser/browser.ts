@@ -24,7 +24,7 @@ export async function startBrowser(): Promise<Browser> {
   });
 }
 
-/** The option for tests of moving things. Without a GPU, an endless animation costs more CPU than the rest of a test. */
+/** Turns on a page's animations. They are off by default, because drawing them without a GPU takes much CPU. */
 export const WITH_MOTION = { reducedMotion: 'no-preference' } as const;
 
 /** Creates an English context for a desktop without animations, whose pages wait as long as `eventually` does. */

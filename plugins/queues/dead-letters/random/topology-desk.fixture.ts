@@ -22,8 +22,9 @@ export interface Letter {
   state: string;
   cycle: number;
   error: string | null;
-  /** The state of its send in this cycle, if it has one, and why that has failed. */
+  /** The state of its send in this cycle, if it has one. */
   send: string | null;
+  /** Why that send has failed, or why its fate is unknown. */
   why: string | null;
 }
 
