@@ -127,7 +127,9 @@ test.each([{ dead: () => 0 }, [() => 0], [{ died: () => 0 }], [{ dead: true }], 
 test('two sources cannot share a table, or a database for the sake of its outbox', () => {
   const source = (url: string | undefined, name: string, ...tables: string[]) => ({
     url,
-    tables: Object.fromEntries(tables.map((table) => [table, { kind: copyOf({ columns: [], name, table: name }) }])),
+    tables: Object.fromEntries(
+      tables.map((table) => [table, { kind: copyOf({ columns: [], name, table: name }), deletes: 'keep' }]),
+    ),
   });
   const faultsWith = (second: object, url: string | undefined = 'postgres://db/a') =>
     faultsOf({ sources: { first: source(url, 'one', 'public.t'), second } });
@@ -141,7 +143,7 @@ test('two sources cannot share a table, or a database for the sake of its outbox
 });
 
 test('copies whose default names are the same are refused with both tables and the remedy', () => {
-  const copy = { kind: copyOf({ columns: [] }) };
+  const copy = { kind: copyOf({ columns: [] }), deletes: 'keep' as const };
   const tables = { 'public."客户"': copy, 'public."订单"': copy };
   expect(() => defineConfig({ sources: { app: { url: 'postgres://app', tables } } })).toThrow(
     /客户.*订单.*copyOf\(\{ name/,
@@ -149,7 +151,7 @@ test('copies whose default names are the same are refused with both tables and t
 });
 
 test('tables named order and ticket can be copied without a name', () => {
-  const copy = { kind: copyOf({ columns: [] }) };
+  const copy = { kind: copyOf({ columns: [] }), deletes: 'keep' as const };
   const tables = { 'public."order"': copy, ticket: copy, 'public."客户"': copy };
   const { kinds } = defineConfig({ sources: { app: { url: 'postgres://app', tables } } });
   expect([...kinds.keys()]).toEqual(['public.order', 'public.ticket', '__']);

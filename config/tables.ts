@@ -50,7 +50,8 @@ export function faultsOfTables(sources: Sources): string[] {
           faultOfFilters(entry) ??
           faultOfCopy(entry) ??
           faultOfIgnored(entry) ??
-          faultOfPattern(entry))
+          faultOfPattern(entry) ??
+          faultOfMissingDeletes(entry))
         : 'kind is missing. Use a kind of message, or copyOf()';
       return fault === undefined ? [] : `${entry.place}: ${fault}`;
     }),
@@ -83,6 +84,12 @@ function faultOfDeletes({ kind, deletes }: AttachedTable): string | undefined {
     return `table ${kind.table} has no message_id, so deleted rows cannot be found in it. Add this column, or use deletes: 'keep'`;
   return undefined;
 }
+
+/** Neither choice is safe for every copy: `keep` leaves deleted rows in it, and `follow` would empty an archive. */
+const faultOfMissingDeletes = ({ given, target: { kind } }: Entry): string | undefined =>
+  kind.copying && given.deletes === undefined
+    ? "a copy has to say what happens to deleted rows. Next to kind, add deletes: 'follow' to delete them in the copy, too, or deletes: 'keep' to leave them there"
+    : undefined;
 
 const isListOfNames = (given: unknown): boolean =>
   Array.isArray(given) && given.every((name) => typeof name === 'string');

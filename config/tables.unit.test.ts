@@ -38,7 +38,7 @@ test('an exact name wins over a pattern, and can have several kinds', () => {
 
 test('the longest pattern wins, and an asterisk in quotes is part of a name', () => {
   const tables: SourceTables = {
-    '*.*': { kind: copyOf({ name: 'app.*', table: 'replica.*' }) },
+    '*.*': { kind: copyOf({ name: 'app.*', table: 'replica.*' }), deletes: 'keep' },
     'public.tmp_*': [],
     'public."a*"': [],
   };
@@ -51,7 +51,9 @@ test('the longest pattern wins, and an asterisk in quotes is part of a name', ()
 });
 
 test('a matched table gets the lane and the retries of its pattern, and never becomes the primary kind', () => {
-  const { kinds } = configOf({ 'public.*': { kind: copyOf({ lane: 'bulk', retries: { attempts: 9 } }) } });
+  const { kinds } = configOf({
+    'public.*': { kind: copyOf({ lane: 'bulk', retries: { attempts: 9 } }), deletes: 'keep' },
+  });
   const [lanes, policyOf] = [lanesOf(kinds), policiesOf(kinds, retryPolicyOf(3, '1s'))];
   expect([...lanes.all.keys()]).toEqual(['primary', 'bulk']);
   learnKind(kinds, { source: 'app', table: 'public.t', kind: 't' });
@@ -59,17 +61,17 @@ test('a matched table gets the lane and the retries of its pattern, and never be
 });
 
 test('a new first table is reported only if a kind is not a copy, or if the table changes its lane', () => {
-  const copy = { kind: copyOf() };
+  const copy = { kind: copyOf(), deletes: 'keep' as const };
   const warningOf = (artist: SourceTables[string]) =>
     comparePrimary('customer', configOf({ 'public.*': copy, 'public.artist': artist, 'public.customer': copy }).kinds)
       .warning;
   expect(warningOf(copy)).toBeUndefined();
-  expect(warningOf({ kind: copyOf({ lane: { concurrency: 2 } }) })).toContain('primary kind');
+  expect(warningOf({ kind: copyOf({ lane: { concurrency: 2 } }), deletes: 'keep' })).toContain('primary kind');
   expect(warningOf({ kind: searchIndex })).toContain('primary kind');
 });
 
 test('a row teaches its kind only if it is trusted, and a second table with that kind or copy is refused', () => {
-  const { kinds } = configOf({ '*.*': { kind: copyOf({ table: 'replica.*' }) } });
+  const { kinds } = configOf({ '*.*': { kind: copyOf({ table: 'replica.*' }), deletes: 'keep' } });
   const read = (kind: string, table: string, isVersion = true) =>
     readContent(kind, { origin: { system: 'app', table }, key: { id: '1' }, data: { id: '1' } }, kinds, isVersion);
   expect(read('a_b', 'public.a_b', false)).toEqual({ unreadable: expect.stringContaining('SOURCE_USERS') as string });
@@ -79,9 +81,15 @@ test('a row teaches its kind only if it is trusted, and a second table with that
   expect(JSON.stringify(read('crm.a_b', 'crm.a_b'))).toContain('the destination table replica.a_b');
 });
 
-const copy = (options: object = {}) => ({ kind: copyOf(options) });
+const copy = (options: object = {}) => ({ kind: copyOf(options), deletes: 'keep' as const });
 
 test.each<[string, SourceTables, SourceTables?]>([
+  ["add deletes: 'follow' to delete them in the copy, too, or deletes: 'keep'", { t: { kind: copyOf() } }],
+  ['tables["public.*"]: a copy has to say what happens to deleted rows', { 'public.*': { kind: copyOf() } }],
+  [
+    'a copy has to say what happens to deleted rows',
+    { t: [{ kind: handler }, { kind: copyOf({ columns: [] })('t') }] },
+  ],
   ['both columns and except', { t: copy({ columns: ['a'], except: ['a'] }) }],
   ['changes of a table are merged and have no order', { t: copy({ ordered: true }) }],
   ['both create and schema', { t: copy({ create: true, schema: new URL('file:///t.sql') }) }],

@@ -47,7 +47,9 @@ test('misspelled options of copies, tables, sources and programs are named', () 
   const options = { columns: ['id'], tabel: 'bills', deletes: 'follow' };
   expect(
     warningsOf({
-      sources: { billing: { prot: 8001, tables: { invoices: { kind: copyOf(options), delete: 'follow' } } } },
+      sources: {
+        billing: { prot: 8001, tables: { invoices: { kind: copyOf(options), deletes: 'keep', delete: 'follow' } } },
+      },
       programs: { mail: { main: 'mail.ts', port: 1, portVariable: 'PORT', urlvariable: 'MAIL_URL' } },
     }),
   ).toEqual([

@@ -14,7 +14,7 @@ afterAll(async () => {
   await Promise.all([source.drop(), destination.drop()]);
 });
 
-const kept = (...columns: string[]): SourceTable => ({ kind: copyOf({ columns }) });
+const kept = (...columns: string[]): SourceTable => ({ kind: copyOf({ columns }), deletes: 'keep' });
 const followed = (...columns: string[]): SourceTable => ({ ...kept(...columns), deletes: 'follow' });
 
 /** Changes the destination, and resolves with the warnings about these tables. */
@@ -28,8 +28,8 @@ async function warningsOf(statements: string, tables: Record<string, SourceTable
 
 test('two copies into one table are reported once, however they spell its name', async () => {
   const tables = {
-    'north.users': { kind: copyOf({ columns: [], table: 'users' }) },
-    'south.users': { kind: copyOf({ columns: [], table: 'public."users"' }) },
+    'north.users': { kind: copyOf({ columns: [], table: 'users' }), deletes: 'keep' as const },
+    'south.users': { kind: copyOf({ columns: [], table: 'public."users"' }), deletes: 'keep' as const },
   };
   expect(await warningsOf('create table users (id int primary key)', tables)).toEqual([
     expect.stringContaining('north.users of source app and south.users of source app are copied to the same table'),
@@ -37,7 +37,7 @@ test('two copies into one table are reported once, however they spell its name',
 });
 
 test('a column that except names is reported until the suggested statement has dropped it', async () => {
-  const tables = { staff: { kind: copyOf({ except: ['Phone', 'never_copied'] }) } };
+  const tables = { staff: { kind: copyOf({ except: ['Phone', 'never_copied'] }), deletes: 'keep' as const } };
   const warnings = await warningsOf('create table staff (id int primary key, name text, "Phone" text)', tables);
   expect(warnings).toEqual([expect.stringContaining('table public.staff has column Phone, which except leaves out')]);
   expect(await warningsOf(warnings.join().replace(/.*run: /, ''), tables)).toEqual([]);
@@ -46,7 +46,7 @@ test('a column that except names is reported until the suggested statement has d
 test('a column that except names is also reported for a table that a pattern has matched', async () => {
   const statements = `create table crew (id int primary key, pin text);
     insert into ingestion.descriptions (id, source, table_name, kind, description, sent_at) values ('1', 'app', 'public.crew', 'crew', '{}', now())`;
-  expect(await warningsOf(statements, { 'public.*': { kind: copyOf({ except: ['pin'] }) } })).toEqual([
+  expect(await warningsOf(statements, { 'public.*': { kind: copyOf({ except: ['pin'] }), deletes: 'keep' } })).toEqual([
     expect.stringContaining('table public.crew has column pin, which except leaves out'),
   ]);
 });

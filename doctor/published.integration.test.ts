@@ -18,7 +18,9 @@ test('each table that a source cannot publish is a separate problem', async () =
   await client.connect();
   await runPlan(client, await planAttach(client, names.slice(0, -1))).finally(() => client.end());
   await queryOnce(url, 'alter table narrowed drop v; alter table disabled disable trigger ingestion_delete');
-  const tables = Object.fromEntries(names.map((name) => [name, { kind: copyOf({ columns: ['v'] }) }]));
+  const tables = Object.fromEntries(
+    names.map((name) => [name, { kind: copyOf({ columns: ['v'] }), deletes: 'keep' as const }]),
+  );
   const findings = await runDoctor(NOWHERE, defineConfig({ sources: { shop: { port: 8010, url, tables } } }));
   const found = findings.filter(({ subject, check }) => subject === 'source shop' && check === 'tables');
   expect(found.map(({ status, message }) => `${status}: ${message}`)).toEqual([
@@ -37,7 +39,7 @@ test('a statement that takes several seconds does not hide what is wrong with a 
   await client.query('create table forgotten (id int primary key, v int)');
   await runPlan(client, await planAttach(client, []));
   await client.query('begin; lock table ingestion.attached_tables');
-  const tables = { forgotten: { kind: copyOf({ columns: ['v'] }) } };
+  const tables = { forgotten: { kind: copyOf({ columns: ['v'] }), deletes: 'keep' as const } };
   const examining = runDoctor(NOWHERE, defineConfig({ sources: { shop: { port: 8010, url, tables } } }));
   const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
                       and query_start < now() - interval '6 s'`;

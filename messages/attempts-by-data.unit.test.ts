@@ -45,7 +45,7 @@ test('the broker gets a queue for every delay that a job may reach, and other co
 
 test('a function is refused if it is asynchronous, or if there is no data for it', () => {
   const retries = { attempts: (() => 2) as never };
-  const tables = { 'public.carts': { kind: copyOf({ retries }) } };
+  const tables = { 'public.carts': { kind: copyOf({ retries }), deletes: 'keep' as const } };
   for (const define of [
     () => defineConfig({ kinds: [kindWith({ attempts: async () => await Promise.resolve(2) })] }),
     () => defineConfig({ sources: { shop: { url: undefined, tables } } }),

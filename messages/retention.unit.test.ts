@@ -37,7 +37,7 @@ test('keep.dead also limits the copies in the broker, has the lower limit of the
   expect([...kinds.values()].map((kind) => retentionOf(kinds, kind).dead)).toEqual([60_000, Infinity]);
   expect([expirationOf(kinds, 'plain'), auditRetentionOf(kinds)]).toEqual([60_000, Infinity]);
   expect(() => checkRetention(kinds, {}, 'consumer')).toThrow('keep.dead is 1m, but an attempt can take 90s');
-  const tables = { 'public.carts': { kind: copyOf({ keep: { dead: '7d' } }) } };
+  const tables = { 'public.carts': { kind: copyOf({ keep: { dead: '7d' } }), deletes: 'keep' as const } };
   expect(() => defineConfig({ sources: { shop: { url: undefined, tables } } })).toThrow('does not apply to a copy');
 });
 
@@ -48,7 +48,7 @@ test('the summary of a config only differs from that of release 1.6.0 if it has 
 });
 
 test('the tables that a pattern matches get its retention', () => {
-  const tables = { 'public.*': { kind: copyOf({ keep: { stored: '7d' } }) } };
+  const tables = { 'public.*': { kind: copyOf({ keep: { stored: '7d' } }), deletes: 'keep' as const } };
   const { kinds } = defineConfig({ sources: { shop: { url: undefined, tables } } });
   expect(hasRetention(kinds)).toBe(true);
   learnKind(kinds, { source: 'shop', table: 'public.carts', kind: 'carts' });

@@ -35,7 +35,7 @@ export interface SourceTable<OfKind extends AnyKind = AnyKind> {
   /**
    * What happens to a row in the destination when the source's row is deleted: `keep` leaves it, and `follow` deletes it. The kind's
    * `onDelete` and `storeDeletion` run in both cases. After a change to `follow`, `verify --repair` deletes the rows that were kept.
-   * @defaultValue `'keep'`, or `'follow'` if the kind has no table and has `onDelete` or `storeDeletion`
+   * @defaultValue none for `copyOf`, which requires it. Otherwise `'keep'`, or `'follow'` if the kind has no table and has `onDelete` or `storeDeletion`
    */
   deletes?: 'keep' | 'follow';
   /**

@@ -47,6 +47,6 @@ const KINDS = [
 
 const [role, ...names] = process.argv.slice(2);
 const kinds = KINDS.filter(({ name }) => names.includes(name));
-const tables = names.includes('orders') ? { 'public.orders': { kind: copyOf() } } : {};
+const tables = names.includes('orders') ? { 'public.orders': { kind: copyOf(), deletes: 'keep' as const } } : {};
 const config = defineConfig({ kinds, sources: { shop: { url: env.SOURCE_DATABASE_URL, tables } } });
 await (role === 'source' ? runSource : runConsumer)(env, config);

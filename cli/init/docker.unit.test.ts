@@ -58,7 +58,7 @@ test('a new Compose file uses the volume of the one that was moved aside', async
 });
 
 test('each source gets a service with the servers and variables that it needs', async () => {
-  const tables = { invoices: { kind: copyOf({ columns: ['id'] }) } };
+  const tables = { invoices: { kind: copyOf({ columns: ['id'] }), deletes: 'keep' as const } };
   const config = defineConfig({
     kinds: [order],
     sources: { my_billing: { port: 8010, tables }, shop: { port: 8006 } },

@@ -22,7 +22,9 @@ const BROKER = { prefix: '' };
 
 /** Each call returns kinds of their own, like those of another process. */
 const configOf = (create: boolean) =>
-  defineConfig({ sources: { app: { url: 'postgres://app', tables: { 'public.*': { kind: copyOf({ create }) } } } } });
+  defineConfig({
+    sources: { app: { url: 'postgres://app', tables: { 'public.*': { kind: copyOf({ create }), deletes: 'keep' } } } },
+  });
 
 /** A table with the key `id` and a column `n`, which has this many decimal places. */
 const withScale = (scale: number): Description => ({

@@ -32,7 +32,10 @@ const { kinds, sources } = defineConfig({
   sources: {
     shop: {
       url: undefined,
-      tables: { 'public.carts': { kind: copyOf(), deletes: 'follow' }, 'public.invoices': { kind: copyOf() } },
+      tables: {
+        'public.carts': { kind: copyOf(), deletes: 'follow' },
+        'public.invoices': { kind: copyOf(), deletes: 'keep' },
+      },
     },
   },
 });

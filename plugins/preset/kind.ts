@@ -72,7 +72,7 @@ export const defineKind = ((definition: never) => {
 
 /**
  * Copies the rows of a source table to a table with the same columns in the destination. A row with the same key is replaced. Use the result
- * as the `kind` of a table in the config. Deleted rows stay in the copy unless that table has `deletes: 'follow'`.
+ * as the `kind` of a table in the config. That table also needs `deletes: 'follow'` or `deletes: 'keep'`.
  *
  * Values of every built-in type are copied exactly, whatever the settings of the two databases. A `money` value becomes a dead letter if the
  * destination's `lc_monetary` has too few decimal places. So does a `regclass`, `regconfig` or `regrole` that names an object which the

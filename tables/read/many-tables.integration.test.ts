@@ -37,7 +37,9 @@ async function countWork(client: PoolClient) {
   await client.query('set local enable_seqscan to off; set local jit to off');
   const open = (...names: string[]) =>
     rowsReadBy(client, async () => {
-      const tables = Object.fromEntries(names.map((name) => [name, { kind: copyOf({ create: true }) }]));
+      const tables = Object.fromEntries(
+        names.map((name) => [name, { kind: copyOf({ create: true }), deletes: 'keep' as const }]),
+      );
       const opened = await openTables(client, { ...configuredTablesOf(tables), system: 'shop', claims: true });
       expect(opened.tables).toHaveLength(names.length);
     });

@@ -48,7 +48,7 @@ test('the messages of a matched table belong to its name when it is dropped, ren
     {},
   );
   const source = await shop.start({
-    tables: { ...ALL, masked: { kind: copyOf({ except: ['v'] }) } },
+    tables: { ...ALL, masked: { kind: copyOf({ except: ['v'] }), deletes: 'keep' } },
     isContinuous: false,
   });
   expect(await source.run()).toMatchObject({ state: 'finished', published: 4 });
@@ -90,7 +90,7 @@ test('a pattern does not publish what the config has hidden under another name',
   const secret = (name: string) =>
     `create table ${name} (id int primary key, ssn text); insert into ${name} values (1, 'secret');`;
   const shop = await createAttached(`${['never', 'patient', 'key_a'].map(secret).join('')} ${table('plain')}`, {});
-  const masked = { kind: copyOf({ except: ['ssn'] }) };
+  const masked = { kind: copyOf({ except: ['ssn'] }), deletes: 'keep' as const };
   const others = { ...ALL, 'public.key_*': masked, never: [] };
   const misspelled = await shop.start({ tables: { ...others, patients: masked }, isContinuous: false });
   await misspelled.run();

@@ -53,7 +53,10 @@ test('a matched table that becomes a partition loses its own list', async () => 
     'create table t (id int primary key) partition by list (id); create table loaded (like t including all); insert into loaded values (1)',
     {},
   );
-  const source = await shop.start({ isContinuous: false, tables: { '*': { kind: copyOf({ create: true }) } } });
+  const source = await shop.start({
+    isContinuous: false,
+    tables: { '*': { kind: copyOf({ create: true }), deletes: 'keep' as const } },
+  });
   await source.run();
   await shop.sql('alter table t attach partition loaded default; insert into t values (2)');
   await source.run();

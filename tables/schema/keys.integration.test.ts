@@ -116,7 +116,13 @@ test('dead and waiting messages of a key that was replaced while nothing ran lea
 test('the advice works for handlers and for copies without create', async () => {
   const seen: unknown[] = [];
   const kind = defineKind({ name: 'seen', data: Type.Object({}), handle: (data) => void seen.push(data) });
-  const tables = { t: [{ kind: copyOf() }, { kind: copyOf({ create: true, name: 'made', table: 'made' }) }, { kind }] };
+  const tables = {
+    t: [
+      { kind: copyOf(), deletes: 'keep' as const },
+      { kind: copyOf({ create: true, name: 'made', table: 'made' }), deletes: 'keep' as const },
+      { kind },
+    ],
+  };
   const copy = await open(TABLE);
   await copy.destination.query(TABLE);
   await copy.startConsumer(tables);
@@ -135,7 +141,7 @@ test('the advice works for handlers and for copies without create', async () => 
 test.for<NonNullable<Parameters<typeof copyOf>[0]>>([{ columns: ['v'] }, { map: (row) => ({ ...row, a: '0' }) }])(
   'a column that %o hides does not become the key',
   async (options) => {
-    const tables = { t: { kind: copyOf({ create: true, ...options }) } };
+    const tables = { t: { kind: copyOf({ create: true, ...options }), deletes: 'keep' as const } };
     const copy = await open(TABLE);
     await copy.startConsumer(tables);
     await copy.startSource(tables);

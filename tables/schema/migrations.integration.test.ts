@@ -71,7 +71,7 @@ test('without create, drift names what the copy lacks, and statements that add i
   const copy = await open(`create type mood as enum ('sad', 'glad');
                            create table t (id bigint primary key, mood mood, note text, secret text, extra text)`);
   await copy.destination.query(`create type mood as enum ('sad'); create table t (id int primary key, mood mood)`);
-  const tables = { t: { kind: copyOf({ columns: ['mood', 'note'], except: ['secret'] }) } };
+  const tables = { t: { kind: copyOf({ columns: ['mood', 'note'], except: ['secret'] }), deletes: 'keep' as const } };
   await copy.startConsumer(tables);
   await copy.startSource(tables);
   const drift = () => withClient(copy.destination, (client) => readDrift(client, copy.configOf(tables).kinds));

@@ -38,7 +38,9 @@ test('a changed type causes no dead letter, and a row that was refused is retrie
   const copy = await open(
     `create type pair as (a int, b int); create table t (id int primary key, p pair, v varchar(3)); insert into t values (1, (1, 2), 'abc')`,
   );
-  const tables = { t: { kind: copyOf({ create: true, map: (row) => ({ ...row, v: `${row.v ?? ''}!` }) }) } };
+  const tables = {
+    t: { kind: copyOf({ create: true, map: (row) => ({ ...row, v: `${row.v ?? ''}!` }) }), deletes: 'keep' as const },
+  };
   await copy.startConsumer(tables);
   await copy.startSource(tables);
   await eventually(async () =>

@@ -13,7 +13,10 @@ test.each(['false', 0, null, 'amqp://host'])('broker: %j is refused', (broker) =
 });
 
 test.each([
-  [/sources.shop: .*attached tables/, { sources: { shop: { url: '', tables: { items: { kind: api.copyOf() } } } } }],
+  [
+    /sources.shop: .*attached tables/,
+    { sources: { shop: { url: '', tables: { items: { kind: api.copyOf(), deletes: 'keep' as const } } } } },
+  ],
   [/sources.shop: .*outbox/, { sources: { shop: { url: '' } } }],
   [/kind "job": from needs RabbitMQ/, { kinds: [defineKind({ ...job, from: { queue: 'theirs' } })] }],
 ])('only a config without a broker is refused with %s', (error, more: api.ConfigDefinition) => {

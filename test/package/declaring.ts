@@ -29,7 +29,7 @@ const KINDS = `
 
 const PROGRAMS: Record<string, string> = {
   'order-ingestion': `${KINDS}
-    export default api.defineConfig({ sources: { app: { tables: { 'public.*': { kind: api.copyOf() } } } } });
+    export default api.defineConfig({ sources: { app: { tables: { 'public.*': { kind: api.copyOf(), deletes: 'keep' } } } } });
     export const configs = [api.defineConfig({ kinds: [row] }), { ...api.defineConfig({ kinds: [job] }) }] as const;
     export const others = [api.kindsOf(row), api.kindsOf(job), { ...api.order }, { ...(await api.startConsumer(configs[0])) }] as const;
     export const report = { ...(await api.verify({}, configs[0])) };`,

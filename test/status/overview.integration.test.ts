@@ -54,7 +54,7 @@ test('the overview follows kinds and a table through problems, and the metrics a
     `create table people (id int primary key, visits int); insert into people values (1, 0), (2, 0)`,
   );
   await withClient(application, async (client) => runPlan(client, await planAttach(client, ['people'])));
-  const people = { kind: copyOf({ create: true, record: 'failures' }) };
+  const people = { kind: copyOf({ create: true, record: 'failures' }), deletes: 'keep' as const };
   const config = defineConfig({
     kinds: [mail, entry],
     sources: { crm: { url: app.url, port: 0, tables: { people } } },

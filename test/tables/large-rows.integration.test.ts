@@ -35,7 +35,7 @@ test('rows of 8 MiB are copied and repaired, and a larger one is named and heals
 test('large rows pass through map, wait for each other, can be redriven, and heal after release 1.3.0 has refused them', async () => {
   const table = 'create table files (id int primary key, other int references files, note text)';
   const { inSource, inDestination, expectEqual, verify, startWeb } = await startCopying(
-    { kind: copyOf({ map: (row) => ({ ...row }) }) },
+    { kind: copyOf({ map: (row) => ({ ...row }) }), deletes: 'keep' },
     { source: table, destination: `${table}; alter table files add constraint few check (id < 3)` },
   );
   await inSource(

@@ -16,9 +16,9 @@ test('a consumer and migrate refuse to copy a table onto itself, but not to anot
     {},
   );
   const tables = {
-    'public.*': { kind: copyOf({ create: true }) },
-    listed: { kind: copyOf({ columns: ['v'] }) },
-    other: { kind: copyOf({ create: true, table: 'replica.other' }) },
+    'public.*': { kind: copyOf({ create: true }), deletes: 'keep' as const },
+    listed: { kind: copyOf({ columns: ['v'] }), deletes: 'keep' as const },
+    other: { kind: copyOf({ create: true, table: 'replica.other' }), deletes: 'keep' as const },
   };
   const source = await shop.start({ tables, isContinuous: false });
   await source.run();

@@ -9,7 +9,10 @@ const messageId = '0199c82c-c000-8000-8000-000000000001';
 const key = { email: 'ana@example.com' };
 
 test('a pattern hides fields although the process has not heard of the table yet', () => {
-  const tables = { 'public.*': { kind: copyOf({ hide: ['email'] }) }, 'other.*': { kind: copyOf() } };
+  const tables = {
+    'public.*': { kind: copyOf({ hide: ['email'] }), deletes: 'keep' as const },
+    'other.*': { kind: copyOf(), deletes: 'keep' as const },
+  };
   const { kinds } = defineConfig({ sources: { app: { url: 'postgres://127.0.0.1:1/app', tables } } });
   const shown = (kind: string, table: string): unknown => {
     const body = Buffer.from(JSON.stringify({ origin: { system: 'app', table }, key, data: { ...key, plan: 'free' } }));
@@ -25,7 +28,7 @@ test('a pattern hides fields although the process has not heard of the table yet
 });
 
 test('the balance masks hidden columns in the keys of rows that differ', () => {
-  const tables = { 'public.people': { kind: copyOf({ hide: ['email'] }) } };
+  const tables = { 'public.people': { kind: copyOf({ hide: ['email'] }), deletes: 'keep' as const } };
   const { kinds } = defineConfig({ sources: { app: { url: 'postgres://127.0.0.1:1/app', tables } } });
   const examples = [{ type: 'missing' as const, key: { team: '7', ...key }, columns: [], is_dead: false }];
   const { result } = withShownKeys(kinds, {

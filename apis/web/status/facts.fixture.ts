@@ -15,7 +15,9 @@ export const NOW = new Date('2026-01-01T12:00:00Z');
 export const EARLIER = '2026-01-01T11:50:00.000Z';
 export const TABLE = { source: 'crm', table: 'people', kind: 'people' };
 export const COUNTS = { ...TABLE, rows: 100, unpublished: 0, changed: 0, last_walk: 1, walk: null };
-const { kinds, sources } = defineConfig({ sources: { crm: { tables: { people: { kind: copyOf({}) } } } } });
+const { kinds, sources } = defineConfig({
+  sources: { crm: { tables: { people: { kind: copyOf({}), deletes: 'keep' } } } },
+});
 
 export const verified = (result: object) => [
   { ...TABLE, endedAt: NOW, age: 0, seconds: 1, result: { ...emptyResult(), ...result } },

@@ -15,7 +15,10 @@ import { createAttached } from '../attached.fixture.ts';
 import { type OpenedTables, openTables } from '../tables.ts';
 
 const logger = pino({ level: 'silent' });
-const copy = (options: Parameters<typeof copyOf>[0] = {}) => ({ kind: copyOf({ create: true, ...options }) });
+const copy = (options: Parameters<typeof copyOf>[0] = {}) => ({
+  kind: copyOf({ create: true, ...options }),
+  deletes: 'keep' as const,
+});
 const handler = defineKind({ name: 'search', data: Type.Object({}), handle: () => undefined });
 const mask = (row: TextRow) => ({ ...row, ssn: 'masked' });
 const PAGE = { after: undefined, limit: 10 };

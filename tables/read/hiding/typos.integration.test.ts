@@ -8,7 +8,7 @@ import { createAttached } from '../attached.fixture.ts';
 import { openTables } from '../tables.ts';
 
 const logger = pino({ level: 'silent' });
-const copy = (options: Parameters<typeof copyOf>[0] = {}) => ({ kind: copyOf(options) });
+const copy = (options: Parameters<typeof copyOf>[0] = {}) => ({ kind: copyOf(options), deletes: 'keep' as const });
 const all = (options: Parameters<typeof copyOf>[0] = {}) => ({ 'public.*': copy(options) });
 
 async function createShop() {

@@ -36,7 +36,7 @@ export default defineConfig({
       url: process.env.SHOP_DATABASE_URL,
       tables: {
         'public.items': { kind: copyOf({ columns: ['name', 'price', 'Details'] }), deletes: 'follow' },
-        'public.notes': { kind: copyOf({ columns: ['body'] }) },
+        'public.notes': { kind: copyOf({ columns: ['body'] }), deletes: 'keep' },
         'public.reminders': { kind: reminder, deletes: 'follow' },
         'public.users': [
           { kind: maskedUsers, deletes: 'follow' },

@@ -40,7 +40,7 @@ const listener: Listener = { dead: ({ message, outcome }) => console.log(message
 const config = defineConfig({
   kinds: [note],
   listeners: [listener, { settled: (attempts) => attempts.length }],
-  sources: { app: { tables: { 'public.a': { kind: copyOf({ columns: ['a'] }) } } } },
+  sources: { app: { tables: { 'public.a': { kind: copyOf({ columns: ['a'] }), deletes: 'keep' } } } },
 });
 assert.deepEqual(
   [...config.kinds.values()].map((kind) => kind.table.toUpperCase()),

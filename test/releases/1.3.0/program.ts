@@ -47,8 +47,8 @@ const plain: Kind<unknown> = {
   record: () => ({ title: 'a' }),
   handle: () => ({}),
 };
-const targets: readonly SourceTable[] = [{ kind: copyOf() }, { kind: note }];
-const source: Source = { tables: { 'public.a': targets, 'public.b': [], 'public.c': { kind: copyOf() } } };
+const targets: readonly SourceTable[] = [{ kind: copyOf(), deletes: 'keep' }, { kind: note }];
+const source: Source = { tables: { 'public.a': targets, 'public.b': [], 'public.c': { kind: copyOf(), deletes: 'keep' } } };
 const names = Object.values(source.tables ?? {})
   .flat()
   .map(({ kind }) => kind.name);

@@ -38,7 +38,7 @@ const report = defineKind({
 });
 assert.equal((await tryKind(report, { page: 2 })).result?.toFixed(), '4');
 
-const source: Source = { tables: { 'public.*': { kind: copyOf({ create: true }) } }, newSecrets: 'wait' };
+const source: Source = { tables: { 'public.*': { kind: copyOf({ create: true }), deletes: 'keep' } }, newSecrets: 'wait' };
 const config = defineConfig({
   kinds: [digest, index, report, deadLettersOf('jobs.dlq', { hide: ['password'] })],
   sources: { app: source },
