@@ -57,7 +57,7 @@ export function faultsOfTables(sources: Sources): string[] {
     }),
     ...pairsOf(entries.filter(hasKind)).flatMap(([other, one]) => faultOfPair(other, one, sources) ?? []),
     ...faultsOfSharing(sources),
-    ...Object.entries(sources).flatMap(([name, { newSecrets = 'publish', allow = [] }]) => [
+    ...Object.entries(sources).flatMap(([name, { newSecrets = 'wait', allow = [] }]) => [
       ...(['wait', 'publish'].includes(newSecrets) ? [] : [`sources.${name}: newSecrets must be "wait" or "publish"`]),
       ...(isListOfNames(allow)
         ? []

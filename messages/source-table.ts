@@ -70,15 +70,15 @@ export interface TablePattern {
   entries: readonly SourceTable[];
 }
 
-/** Controls whether a source publishes columns and tables that a migration has added or moved. */
+/** Controls whether a source publishes columns and tables that look like secrets, or that a migration has moved. */
 export interface Decisions {
   /**
-   * With `wait`, a new column or table whose name suggests a secret, such as `privateKey`, is not published until you hide it or add it to
-   * `allow`. With either value, a new column also waits if `except` or `map` hides its name in another table, or if it was renamed or
+   * With `wait`, a column or table whose name suggests a secret, such as `privateKey`, is not published until you hide it or add it to
+   * `allow`. A column that the source already publishes continues, and so does one that `columns` lists. With either value, a new column also waits if `except` or `map` hides its name in another table, or if it was renamed or
    * generated from a waiting secret.
    *
    * The other columns continue, and `verify` ignores the waiting column. If that column is part of the key, the whole table waits.
-   * @defaultValue `'publish'`
+   * @defaultValue `'wait'`
    */
   newSecrets?: 'wait' | 'publish' | undefined;
   /**

@@ -75,8 +75,6 @@ export default defineConfig({
   sources: {
     ${source}: {
       url: process.env.${variableOf(source)},${harmless.length > 0 ? allow : ''}
-      // New columns and tables named like secrets wait for a decision.
-      newSecrets: 'wait',
       tables: {
 ${lines.map((line) => `        ${line}\n`).join('')}      },
     },

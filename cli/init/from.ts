@@ -220,7 +220,7 @@ async function adviseOnSecrets(client: pg.Client, tables: readonly ListedTable[]
     return looksSecret(plainNameOf(table)) ? leaveOut('The name of the table suggests secrets.') : [];
   });
   const advice =
-    'Some columns look like secrets, and will be copied. To keep them in the source, add these lines to the tables in the config before you start:';
+    'Some columns look like secrets, so they are not copied until you hide or allow them. To keep them in the source, add these lines to the tables in the config:';
   return entries.length > 0 ? [advice, ...entries] : [];
 }
 

@@ -6,8 +6,6 @@ export default defineConfig({
       url: process.env.APP_DATABASE_URL,
       // These tables cannot be copied, but are not hidden, so other tables may have their data.
       allow: ['* from public.audit_log'],
-      // New columns and tables named like secrets wait for a decision.
-      newSecrets: 'wait',
       tables: {
         'public.*': { kind: copyOf({ create: true, record: 'failures' }), deletes: 'follow' },
         // public.audit_log has no primary key, and no unique index on columns that are all NOT NULL. Add one of them

@@ -5,6 +5,7 @@ import type { Definition } from './definitions.ts';
 import { chooseKey, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './identity.ts';
+import type { KeptTarget } from './targets.ts';
 import type { Database } from '../../db/pool.ts';
 
 /** Names a column that this column's values may have come from. For 'key' (joined the key) and 'filter' (reused a name), it names itself. */
@@ -23,7 +24,7 @@ interface History<Origin> {
   origins?: Origin[] | undefined;
   /** When the source discovered the table or column. Undefined if it existed at first startup or was not covered by the config. */
   addedAt?: string | undefined;
-  /** True if the name looked like a secret when first seen, and the source had `newSecrets: 'wait'`. */
+  /** True if the name looks like a secret, and we noticed that before the source published the data. */
   isSecret?: boolean | undefined;
 }
 
@@ -77,6 +78,8 @@ export interface Inventory {
   tables: KnownTable[];
   /** The table names in the config, excluding patterns, that have ever matched a table. */
   named?: string[];
+  /** True if `isSecret` has been set for all tables and columns. The option `newSecrets: 'publish'` skips that. */
+  isScreened?: boolean;
 }
 
 export interface CatalogTable extends KnownTable {
@@ -223,4 +226,19 @@ export async function readPublishedNames(client: Database, source: string): Prom
   const text = `select name from ingestion.attached_tables t
                  where coalesce(walk, last_walk) is not null and coalesce(to_jsonb(t) ->> 'source', $1) = $1`;
   return new Set((await askSource<{ name: string }>(client, text, [source])).map(({ name }) => name));
+}
+
+/** A table that a source has started publishing. */
+export interface StartedTable {
+  name: string;
+  stem: string | null;
+  /** Undefined or null if the release that published the table did not record its kinds. */
+  targets?: readonly KeptTarget[] | null;
+}
+
+/** Includes the tables of other sources, because a source can take over a running copy. */
+export async function readStartedTables(client: Database): Promise<StartedTable[]> {
+  if (!(await exists(client, 'ingestion.attached_tables'))) return [];
+  const text = `select to_jsonb(t) - 'definition' as row from ingestion.attached_tables t where coalesce(walk, last_walk) is not null`;
+  return (await askSource<{ row: StartedTable }>(client, text)).map(({ row }) => row);
 }

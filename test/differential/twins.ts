@@ -75,9 +75,7 @@ export async function createTwins(note: (line: string) => void, settings: readon
   const tables = { 'public.*': copy(), 'archive.*': copy() };
   const allow: string[] = [];
   const config = () =>
-    defineConfig({
-      sources: { app: { url: urlOf('attached', 'copier'), port, newSecrets: 'wait', allow: [...allow], tables } },
-    });
+    defineConfig({ sources: { app: { url: urlOf('attached', 'copier'), port, allow: [...allow], tables } } });
   const env = {
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url },

@@ -317,7 +317,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   column_waiting: {
     topic: TABLES,
-    meaning: 'A new column is not published until you decide whether it may be copied.',
+    meaning: 'A column is not published until you decide whether it may be copied.',
     action: 'Include, exclude or [mask](../tables/masks.md) the column in the config.',
     fields: ['`source`, `table`, `column`', 'the reason in `detail`'],
   },

@@ -54,7 +54,7 @@ export function doubtOfTable(table: KnownTable, rules: Rules): TableProblem | un
     );
   }
   if (!waitsAsSecret(table, rules)) return undefined;
-  const reason = `${name} is new, and its name suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
+  const reason = `The name of ${name} suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
   return new TableProblem('unusable', reason, { advisesLeavingOut: true });
 }
 
@@ -174,6 +174,8 @@ function whyWaiting({ table, column, view, rules }: Place): string | undefined {
   const whose = secretOf === name ? 'its' : `it may have the values of ${secretOf}, whose`;
   const why =
     hiddenIn === undefined ? `${whose} name suggests a secret` : `the config hides such a column of ${hiddenIn}`;
-  const remedy = isKey ? `It is part of the key, so leave the table out with '${table.name}': []` : 'Name it in except';
-  return `Column ${name} of ${table.name} is new, and ${why}. ${remedy}. Or, to publish it, ${toAllow(what)}`;
+  const remedy = isKey
+    ? `It is part of the key, so leave the table out with '${table.name}': []`
+    : `To hide it, add except: ['${name}'] to ${view.target.kind.copying ? 'copyOf in ' : ''}the entry of the table`;
+  return `Column ${name} of ${table.name} is not published, because ${why}. ${remedy}. Or, to publish it, ${toAllow(what)}`;
 }

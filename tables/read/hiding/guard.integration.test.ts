@@ -251,7 +251,7 @@ test('a dropped hidden column only casts doubt on added columns with values, and
 
 test('columns wait under the name of a secret, and so do their successors', async () => {
   const { open, sql } = await createCases({ a: [EXCEPT, ''] });
-  const waiting = async () => (await open({ newSecrets: 'wait' })).added?.filter(({ waits }) => waits) ?? [];
+  const waiting = async () => (await open()).added?.filter(({ waits }) => waits) ?? [];
   await waiting();
   const names = ['accesstoken', 'pw_hash', 'otp_seed', 'session_key', 'card_number', 'jwt'];
   await sql(`alter table a.t rename note to client_secret;
@@ -289,7 +289,7 @@ test('new tables and columns that are filled later stop only if they get hidden 
   );
   const shop = await createAttached([USERS, ...older].join(';'), {});
   const tables = { 'public.*': copy(), users: copy({ except: ['ssn'] }) };
-  const source = await shop.start({ tables, isContinuous: false, decisions: { newSecrets: 'wait' } });
+  const source = await shop.start({ tables, isContinuous: false });
   await shop.sql(`alter table apps add api_token text default 'SECRET-token'`);
   await source.run();
   await shop.sql(`
@@ -318,10 +318,9 @@ test('new tables and columns that are filled later stop only if they get hidden 
 });
 
 test('new columns and tables are reported, and secrets wait while the rest is published', async () => {
-  const shop = await createAttached(`${USERS}; create table teams (id int primary key, token text)`, {});
+  const shop = await createAttached(`${USERS}; create table teams (id int primary key, name text)`, {});
   const tables = { 'public.*': copy(), users: copy({ except: ['ssn'] }) };
-  const start = (allow: string[]) =>
-    shop.start({ tables, isContinuous: false, decisions: { newSecrets: 'wait', allow } });
+  const start = (allow: string[]) => shop.start({ tables, isContinuous: false, decisions: { allow } });
   const source = await start([]);
   await source.run();
   expect(await source.state()).not.toHaveProperty('added');

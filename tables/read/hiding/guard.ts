@@ -10,6 +10,7 @@ import {
   readInventories,
   readPublishedNames,
   readReleasedInventory,
+  readStartedTables,
 } from '../../capture/inventory.ts';
 import { comparedKey, type Page, TableChangedError } from '../../capture/pages.ts';
 import type { TableShape } from '../../capture/table.ts';
@@ -84,7 +85,8 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   const before = previous ??
     attached ?? { ...catalog, tables: catalog.tables.map(({ id, name }) => ({ id, name, columns: [] })) };
   await markEmptyColumns(client, catalog, before, rules);
-  const traced = trace(catalog, { rules, before, attached, now: previous && new Date().toISOString() });
+  const started = rules.holdsSecrets && !previous?.isScreened ? await readStartedTables(client) : undefined;
+  const traced = trace(catalog, { rules, before, attached, started, now: previous && new Date().toISOString() });
   const copies = [...memory.copies];
   for (const { id, to, from } of copies) {
     const column = traced.tables.find((one) => one.id === id)?.columns.find(({ number }) => number === to);

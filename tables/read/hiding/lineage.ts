@@ -6,11 +6,13 @@ import type {
   Inventory,
   KnownColumn,
   KnownTable,
+  StartedTable,
   TableOrigin,
 } from '../../capture/inventory.ts';
 import { baseNameOf, holdsAnything, isSecretColumn, looksSecret } from '../../../messages/secret-names.ts';
 import { plainNameOf } from '../../../messages/table-names.ts';
 import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
+import { screen } from './screening.ts';
 
 interface Tracing {
   rules: Rules;
@@ -19,6 +21,8 @@ interface Tracing {
   attached: Inventory | undefined;
   /** The timestamp for new tables and columns. Undefined on first startup, when nothing is reported as new. */
   now: string | undefined;
+  /** The tables that are being published. Only given if the existing tables still have to be screened for secrets. */
+  started: readonly StartedTable[] | undefined;
 }
 
 /** A table paired with its previous inventory entry. */
@@ -31,7 +35,7 @@ interface Traced {
 }
 
 export function trace(catalog: Catalog, tracing: Tracing): Inventory {
-  const { rules, before, attached, now } = tracing;
+  const { rules, before, attached, now, started } = tracing;
   const isRestored = before.epoch !== null && before.epoch !== catalog.epoch;
   const byId = new Map(before.tables.map((one) => [one.id, one]));
   const usedNames = new Set([...(before.named ?? []), ...before.tables.map(({ name }) => name)]);
@@ -64,6 +68,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       table.isSecret = rules.holdsSecrets && !found.isPartition && looksSecret(plainNameOf(name));
       for (const column of table.columns) column.isSecret = isSecret(column, rules);
     }
+    if (started) screen(table, found.isPartition, started, rules);
     // A table that is swapped in with the triggers of its predecessor has its stem, too.
     if (table.isLater && (!old || (!same && (!stem || (!isRestored && stem === old.stem)))))
       for (const column of table.columns) if (holdsAnything(column)) column.sample = 'due';
@@ -118,7 +123,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
   noteHiddenNames(all, models, rules);
   const tables = all.map(({ table }) => pruned(table, rules));
   const named = [...usedNames, ...tables.map(({ name }) => name)].filter((name) => rules.of(name).isExact);
-  return { epoch: catalog.epoch, tables, named: [...new Set(named)].sort() };
+  return { epoch: catalog.epoch, tables, named: [...new Set(named)].sort(), isScreened: rules.holdsSecrets };
 }
 
 /** Whether a table with an unknown OID is really new, rather than a restored or recreated table of the same name. */
@@ -177,7 +182,8 @@ function traceColumns(
       column.addedAt = now;
       column.isAdded = true;
       if (holdsAnything(column)) column.sample = 'due';
-      column.isSecret = namesake ? namesake.isSecret : isSecret(column, rules);
+      // A column that is dropped and added again under the same name needs no new decision.
+      column.isSecret = namesake?.isSecret === true || (namesake?.name !== name && isSecret(column, rules));
       column.hiddenIn = namesake?.hiddenIn;
     }
     if (!was && old?.columns.length !== 0) {
@@ -188,7 +194,10 @@ function traceColumns(
       column.isSecret = !looksSecret(was.name) && isSecret(column, rules);
       note('renamed', [was]);
     }
-    if (was?.category !== undefined && was.category !== column.category) column.isWatched = column.isAdded = true;
+    if (was?.category !== undefined && was.category !== column.category) {
+      column.isWatched = column.isAdded = true;
+      column.isSecret ||= !isSecretColumn(was) && isSecret(column, rules);
+    }
     if (column.isWatched && column.isAdded && !isEmpty) note('replaced', fitting(dropped));
     note(
       'computed',

@@ -45,7 +45,7 @@ export function createRules(config: ConfiguredTables, { tables }: Catalog) {
   return {
     resolve,
     hidesNothing,
-    holdsSecrets: config.newSecrets === 'wait',
+    holdsSecrets: config.newSecrets !== 'publish',
     allows: (what: string): boolean => allowed.has(unquoted(what)),
     of: rememberingAll(find),
   };
