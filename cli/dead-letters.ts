@@ -85,6 +85,7 @@ const changing = (action: Action, description: string): Command =>
   withWait(selecting(`${action} [ids...]`, description))
     .option('--all', 'selects all dead letters. It is required if you give neither IDs nor a filter')
     .option('--dry-run', 'only counts the dead letters by kind, source and cause')
+    .option('--preview <id>', 'takes only the dead letters that this dry run has counted', readFilter)
     .option('--comment <text>', `the reason, for their history${action === 'discard' ? ' (required)' : ''}`)
     .action((ids: string[], options: ChangeOptions) =>
       inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),

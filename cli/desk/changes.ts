@@ -19,6 +19,7 @@ import { number, section, table } from './text.ts';
 export interface ChangeOptions extends FilterOptions, WaitOptions {
   all?: boolean;
   dryRun?: boolean;
+  preview?: string;
   comment?: string;
   /** The fraction of messages allowed to fail again in each canary step, from 0 to 1. */
   canary?: number;
@@ -35,17 +36,18 @@ export async function changeLetters(
   given: readonly string[],
   options: ChangeOptions,
 ): Promise<number> {
-  const { all, dryRun, comment, canary, rate, again, to } = options;
+  const { all, dryRun, preview, comment, canary, rate, again, to } = options;
   const ids = readIds(given, options);
-  if (ids.length === 0 && !hasFilter(options) && !all && !dryRun)
+  if (ids.length === 0 && !hasFilter(options) && !all && !dryRun && preview === undefined)
     throw mistake(`Say which letters to ${action}: give their IDs, a filter such as --kind or --cause, or --all.`);
   if (action === 'discard' && !comment?.trim() && !dryRun)
     throw mistake('Say why you discard these letters, with --comment. It stays in their history.');
+  const selection =
+    ids.length > 0
+      ? { message_ids: ids }
+      : { filter: await readFilter(terminal, { ...options, discarded: action === 'restore' }) };
   const command = {
-    selection:
-      ids.length > 0
-        ? { message_ids: ids }
-        : { filter: await readFilter(terminal, { ...options, discarded: action === 'restore' }) },
+    selection: { ...selection, preview },
     // The API requires a reason even for a dry run.
     ...(action === 'discard' ? { reason: comment ?? 'dry run' } : { comment }),
     ...(canary !== undefined && { canary: { max_dead_share: canary } }),
@@ -59,6 +61,7 @@ export async function changeLetters(
 
   const operation = await post<Operation>();
   noteUnread(terminal, operation.unread);
+  noteUnknownFates(terminal, operation.unknown_fates);
   const missing = ids.length - operation.messages.total;
   const state = action === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
   if (missing > 0)
@@ -67,9 +70,17 @@ export async function changeLetters(
   return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
 }
 
+function noteUnknownFates({ note }: Terminal, letters = 0): void {
+  if (letters > 0)
+    note(
+      `The redrive leaves out ${counted(letters, 'letter')} of unknown fate, which the service may have processed already. Check that, and select such letters by ID or with --fate unknown.`,
+    );
+}
+
 function printDryRun(terminal: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
   const { print, width } = terminal;
   noteUnread(terminal, answer.unread);
+  noteUnknownFates(terminal, answer.unknown_fates);
   const { count, kinds, sources, causes, targets = [], hazards = [], refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   // The letters of other programs are listed by their queues.
@@ -121,6 +132,7 @@ function printDryRun(terminal: Terminal, action: Action, answer: Static<typeof D
       ? [`${counted(unchecked, 'letter')} could not be checked: they are too many, or their broker is unavailable.`]
       : []),
     `This would ${action} ${counted(count, 'letter')}${refused > 0 ? `, of which ${number(refused)} would stay dead` : ''}. Nothing was changed.`,
+    ...(count > 0 ? [`To ${action} only these, replace --dry-run with: --preview ${answer.preview}`] : []),
   ]);
   return EXIT.ok;
 }

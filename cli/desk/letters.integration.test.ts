@@ -39,8 +39,25 @@ async function setUp() {
   app.server.keepAliveTimeout = 0;
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
   const run = (action: (terminal: Terminal) => Promise<number>, json = false) => runAction(url, action, json);
-  return { desk, run, app };
+  async function notesOf(action: (terminal: Terminal) => Promise<number>) {
+    let notes = '';
+    await runAction(url, action, false, {}, (text) => (notes = text));
+    return notes;
+  }
+  return { desk, run, notesOf, app };
 }
+
+test('a dry run prints the flag with which the command takes only the letters that it has counted', async () => {
+  const { desk, run } = await setUp();
+  await desk.addLetters(2);
+  desk.start();
+  const discard = (options: object) =>
+    run((terminal) => changeLetters(terminal, 'discard', [], { kind: 'order', comment: 'test data', ...options }));
+  const [, preview] = /--preview (\S+)/.exec((await discard({ dryRun: true })).text) ?? [];
+  const [later] = await desk.addLetters(1);
+  expect((await discard({ preview, wait: true })).code).toBe(EXIT.ok);
+  expect(await desk.query(`select message_id as id from messages where state = 'dead'`)).toEqual([{ id: later }]);
+});
 
 test('a canary stops while the cause remains, and the exit code tells that from success', async () => {
   const { desk, run } = await setUp();
@@ -106,7 +123,7 @@ describe('letters that come back without another death', () => {
   const WAS_DOWN = 'queue billing.dlq was down';
 
   async function setUpRedrive(count: number) {
-    const { desk, run, app } = await setUp();
+    const { desk, run, notesOf, app } = await setUp();
     const ids = await desk.addLetters(count);
     desk.start();
     const untilTaken = (some: readonly string[]) =>
@@ -119,7 +136,7 @@ describe('letters that come back without another death', () => {
       run((terminal) => changeLetters(terminal, 'redrive', [], { all: true, wait: true, ...options }));
     const get = async (url: string) => (await app.inject({ url })).json<Record<string, unknown>>();
     const operation = async () => (await desk.query<{ id: string }>('select id from operations'))[0]?.id ?? '';
-    return { desk, run, ids, untilTaken, redrive, get, operation };
+    return { desk, run, notesOf, ids, untilTaken, redrive, get, operation };
   }
 
   /** Redrives four letters. Two are not sent, one has an unknown fate, and one dies again. */
@@ -197,12 +214,20 @@ describe('letters that come back without another death', () => {
     });
   });
 
-  test('an operation on a fate stores IDs, because release 1.7.0 would ignore that filter', async () => {
-    const { desk, run, ids } = await redriveFour();
+  test('an operation on a fate takes only those letters, and records its filter', async () => {
+    const { desk, run } = await redriveFour();
     await run((terminal) => changeLetters(terminal, 'discard', [], { fate: 'unknown', comment: 'done', wait: true }));
-    expect(await desk.query(`select filter, message_ids, taken from operations where act = 'discard'`)).toEqual([
-      { filter: null, message_ids: [ids[2]], taken: 1 },
+    expect(await desk.query(`select filter, taken from operations where act = 'discard'`)).toEqual([
+      { filter: { fate: 'unknown' }, taken: 1 },
     ]);
+  });
+
+  test('a redrive by filter and its dry run say how many letters of unknown fate they leave out', async () => {
+    const { notesOf } = await redriveFour();
+    for (const options of [{ dryRun: true }, { all: true }]) {
+      const notes = await notesOf((terminal) => changeLetters(terminal, 'redrive', [], options));
+      expect(notes).toContain('The redrive leaves out 1 letter of unknown fate');
+    }
   });
 
   test('status counts a letter of unknown fate only until its next redrive', async () => {

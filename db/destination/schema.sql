@@ -338,6 +338,11 @@ CREATE TABLE ingestion.pauses (
   CONSTRAINT pauses_pkey PRIMARY KEY (names)
 );
 
+CREATE TABLE ingestion.previews (
+  id uuid NOT NULL, counted_at timestamp with time zone NOT NULL, message_ids uuid[] NOT NULL,
+  CONSTRAINT previews_pkey PRIMARY KEY (id)
+);
+
 CREATE TABLE ingestion.process_reports (
   id uuid NOT NULL, process text NOT NULL, reason text, since timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),

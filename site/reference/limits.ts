@@ -1,7 +1,7 @@
 import { SHORTEST_PASSWORD } from '../../apis/web/access/passwords.ts';
 import { RENEWABLE_FOR } from '../../apis/web/access/routes.ts';
 import { LONGEST_LIFETIME } from '../../apis/web/access/token-command.ts';
-import { MAX_IDS } from '../../apis/web/dead-letters/commands.ts';
+import { MAX_IDS } from '../../apis/web/dead-letters/selection.ts';
 import { MAX_MATCHES } from '../../apis/web/dead-letters/filter.ts';
 import { LARGEST_CLIENT_FRAME } from '../../apis/web/feed/messages.ts';
 import { MAX_WAITING } from '../../apis/web/notifications/plan.ts';

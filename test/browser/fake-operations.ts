@@ -32,7 +32,7 @@ type Ordered = Pick<MadeUpOperation, 'act' | 'actor'> &
 /** Creates an operation that has not processed anything yet. */
 function startOperation(letters: readonly MadeUpLetter[], ordered: Ordered): MadeUpOperation {
   return {
-    ...{ id: randomUUID(), state: 'running', waitsFor: null, messageIds: null, body: null },
+    ...{ id: randomUUID(), state: 'running', waitsFor: null, hasIds: false, body: null },
     ...{ comment: null, filter: null, rate: null, maxDeadShare: null, edited: undefined, ...ordered },
     ...{ canaryStep: ordered.maxDeadShare == null ? null : 1, canaryTaken: 0, canaryDead: 0 },
     ...{ orderedAt: new Date(), finishedAt: null },
@@ -257,6 +257,7 @@ const shown = (operation: MadeUpOperation) =>
 
 const dryRunOf = (fit: ReturnType<typeof listed>): Static<typeof DryRunAnswer> => ({
   count: fit.length,
+  preview: randomUUID(),
   sources: countBy(fit, ({ source }) => source).map(([source, count]) => ({ source, count })),
   kinds: countBy(fit, ({ kind }) => kind).map(([kind, count]) => ({
     kind,

@@ -1,17 +1,13 @@
-import Type, { type Static } from 'typebox';
+import Type from 'typebox';
 import {
   type Command,
+  countSelected,
   type Edit,
   type EditRefusal,
-  previewCommand,
-  readStates,
-  type Selection,
   startEdit,
   startOperation,
 } from '../../../db/destination/dead-letters/commands.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
-import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
-import type { Pool } from '../../../db/pool.ts';
 import {
   claimedMessageId,
   DEEPEST_NESTING,
@@ -22,40 +18,23 @@ import {
   parsedOfKept,
 } from '../../../messages/body.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
-import { type AnyKind, isForeign, type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
-import { retentionHint } from '../../../messages/retention.ts';
+import { type AnyKind, isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
-import { counted } from '../../../runtime/progress.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
 import { dryRun, DryRunAnswer } from './dry-run.ts';
-import { LetterFilter, readLetterFilter, resolveLetterFilter } from './filter.ts';
 import { LetterChanges } from './editor.ts';
 import { registerForeignEdit } from './foreign-edit.ts';
 import { abortedOnClose, bodyOf, onDestination, plainText } from '../requests.ts';
-import { MessageParams, strict, Uuid } from '../schemas.ts';
+import { MessageParams, strict } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
 import { requireTarget } from './redirect.ts';
+import { countUnknownFates, type LeftOut, nothingSelected, readSelection, SelectionAsked } from './selection.ts';
 
-export const MAX_IDS = 1_000;
-const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
-const selection = Type.Union(
-  [
-    Type.Object({ message_ids: MessageIds }, { additionalProperties: false }),
-    Type.Object(
-      { filter: LetterFilter },
-      {
-        additionalProperties: false,
-        description: 'Selects all matching dead letters; an empty filter selects all. `state` is ignored.',
-      },
-    ),
-  ],
-  { description: 'Messages that are dead-lettered after the request are not included.' },
-);
 const comment = Type.Optional(Type.String({ maxLength: 1_000, description: 'A reason for the history.' }));
 const dry_run = Type.Optional(Type.Boolean({ default: false, description: 'Only report what the request would do.' }));
 const share = {
@@ -65,7 +44,7 @@ const share = {
   description: 'The operation stops if a larger share of a step fails again.',
 };
 export const RedriveCommand = strict('RedriveCommand', {
-  selection,
+  selection: SelectionAsked,
   rate: Type.Optional(
     Type.Integer({
       minimum: 1,
@@ -102,11 +81,11 @@ export const RedriveCommand = strict('RedriveCommand', {
   dry_run,
 });
 export const DiscardCommand = strict('DiscardCommand', {
-  selection,
+  selection: SelectionAsked,
   reason: Type.String({ minLength: 1, maxLength: 1_000, pattern: '\\S', description: 'Why they are discarded.' }),
   dry_run,
 });
-export const RestoreCommand = strict('RestoreCommand', { selection, comment, dry_run });
+export const RestoreCommand = strict('RestoreCommand', { selection: SelectionAsked, comment, dry_run });
 const COMMANDS = [
   { act: 'redrive', body: RedriveCommand, summary: 'Redrive dead letters: process them again with all their attempts' },
   { act: 'discard', body: DiscardCommand, summary: 'Discard dead letters, with a reason' },
@@ -152,10 +131,10 @@ export function registerCommands(
 ): void {
   const { kinds, deskPool: pool, guard, env, queues } = services;
   const onRequest = guard.requireRole('operator');
-  const start = (command: Command, unread = 0) =>
+  const start = (command: Command, leftOut: LeftOut = {}) =>
     onDestination(async () => {
       const operation = await startOperation(pool, command);
-      if (operation === undefined) throw await nothingFits(pool, command, kinds, unread);
+      if (operation === undefined) throw await nothingSelected(pool, command, kinds, leftOut);
       return shownOperation(operation, kinds);
     });
 
@@ -163,9 +142,8 @@ export function registerCommands(
     const schema = { tags: ['desk'], summary, body, response: { 200: DryRunAnswer, ...started } };
     app.post(`/v0/dead-letters/${act}`, { onRequest, bodyLimit, schema }, async (request, reply) => {
       const asked = request.body;
-      const command = {
+      const options = {
         act,
-        selection: selectionOf(asked.selection, kinds),
         actor: guard.actorOf(request).name,
         comment: 'reason' in asked ? plainText('reason', asked.reason) : plainText('comment', asked.comment),
         rate: 'rate' in asked ? (asked.rate ?? null) : null,
@@ -173,34 +151,20 @@ export function registerCommands(
         again: 'again' in asked && asked.again,
         to: 'to' in asked ? plainText('to', asked.to) : null,
       };
-      if (command.again && (command.selection.filter?.cause_key ?? command.selection.filter?.reason))
-        throw invalidRequest(
-          'Letters that were sent back have no cause or reason. Select them by kind, title or time.',
-        );
       const signal = abortedOnClose(reply);
-      const { filter } = { filter: undefined, ...asked.selection };
-      let counts: { unread?: number } = {};
-      // The operation stores the matches of `q` and `where`. Older workers would ignore those fields, and they may name a person.
-      if (filter && (filter.q ?? filter.where) !== undefined) {
-        if (command.again)
-          throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
-        const found = await resolveLetterFilter(
-          { ...filter, state: TAKES[act] },
-          { pool, kinds, readsData: true, signal },
-        );
-        command.selection = { messageIds: found.filter?.message_ids ?? [] };
-        counts = found.counts;
-      }
+      const reader = { pool, kinds, readsData: true, signal };
+      const { selection, leftOut: unread } = await readSelection(asked.selection, options, reader);
+      const command = { ...options, selection };
       if (asked.dry_run === true)
         return {
           ...(await onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, signal))),
-          ...counts,
+          ...unread,
+          ...(await countUnknownFates(pool, command)),
         };
-      if (command.to !== null) {
-        const selected = await onDestination(() => previewCommand(pool, command, signal));
-        await requireTarget(command.to, selected.kinds, services);
-      }
-      return reply.code(202).send({ ...(await start(command, counts.unread)), ...counts });
+      if (command.to !== null)
+        await requireTarget(command.to, await onDestination(() => countSelected(pool, command)), services);
+      const leftOut = { ...unread, ...(await countUnknownFates(pool, command)) };
+      return reply.code(202).send({ ...(await start(command, leftOut)), ...leftOut });
     });
   }
 
@@ -241,46 +205,6 @@ export function registerCommands(
     if ('refused' in operation) throw refusalOf(messageId, cycle, operation);
     return reply.code(202).send(shownOperation(operation, kinds));
   });
-}
-
-/** Parses a command's selection. Throws a 400 `ApiError` if the filter is invalid or can never match. */
-function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
-  if ('message_ids' in asked) return { messageIds: [...new Set(asked.message_ids.map((id) => id.toLowerCase()))] };
-  // Ignore the filter's state, because the command implies it. For example, a restore applies only to discarded messages.
-  const filter = { ...asked.filter };
-  delete filter.state;
-  const read = readLetterFilter(filter, kinds);
-  if (read !== undefined) return { filter: read };
-  throw invalidRequest(
-    'The filter contains a NUL or half of a surrogate pair, which no source, kind or title has. Remove that character.',
-  );
-}
-
-async function nothingFits(
-  pool: Pool,
-  { act, selection, again }: Command,
-  kinds: Kinds,
-  unread: number,
-): Promise<ApiError> {
-  const nothingSelected = (message: string) => new ApiError(400, 'NOTHING_SELECTED', message);
-  if (again) {
-    const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
-    return nothingSelected(`Only ${which} can be sent again, and none is selected.`);
-  }
-  const ofUnread = unread > 0 ? ` We could not look into the body of ${counted(unread, 'letter')}.` : '';
-  if (!selection.messageIds?.length)
-    return nothingSelected(`No letter in state ${TAKES[act]} matches the filter.${ofUnread} Change the filter.`);
-  const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
-  if (states.length === 0)
-    return new ApiError(
-      404,
-      'LETTER_UNKNOWN',
-      `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
-    );
-  const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
-  const maySendAgain = act === 'redrive' && states.includes('stored') && namesOfForeign(kinds).length > 0;
-  const hint = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
-  return new ApiError(409, 'LETTER_STATE', message + hint);
 }
 
 function refusalOf(messageId: string, cycle: number, refusal: EditRefusal): ApiError {

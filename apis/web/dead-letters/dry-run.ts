@@ -1,12 +1,8 @@
-// Previews an operation without changing anything.
+// Previews an operation without changing any letter.
 import Type, { type Static } from 'typebox';
-import {
-  type Command,
-  type Preview,
-  previewCommand,
-  readSelected,
-} from '../../../db/destination/dead-letters/commands.ts';
+import type { Command } from '../../../db/destination/dead-letters/commands.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../db/destination/dead-letters/fates.ts';
+import { type Preview, previewCommand, readSelected } from '../../../db/destination/dead-letters/previews.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
@@ -21,10 +17,16 @@ import { named, shown } from '../schemas.ts';
 import { Unread } from './filter.ts';
 import { Candidates, Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
 import { requireTarget } from './redirect.ts';
+import { UnknownFates } from './selection.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
   count: Type.Integer({ description: 'Number of selected dead letters.' }),
+  preview: Type.String({
+    description:
+      'Add this to `selection`, so that the operation takes only the letters that were counted. It lasts for a day.',
+  }),
   unread: Unread,
+  unknown_fates: UnknownFates,
   sources: Type.Array(Type.Object({ source: Type.String(), count: Type.Integer() })),
   kinds: Type.Array(
     Type.Object({
@@ -88,17 +90,19 @@ const MAY_BE_PROCESSED = {
 
 export async function dryRun(command: Command, context: Context, givenUp: AbortSignal): Promise<Answer> {
   const { kinds, pool } = context;
-  const { causes, ...counted } = await previewCommand(pool, command, givenUp);
+  const { id, causes, ...counted } = await previewCommand(pool, command, givenUp);
   if (command.to) await requireTarget(command.to, counted.kinds, context);
+  const selection = { counted: { by: 'preview', id, listed: counted.count } } as const;
   return {
     ...counted,
+    preview: id,
     kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
       kind,
       count: sumOf(own, 'count'),
       sends_back: isForeign(kinds, kind),
     })),
     causes: causes.map((cause) => ({ ...shown(cause), cause: causeUnder(cause.causeKey, cause) })),
-    ...(command.act === 'redrive' && (await checkLetters(command, counted.kinds, context, givenUp))),
+    ...(command.act === 'redrive' && (await checkLetters({ ...command, selection }, counted.kinds, context, givenUp))),
   };
 }
 

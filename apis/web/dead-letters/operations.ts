@@ -25,6 +25,7 @@ import type { Services } from '../services.ts';
 import { LetterFilter, Unread } from './filter.ts';
 import { FateName } from './letter-facts.ts';
 import { Death } from './letter.ts';
+import { UnknownFates } from './selection.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
@@ -84,9 +85,13 @@ export const Operation = named('Operation', {
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
   ),
   to: Type.Optional(Type.String({ description: 'The queue that was chosen for its letters. Otherwise missing.' })),
-  filter: nullable(LetterFilter, 'Null if messages were selected by ID, or with `q`, `where`, `fate` or `again`.'),
-  /** Only the response that starts the operation has it. */
+  filter: nullable(
+    LetterFilter,
+    'Null if messages were selected by ID, or with `again`. The values of `q` and `where` are not recorded, because they may name a person.',
+  ),
+  /** Only the response that starts the operation has these two. */
   unread: Unread,
+  unknown_fates: UnknownFates,
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
     Type.Object({
@@ -100,7 +105,7 @@ export const Operation = named('Operation', {
   finished_at: nullable(Time('When everything was sent, or the operation was cancelled'), 'Null until then.'),
   messages: Type.Object(
     {
-      total: Type.Integer({ description: 'Messages that were selected at the start.' }),
+      total: Type.Integer({ description: 'Messages that were counted by the preview, or else at the start.' }),
       waiting: Type.Integer({ description: 'Messages that are not sent yet.' }),
       sent: Type.Integer({ description: 'Messages that the operation has redriven or marked, with any outcome.' }),
       stored: Type.Integer({
@@ -109,7 +114,9 @@ export const Operation = named('Operation', {
       }),
       dead_again: Type.Integer({ description: `Messages that are dead letters again. ${DEAD_AGAIN}` }),
       ...fateFields,
-      skipped: Type.Integer({ description: 'Messages that were skipped, because they had changed since the start.' }),
+      skipped: Type.Integer({
+        description: 'Messages that were skipped, because they had changed since they were counted.',
+      }),
     },
     { description: 'A cancelled operation does not touch its waiting messages.' },
   ),
@@ -280,11 +287,13 @@ export function shownOperation(
   step: Step = NO_FATES,
 ): Static<typeof Operation> {
   const { waitsForQueue, to, ...rest } = operation;
-  const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
+  // The filter of `again` is not about dead letters, so it would read as if the operation had taken those.
+  const filter = operation.again ? null : operation.filter;
+  const { state, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const hasOnlyLetters = operation.kinds.length > 0 && operation.kinds.every((name) => isForeign(kinds, name));
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
   return {
-    ...shown({ ...rest, messageIds: null, body: null }),
+    ...shown({ ...rest, body: null }),
     ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),

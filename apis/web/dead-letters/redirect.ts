@@ -1,6 +1,5 @@
 // A redrive with `to` sends the letters of other programs to a queue that an operator has chosen.
 import type { TakenLetter } from '../../../db/destination/dead-letters/act.ts';
-import type { Preview } from '../../../db/destination/dead-letters/commands.ts';
 import type { Operation } from '../../../db/destination/dead-letters/operations.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -20,7 +19,11 @@ interface Context {
 const refused = (message: string) => new ApiError(400, 'QUEUE_REFUSED', message);
 
 /** Rejects with an `ApiError` unless all selected kinds can send their letters to this queue. */
-export async function requireTarget(queue: string, selected: Preview['kinds'], { kinds, env }: Context): Promise<void> {
+export async function requireTarget(
+  queue: string,
+  selected: readonly { kind: string }[],
+  { kinds, env }: Context,
+): Promise<void> {
   const names = selected.map(({ kind }) => kind);
   const own = names.filter((name) => !isForeign(kinds, name));
   if (own.length > 0)

@@ -255,7 +255,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     meaning:
       'We sent letters back, and could have missed their next death, for example because their dead-letter queue was down. They are dead letters again, although their service may have processed them.',
     action:
-      'Run `dead-letters list --fate unknown`, and check at the service which of them it has processed. Discard those, and redrive the others.',
+      'Run `dead-letters list --fate unknown`, and check at the service which of them it has processed. Discard those, and redrive the others by ID or with `--fate unknown`.',
     fields: ['`queue`', '`count`, `since`, and the most frequent reason in `detail`'],
   },
   retries_endless: {

@@ -8,7 +8,8 @@ import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
 import { lettersOf, resetSending } from './sent-back.ts';
-import { conditionOfAction, type Operation } from './operations.ts';
+import type { Operation } from './operations.ts';
+import { conditionOfSelection } from './selection.ts';
 
 export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
@@ -16,13 +17,9 @@ const ofOperation = (value: string) => `(select ${value} from ingestion.operatio
 /**
  * SQL condition for the dead letters that operation `$1` has yet to process. Uses subqueries, because with a join or an `or`, each batch
  * would rescan the index from the start. Before the first batch, the cursor is null, so we substitute `-infinity` and an arbitrary UUID.
- * Another program's dead letter may have died before the operation began, although we only read it afterward.
  */
-const REMAINING = `m.died_at <= ${ofOperation('until')} and m.first_seen_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
+const REMAINING = `(m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
-
-/** `is true` makes the planner hash the list, instead of looking up and sorting all its letters for each batch. */
-const IS_LISTED = `(m.message_id in ${ofOperation('unnest(message_ids)')}) is true`;
 
 /** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */
 export async function readNextLetters(
@@ -31,12 +28,12 @@ export async function readNextLetters(
   limit: number,
   bytes: number,
 ): Promise<TakenLetter[]> {
-  const { id, act, filter, messageIds, hasMoreIds, again } = operation;
-  const condition = conditionOfAction(act, hasMoreIds ? {} : (filter ?? { message_ids: messageIds }), 4);
-  const range = hasMoreIds ? `${REMAINING} and ${IS_LISTED}` : REMAINING;
+  const { id, act, filter, hasIds, total, again } = operation;
+  const counted = { by: 'operation', id, listed: hasIds ? total : undefined } as const;
+  const condition = conditionOfSelection(act, { filter: filter ?? undefined, counted }, 4);
   const next = again
-    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${range} order by died_at, message_id limit $2`
-    : firstLetters(condition, { sort: 'asc', limit: '$2', range });
+    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
+    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
   const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
     rowMode: 'array',
     text: `with next as materialized (${next}), sized as materialized (

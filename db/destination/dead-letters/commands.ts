@@ -1,15 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { cancelStatement } from '../../cancel.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
-import { type Action, conditionOfAction, type Operation, readOperation, TAKES } from './operations.ts';
+import { askedFilter } from './dead-letters.ts';
+import { type Action, type Operation, readOperation, TAKES } from './operations.ts';
+import { conditionOfSelection, type Selection } from './selection.ts';
 import { IS_GIVEN_BACK, lettersOf } from './sent-back.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
-
-export type Selection =
-  { messageIds: readonly string[]; filter?: undefined } | { filter: DeadLetterFilter; messageIds?: undefined };
 
 export interface Command {
   act: Action;
@@ -28,66 +25,44 @@ export interface Command {
 /** An operation lists only its most frequent kinds, because senders can make up any number of kind names. */
 const MAX_KINDS = 1_000;
 
-const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
-  conditionOfAction(action, { ...filter, message_ids: messageIds }, 1);
-
 /** If no dead letters match, starts nothing and resolves with undefined. The pool's timeout must be long enough to count the dead letters. */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
-  inTransaction(pool, async (client) => {
-    if (!command.again && command.selection.filter?.fate === undefined) return insertOperation(client, command);
-    // Store the IDs instead of the filter, because an older web process would select other letters. Release 1.3.0 would apply the filter
-    // of `again` to the messages that are currently dead, and releases up to 1.7.0 would ignore `fate`.
-    const { sql, values } = conditionFor(command.act, command.selection);
-    const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
-    const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
-    return insertOperation(client, { ...command, selection: { messageIds } }, command.selection.filter);
-  });
+  inTransaction(pool, (client) => insertOperation(client, command));
 
-/** `asked` is the filter for the audit log. */
-async function insertOperation(
-  client: PoolClient,
-  command: Command,
-  asked = command.selection.filter,
-): Promise<Operation | undefined> {
+/** Counts the selected letters by kind, largest first. */
+export function countSelected(client: Pool | PoolClient, command: Command) {
+  const { sql, values } = conditionOfSelection(command.act, command.selection, 1);
+  const text = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1 order by 2 desc, 1`;
+  return rowsOf<{ kind: string; letters: number }>(client, text, values);
+}
+
+/** The operation takes over the time and the IDs of its preview, `$14`. If the selection has IDs of its own, `$6`, a letter must be in both lists. */
+const INSERT = `
+  insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue, until)
+  select $1, $2, $3, $4, $5,
+         case when $6::uuid[] is null then p.message_ids
+              else array(select unnest($6) intersect select unnest(coalesce(p.message_ids, $6)) order by 1) end,
+         $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce(p.counted_at, $15::timestamptz)
+    from (select) one left join ingestion.previews p on p.id = $14`;
+
+async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
   const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false, to = null } = command;
-  const { filter = null, messageIds = null } = selection;
-  const { sql, values } = conditionFor(act, selection);
-  const count = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1`;
-  const counts = await rowsOf<{ kind: string; letters: number }>(client, count, values);
-  const total = counts.reduce((sum, { letters }) => sum + letters, 0);
-  if (total === 0 && act !== 'rebuild') return undefined;
+  const { messageIds, counted } = selection;
+  const [clock] = await rowsOf<{ now: string }>(client, 'select clock_timestamp()::text as now');
+  const counts = await countSelected(client, command);
+  if (counts.length === 0 && act !== 'rebuild') return undefined;
+  // If some letters of a preview have changed since, the operation reports them as skipped.
+  const total = counted?.listed ?? counts.reduce((sum, { letters }) => sum + letters, 0);
   const id = randomUUID();
-  const kinds = counts
-    .sort((a, b) => b.letters - a.letters)
-    .slice(0, MAX_KINDS)
-    .map(({ kind }) => kind);
-  // Releases before 1.3.0 ignore `filter.kinds` and would apply the operation to every kind. Store an empty ID list, so that they do nothing.
-  const storedIds = filter?.kinds ? [] : messageIds;
-  // Release 1.6.0 ignores `filter.queue`. It fails on this ID instead, and leaves the operation to a newer process.
-  const stored =
-    filter?.queue === undefined ? filter : { ...filter, message_ids: ['this needs a release after 1.6.0'] };
-  await client.query(
-    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue)
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13)`,
-    [
-      id,
-      act,
-      actor,
-      comment,
-      stored && JSON.stringify(stored),
-      storedIds,
-      body,
-      rate,
-      maxDeadShare,
-      total,
-      kinds,
-      again,
-      to,
-    ],
-  );
+  const kinds = counts.slice(0, MAX_KINDS).map(({ kind }) => kind);
+  const filter = selection.filter && { ...selection.filter, ...selection.search };
+  await client.query(INSERT, [
+    ...[id, act, actor, comment, filter && JSON.stringify(filter), messageIds, body, rate, maxDeadShare],
+    ...[total, kinds, again, to, counted?.id, clock?.now],
+  ]);
   const given = Object.entries({
     comment,
-    filter: asked ? askedFilter(asked) : null,
+    filter: filter ? askedFilter(filter) : null,
     rate,
     max_dead_share: maxDeadShare,
     again: again || null,
@@ -161,60 +136,4 @@ async function refusalOf(
     [messageId, ...names.map((name) => row.identity[name])],
   );
   return stored[0] && { refused: 'stored', as: stored[0].message_id };
-}
-
-export interface Preview {
-  count: number;
-  sources: { source: string; count: number }[];
-  kinds: { kind: string; count: number }[];
-  causes: { causeKey: string; reason: string; errorKind: string; errorMessage: string; count: number }[];
-}
-
-type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
-
-/** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */
-export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
-  const { sql, values } = conditionFor(command.act, command.selection);
-  const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $${values.length + 1}
-                 order by m.died_at limit ${limit}`;
-  return (await rowsOf<{ message_id: string }>(pool, text, [...values, kind])).map(({ message_id: id }) => id);
-}
-
-/** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
-export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
-  inTransaction(pool, async (client) => {
-    let ending: Promise<unknown> | undefined;
-    const end = () => {
-      ending = cancelStatement(client);
-    };
-    signal.addEventListener('abort', end, { once: true });
-    try {
-      return await readPreview(client, command);
-    } finally {
-      signal.removeEventListener('abort', end);
-      await ending;
-    }
-  });
-
-async function readPreview(client: PoolClient, command: Selecting): Promise<Preview> {
-  const { sql, values } = conditionFor(command.act, command.selection);
-  const { rows } = await client.query<Preview>(
-    `with fitting as materialized (
-       select m.source, m.kind, m.cause_key, count(*)::int as count, (array_agg(m.message_id))[1] as example
-         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3
-     )
-     select coalesce(sum(count), 0)::int as count,
-            coalesce((select json_agg(s order by s.source)
-                        from (select source, sum(count)::int as count from fitting group by 1) s), '[]') as sources,
-            coalesce((select json_agg(k order by k.kind)
-                        from (select kind, sum(count)::int as count from fitting group by 1) k), '[]') as kinds,
-            coalesce((select json_agg(c) from (
-              select f.cause_key as "causeKey", e.reason, e.error_kind as "errorKind", e.error_message as "errorMessage", f.count
-                from (select cause_key, sum(count)::int as count, (array_agg(example))[1] as example from fitting
-                       group by 1 order by 2 desc, 1 limit 20) f
-                     join ${lettersOf(command)} e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
-       from fitting`,
-    values,
-  );
-  return rows[0] ?? { count: 0, sources: [], kinds: [], causes: [] };
 }

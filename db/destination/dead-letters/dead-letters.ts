@@ -16,7 +16,7 @@ export interface DeadLetterFilter {
   kinds?: readonly string[];
   /** The queue in which another program's letter died. */
   queue?: string;
-  /** How the letter's last send has ended. An operation never stores this field: see `startOperation`. */
+  /** How the letter's last send has ended. */
   fate?: Fate;
   reason?: DeadLetterReason;
   cause_key?: string;
@@ -52,7 +52,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
 };
 
-interface LetterCondition {
+export interface LetterCondition {
   sql: string;
   values: unknown[];
   /** The same condition without the title search. Undefined if there is no title search. */

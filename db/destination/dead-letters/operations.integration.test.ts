@@ -6,7 +6,8 @@ import { transactionOn } from '../../pool.ts';
 import { readLetterDetails } from './dead-letters.ts';
 import { readMessages } from '../messages/messages.ts';
 import { settle } from '../messages/settle.ts';
-import { startEdit, startOperation, previewCommand } from './commands.ts';
+import { startEdit, startOperation } from './commands.ts';
+import { previewCommand } from './previews.ts';
 import { actOn, readNextLetters } from './act.ts';
 import {
   changeOperation,
@@ -66,12 +67,10 @@ async function act(what: Action, messageIds: readonly string[]): Promise<Operati
 }
 const standing = async (id: string) => (await readMessages(pool, [id])).get(id);
 
-test('an operation with more IDs than a worker loads takes all of them, and no other letter', async () => {
-  const [[first = '', last = ''], [other = '']] = [await letters(2), await letters(1)];
-  const gone = Array.from({ length: 20_000 }, () => randomUUID());
-  const { id } = await order('discard', [first, ...gone, last]);
-  expect(await readOperation(pool, id)).toMatchObject({ hasMoreIds: true });
-  expect([...(await take(id, 1)), ...(await take(id, 1)), ...(await take(id))].sort()).toEqual([first, last]);
+test('an operation with a long list of IDs takes all of them, and no other letter', async () => {
+  const [listed, [other = '']] = [await letters(1_100), await letters(1)];
+  const { id } = await order('discard', listed.toReversed());
+  expect([...(await take(id, 600)), ...(await take(id, 600))].sort()).toEqual(listed);
   expect(await standing(other)).toMatchObject({ state: 'dead' });
 });
 

@@ -1,7 +1,6 @@
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { conditionOf, type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
+import { type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
 import { type Fate, HAS_FATE } from './fates.ts';
-import { IS_GIVEN_BACK } from './sent-back.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
 import { countBlockedOf } from '../scheduler/blocked.ts';
@@ -18,26 +17,7 @@ export const TAKES: Record<Action, LetterState> = {
   rebuild: 'dead',
 };
 
-/** Builds the condition on `messages m` that selects an action's dead letters. `restore` excludes canceled and erased messages, which must never run,
- * and letters that were given back, which would be doubled. */
-export function conditionOfAction(
-  action: Action,
-  asked: Parameters<typeof conditionOf>[0],
-  first: number,
-): ReturnType<typeof conditionOf> {
-  const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[action] }, first);
-  return {
-    sql:
-      action === 'restore'
-        ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased') and not (${IS_GIVEN_BACK})`
-        : sql,
-    ...rest,
-  };
-}
-
 export const isSentAgain = (action: Action): boolean => action === 'redrive' || action === 'edit';
-
-const LISTED_IDS = 20_000;
 
 export interface Operation {
   id: string;
@@ -52,9 +32,8 @@ export interface Operation {
   /** The kinds that matched when the operation started. */
   kinds: string[];
   filter: DeadLetterFilter | null;
-  /** Has at most `LISTED_IDS`. If the operation has more, only the database reads them. */
-  messageIds: string[] | null;
-  hasMoreIds?: boolean | null;
+  /** Whether the operation lists the IDs of its letters. Only the database reads them, because there can be millions. */
+  hasIds: boolean;
   body: Buffer | null;
   /** Whether the operation resends dead letters that were already sent back to another program. */
   again?: boolean;
@@ -70,7 +49,7 @@ export interface Operation {
   canaryDead: number;
   orderedAt: Date;
   finishedAt: Date | null;
-  /** `total` counts the messages that matched at the start. `taken` counts the messages processed so far. */
+  /** `total` counts the messages that matched in the preview, or else at the start. `taken` counts the messages processed so far. */
   total: number;
   taken: number;
   /** This field and the next two count the resent messages by outcome. */
@@ -82,8 +61,7 @@ export interface Operation {
 
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter - 'message_ids' as filter, o.body,
-         o.message_ids[:${LISTED_IDS}] as "messageIds", cardinality(o.message_ids) > ${LISTED_IDS} as "hasMoreIds",
+  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter, o.body, o.message_ids is not null as "hasIds",
          o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",

@@ -121,7 +121,7 @@ const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it agai
  * dead so that dead-letter filters work on them.
  */
 const SENT_BACK = `(
-  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, m.first_seen_at, m.died_in,
+  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, m.changed_at, m.first_seen_at, m.died_in,
          'attempts_exhausted' as reason,
          'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
          '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key

@@ -5,7 +5,6 @@ import { askBalance } from '../../../cli/desk/balance.ts';
 import { listCauses, showLetter } from '../../../cli/desk/letters.ts';
 import { showStatus } from '../../../cli/desk/status.ts';
 import { runAction } from '../../../cli/desk/terminal.fixture.ts';
-import { conditionOf, type DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import { deadLettersOf, startConsumer } from '../../../index.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
@@ -96,7 +95,7 @@ test('a consumer adds the queue to the letters that an older release has stored'
   await eventually(async () => expect(await ranking()).toMatchObject(RANKING)).finally(() => consumer.stop());
 });
 
-test('an operation on one queue leaves the others alone, and a release that ignores the queue cannot run it', async () => {
+test('an operation on one queue leaves the others alone', async () => {
   await system.post('/v0/dead-letters/discard', { selection: { filter: { queue: 'shard.1' } }, reason: 'old' });
   await system.untilLetters(
     'shard.',
@@ -105,12 +104,4 @@ test('an operation on one queue leaves the others alone, and a release that igno
   expect(await system.get('/v0/operations')).toMatchObject({
     operations: [{ filter: { queue: 'shard.1' }, sends_back: true }],
   });
-
-  const { rows } = await system.pool.query<{ filter: DeadLetterFilter }>(
-    `select filter - 'queue' as filter from ingestion.operations`,
-  );
-  const { sql, values } = conditionOf(rows[0]?.filter ?? {}, 1);
-  await expect(system.pool.query(`select from ingestion.messages m where ${sql}`, values)).rejects.toThrow(
-    'a release after 1.6.0',
-  );
 });

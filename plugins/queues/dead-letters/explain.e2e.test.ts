@@ -125,12 +125,12 @@ test('the chart has each dead and each recovered letter', async () => {
   expect([sumOf('dead'), sumOf('recovered')]).toEqual([200, [...FLAKY].filter((n) => !DEAD.outage.has(n)).length]);
 });
 
-test('a redrive of a group sends only its letters, and stores their IDs for older processes', async () => {
+test('a redrive of a group sends only its letters, and records its queue and fields', async () => {
   isFixed = true;
   const where = ['header.tenant=acme', 'key=order.refunded'];
   await run((terminal) => changeLetters(terminal, 'redrive', [], { queue: 'billing', where, wait: true }));
   expect(ascending(afterFix)).toEqual(PLANTED[1]);
   const { rows } = await system.pool.query('select filter, cardinality(message_ids) as ids from ingestion.operations');
-  expect(rows).toEqual([{ filter: null, ids: afterFix.length }]);
+  expect(rows).toEqual([{ filter: { queue: 'billing', where: ['header.tenant …', 'key …'] }, ids: afterFix.length }]);
   expect((await explained('billing')).groups).toHaveLength(2);
 });

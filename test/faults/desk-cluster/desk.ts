@@ -135,7 +135,7 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
       consumer = await start();
     },
     makeRetriesDue: () => post('/v0/messages/retry', { kind: DESK_KIND }),
-    redrive: () => post('/v0/dead-letters/redrive', { selection: { filter: { kind: DESK_KIND } } }),
+    redriveUnknown: () => post('/v0/dead-letters/redrive', { selection: { filter: { fate: 'unknown' } } }),
     async endWatchTime(): Promise<void> {
       await pool.query(`update ingestion.letter_sends set watch_until = now() where state = 'watching'`);
     },

@@ -33,7 +33,7 @@ function expectUnknown(desk: Desk): Promise<void> {
 
 async function redriveOnce(desk: Desk): Promise<void> {
   await desk.service.expectDeliveriesOfEach(2);
-  await desk.redrive();
+  await desk.redriveUnknown();
   await expectStored(desk, 3);
 }
 

@@ -129,6 +129,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       ${targets.length > 0 ? table([text('dry-run.targets'), text('dry-run.consumers'), number], targets) : nothing}
       ${hazards.length > 0 ? table([text('dry-run.hazards'), number], hazards) : nothing}
       ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
+      ${counted.unknown_fates ? hint(count('dry-run.unknown-fates', counted.unknown_fates)) : nothing}
       ${counted.unread ? hint(count('search.unread', counted.unread)) : nothing}
       ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>
@@ -195,8 +196,9 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       comment: isDiscard && !comment?.trim() ? text('discard.reason.missing') : '',
     }),
     async send({ rate, share, comment }) {
+      if (!counted) return;
       await page.startOperation(path, {
-        selection,
+        selection: { ...selection, preview: counted.preview },
         again,
         to,
         [isDiscard ? 'reason' : 'comment']: comment?.trim() || undefined,

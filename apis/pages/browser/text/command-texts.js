@@ -17,6 +17,10 @@ export const commandTexts = {
     '{n} {message was|messages were} not checked. There are too many, or the broker is unavailable.',
     '{n} {mensagem não foi verificada|mensagens não foram verificadas}. São muitas, ou o broker está indisponível.',
   ],
+  'dry-run.unknown-fates': [
+    '{n} {letter of unknown fate is|letters of unknown fate are} left out, because the service may have processed {it|them}. To redrive such letters, select them in the list.',
+    '{n} {mensagem de desfecho desconhecido fica|mensagens de desfecho desconhecido ficam} de fora, pois o serviço pode {tê-la|tê-las} processado. Para reenviar mensagens assim, selecione-as na lista.',
+  ],
   'dry-run.frozen': [
     'Messages that die from now on are not included.',
     'Mensagens que morrerem a partir de agora não entram.',

@@ -233,7 +233,8 @@ for (const { title, broker } of eachBroker()) {
       await channel.deleteQueue('billing.dlq');
       await system.untilLetters('', [{ state: 'dead', error_message: REJECTED, send: 'unknown' }]);
       await channel.assertQueue('billing.dlq');
-      const preview = await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, dry_run: true });
+      const selection = { filter: { fate: 'unknown' } };
+      const preview = await system.post('/v0/dead-letters/redrive', { selection, dry_run: true });
       expect(preview.hazards).toContainEqual({ verdict: 'go on', text: containing('may have processed it'), count: 1 });
       expect(await system.get('/v0/dead-letters/explanation?queue=billing')).toMatchObject({
         unknown_fates: 1,

@@ -1,0 +1,140 @@
+// The letters that a redrive, a discard or a restore selects.
+import Type, { type Static } from 'typebox';
+import { type Command, readStates } from '../../../db/destination/dead-letters/commands.ts';
+import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
+import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
+import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { readWhere } from '../../../messages/fields/where.ts';
+import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
+import { retentionHint } from '../../../messages/retention.ts';
+import { counted } from '../../../runtime/progress.ts';
+import { ApiError, invalidRequest } from '../../http/errors.ts';
+import { onDestination } from '../requests.ts';
+import { Uuid } from '../schemas.ts';
+import { LetterFilter, type Reader, readLetterFilter, resolveLetterFilter } from './filter.ts';
+
+export const MAX_IDS = 1_000;
+const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
+const preview = Type.Optional(
+  Uuid(
+    'The `preview` of a dry run. The operation only takes letters that it has counted, and that have not changed since.',
+  ),
+);
+export const SelectionAsked = Type.Union(
+  [
+    Type.Object({ message_ids: MessageIds, preview }, { additionalProperties: false }),
+    Type.Object(
+      { filter: LetterFilter, preview },
+      {
+        additionalProperties: false,
+        description:
+          'Selects all matching dead letters; an empty filter selects all. `state` is ignored. A redrive leaves out letters of unknown fate, unless `fate` selects them.',
+      },
+    ),
+  ],
+  { description: 'Messages that are dead-lettered after the request are not included.' },
+);
+
+export const UnknownFates = Type.Optional(
+  Type.Integer({
+    description:
+      'How many further letters match the filter of a redrive, but are left out because their service may have processed them. Select them by ID or with `fate`. Missing if 0.',
+  }),
+);
+
+/** The fields of a response that count the letters which are not selected. Each is missing if it is 0. */
+export interface LeftOut {
+  unread?: number;
+  unknown_fates?: number;
+}
+
+/** Rejects with an `ApiError` if the filter is invalid or can never match, or if the preview is unknown. */
+export async function readSelection(
+  asked: Static<typeof SelectionAsked>,
+  action: Pick<Command, 'act' | 'again'>,
+  reader: Reader,
+): Promise<{ selection: Selection; leftOut: LeftOut }> {
+  const previewed = asked.preview === undefined ? undefined : await requirePreview(reader.pool, asked.preview);
+  if ('message_ids' in asked) {
+    const messageIds = [...new Set(asked.message_ids.map((id) => id.toLowerCase()))];
+    return { selection: { messageIds, counted: previewed }, leftOut: {} };
+  }
+  const { selection, leftOut } = await readFilter(asked.filter, action, reader);
+  return { selection: { ...selection, counted: previewed }, leftOut };
+}
+
+export async function countUnknownFates(pool: Pool, command: Command): Promise<LeftOut> {
+  const letters = await onDestination(() => countLeftOut(pool, command));
+  return letters > 0 ? { unknown_fates: letters } : {};
+}
+
+async function requirePreview(pool: Pool, id: string) {
+  const found = await onDestination(() => findPreview(pool, id));
+  if (found) return found;
+  const message =
+    'This preview does not exist, or is more than a day old. Nothing was changed. Count the letters again.';
+  throw new ApiError(409, 'PREVIEW_UNKNOWN', message);
+}
+
+async function readFilter(
+  asked: LetterFilter,
+  { act, again }: Pick<Command, 'act' | 'again'>,
+  reader: Reader,
+): Promise<{ selection: Selection; leftOut: LeftOut }> {
+  const filter = readLetterFilter(asked, reader.kinds);
+  if (filter === undefined)
+    throw invalidRequest(
+      'The filter contains a NUL or half of a surrogate pair, which no source, kind or title has. Remove that character.',
+    );
+  // Ignore the filter's state, because the command implies it. For example, a restore applies only to discarded messages.
+  delete filter.state;
+  if (again && (filter.cause_key ?? filter.reason))
+    throw invalidRequest('Letters that were sent back have no cause or reason. Select them by kind, title or time.');
+  const { q, where } = asked;
+  if ((q ?? where) === undefined) return { selection: { filter }, leftOut: {} };
+  if (again)
+    throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
+  const found = await resolveLetterFilter({ ...asked, state: TAKES[act] }, reader);
+  const search = {
+    ...(q !== undefined && { q: '…' }),
+    ...(where && { where: where.map((condition) => `${readWhere(condition).field} …`) }),
+  };
+  return { selection: { filter, messageIds: found.filter?.message_ids ?? [], search }, leftOut: found.counts };
+}
+
+/** Explains why a command has found no letters. */
+export async function nothingSelected(
+  pool: Pool,
+  { act, selection, again }: Command,
+  kinds: Kinds,
+  { unread = 0, unknown_fates: unknown = 0 }: LeftOut,
+): Promise<ApiError> {
+  const refusal = (message: string) => new ApiError(400, 'NOTHING_SELECTED', message);
+  if (selection.counted)
+    return refusal(
+      `None of the letters in the preview is left to ${act}. They have changed since, or the preview was of another selection. Count them again.`,
+    );
+  if (again) {
+    const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
+    return refusal(`Only ${which} can be sent again, and none is selected.`);
+  }
+  const ofUnread = unread > 0 ? ` We could not look into the body of ${counted(unread, 'letter')}.` : '';
+  if (unknown > 0)
+    return refusal(
+      `Nothing was redriven. The filter only matches ${counted(unknown, 'letter')} of unknown fate, which the service may have processed already. Check that, and select such letters by ID or with --fate unknown.${ofUnread}`,
+    );
+  if (selection.filter || !selection.messageIds)
+    return refusal(`No letter in state ${TAKES[act]} matches the filter.${ofUnread} Change the filter.`);
+  const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
+  if (states.length === 0)
+    return new ApiError(
+      404,
+      'LETTER_UNKNOWN',
+      `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
+    );
+  const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
+  const maySendAgain = act === 'redrive' && states.includes('stored') && namesOfForeign(kinds).length > 0;
+  const hint = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
+  return new ApiError(409, 'LETTER_STATE', message + hint);
+}

@@ -1,0 +1,87 @@
+// Counts the letters that a command would take, and remembers them for the operation that follows.
+import { randomUUID } from 'node:crypto';
+import { cancelStatement } from '../../cancel.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import type { Command } from './commands.ts';
+import { countUnknownAmong } from './fates.ts';
+import { conditionOfSelection, type Counted, leavesOutUnknownFates } from './selection.ts';
+import { lettersOf } from './sent-back.ts';
+
+export interface Preview {
+  id: string;
+  count: number;
+  sources: { source: string; count: number }[];
+  kinds: { kind: string; count: number }[];
+  causes: { causeKey: string; reason: string; errorKind: string; errorMessage: string; count: number }[];
+}
+
+type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
+
+/** Each new preview deletes those that are older than this. */
+const KEPT_FOR = '1 day';
+
+/** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
+export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
+  inTransaction(pool, async (client) => {
+    let ending: Promise<unknown> | undefined;
+    const end = () => {
+      ending = cancelStatement(client);
+    };
+    signal.addEventListener('abort', end, { once: true });
+    try {
+      return await storePreview(client, command);
+    } finally {
+      signal.removeEventListener('abort', end);
+      await ending;
+    }
+  });
+
+async function storePreview(client: PoolClient, command: Selecting): Promise<Preview> {
+  const id = randomUUID();
+  const { sql, values } = conditionOfSelection(command.act, command.selection, 2);
+  const { rows } = await client.query<Omit<Preview, 'id'>>(
+    `with fitting as materialized (
+       select m.source, m.kind, m.cause_key, count(*)::int as count, array_agg(m.message_id) as ids
+         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3
+     ), stored as (
+       insert into ingestion.previews (id, counted_at, message_ids)
+       values ($1, clock_timestamp(), array(select unnest(ids) from fitting order by 1))
+     ), expired as (
+       delete from ingestion.previews
+        where id in (select id from ingestion.previews where counted_at < now() - interval '${KEPT_FOR}' for update skip locked)
+     )
+     select coalesce(sum(count), 0)::int as count,
+            coalesce((select json_agg(s order by s.source)
+                        from (select source, sum(count)::int as count from fitting group by 1) s), '[]') as sources,
+            coalesce((select json_agg(k order by k.kind)
+                        from (select kind, sum(count)::int as count from fitting group by 1) k), '[]') as kinds,
+            coalesce((select json_agg(c) from (
+              select f.cause_key as "causeKey", e.reason, e.error_kind as "errorKind", e.error_message as "errorMessage", f.count
+                from (select cause_key, sum(count)::int as count, (array_agg(ids[1]))[1] as example from fitting
+                       group by 1 order by 2 desc, 1 limit 20) f
+                     join ${lettersOf(command)} e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
+       from fitting`,
+    [id, ...values],
+  );
+  return { id, count: 0, sources: [], kinds: [], causes: [], ...rows[0] };
+}
+
+/** Resolves with undefined if the preview has been deleted, or has never existed. */
+export async function findPreview(pool: Pool, id: string): Promise<Counted | undefined> {
+  const text = `select 'preview' as by, id, cardinality(message_ids) as listed from ingestion.previews where id = $1`;
+  return (await rowsOf<Counted>(pool, text, [id]))[0];
+}
+
+/** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */
+export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
+  const { sql, values } = conditionOfSelection(command.act, command.selection, 2);
+  const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $1 order by m.died_at limit ${limit}`;
+  return (await rowsOf<{ message_id: string }>(pool, text, [kind, ...values])).map(({ message_id: id }) => id);
+}
+
+/** Counts the letters that match the command's filter, but are left out because their fate is unknown. */
+export async function countLeftOut(pool: Pool, { act, selection, again }: Selecting): Promise<number> {
+  if (again || !leavesOutUnknownFates(act, selection)) return 0;
+  const { filter, messageIds } = selection;
+  return countUnknownAmong(pool, conditionOfSelection(act, { filter: { ...filter, fate: 'unknown' }, messageIds }, 1));
+}
