@@ -7,7 +7,7 @@ export const WHY_NOT_RETRIED = {
   exempt: 'its queue is exempt from retries',
   given_up: 'its service has already given up',
   framework_has_copy:
-    'its framework rejects each failed attempt, and has its own copy unless this was the last one and there is no failure transport',
+    'its framework rejects each failed attempt, so a later attempt may have succeeded. Check that before you redrive it',
   expired: 'it has expired',
   overflowed: 'a retry would push other messages out of the queue',
   crashed: 'it would probably crash its service again',

@@ -213,11 +213,24 @@ CREATE TABLE ingestion.lanes (
   CONSTRAINT lanes_pkey PRIMARY KEY (name)
 );
 
+CREATE TABLE ingestion.letter_attempts (
+  message_id uuid NOT NULL, message_hash uuid NOT NULL, retries integer NOT NULL,
+  has_previous boolean NOT NULL DEFAULT false, has_next boolean NOT NULL DEFAULT false,
+  CONSTRAINT letter_attempts_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX letter_attempts_by_hash ON ingestion.letter_attempts USING btree (message_hash);
+
 CREATE TABLE ingestion.letter_readers (
   kind text NOT NULL, reader uuid NOT NULL, stored_until timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT letter_readers_pkey PRIMARY KEY (kind, reader)
 );
+
+CREATE TABLE ingestion.letter_receipts (
+  id uuid NOT NULL, source text NOT NULL, received_at timestamp with time zone NOT NULL DEFAULT now(),
+  letters jsonb NOT NULL,
+  CONSTRAINT letter_receipts_pkey PRIMARY KEY (id)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
 
 CREATE TABLE ingestion.letter_sends (
   message_id uuid NOT NULL, operation uuid, delivery_hash uuid,

@@ -183,7 +183,7 @@ async function consumeQueue(
     const store = async (batch: Parameters<typeof pass>[0]) => {
       const [room] = await Promise.all([
         roomOfLane(),
-        pass(batch, { source, queueName, virtualHost: custody?.virtualHost() }),
+        pass(batch, { source, queueName, virtualHost: custody?.virtualHost(), receipts: custody?.receipts() }),
       ]);
       if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
     };
@@ -212,6 +212,7 @@ async function consumeQueue(
   async function session(works: () => void): Promise<void> {
     step = 'opening';
     const connection = await connectTo(queue, rabbitmq, `consumer: ${source}`);
+    custody?.open(connection);
     const closing = new AbortController();
     let binding: Promise<void> | undefined;
     try {
@@ -244,6 +245,7 @@ async function consumeQueue(
       }
     } finally {
       closing.abort();
+      await custody?.close();
       await connection.close();
       await binding;
       await soleReader?.release();

@@ -146,7 +146,7 @@ export async function consumeMatches(
     try {
       const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
       await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost() });
+        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost(), receipts: custody.receipts() });
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -163,6 +163,7 @@ export async function consumeMatches(
 
   async function session(works: () => void): Promise<void> {
     const connection = await connectTo(many, rabbitmq, `consumer: ${kind.name}`);
+    custody.open(connection);
     try {
       steps.report();
       while (!stop.aborted) {
@@ -192,6 +193,7 @@ export async function consumeMatches(
         else await pause(REST * (performance.now() - storedAt < LATELY ? 1 : slowdownFor(neighbors())), stop);
       }
     } finally {
+      await custody.close();
       await connection.close();
     }
   }

@@ -23,7 +23,7 @@ export async function createPass(
   const virtualHostName = virtualHostNameOf(queue, rabbitmq);
   return async (
     batch: Batch<Message>,
-    from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost'>,
+    from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost' | 'receipts'>,
   ): Promise<void> => {
     const { due, isRepeatable } = await store(batch.messages(), {
       ...from,
@@ -45,9 +45,13 @@ export async function createPass(
       },
     });
     const announce = () => keepTrying('publishing tickets', () => lane.announce(due));
+    async function confirm(): Promise<void> {
+      await batch.confirm();
+      from.receipts?.noteAcknowledgment();
+    }
     // Publish the tickets before acknowledging, so that a crash leads to a redelivery instead of a wait for the sweeper. Messages without a
     // key need the opposite order, because a redelivery would store them twice.
-    const [first, second] = isRepeatable ? [announce, batch.confirm] : [batch.confirm, announce];
+    const [first, second] = isRepeatable ? [announce, confirm] : [confirm, announce];
     try {
       await first();
     } finally {

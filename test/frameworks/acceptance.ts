@@ -125,24 +125,20 @@ async function checkLetters(scene: Scene): Promise<void> {
   expect(await runsThat('failed'), 'failed runs in the end').toEqual([failures, failures, failures + attempts]);
 }
 
-/** Nothing tells a final failure from an attempt that the framework has retried, so none of these letters asks for a decision. */
+/** The framework rejects every attempt. Only the last one of each message stays a dead letter. */
 async function checkCopies(scene: Scene): Promise<void> {
   const { service, expected, attempts, api, until, untilDead, runsThat } = scene;
-  await until(async () => expect(await scene.list('discarded'), 'the copies').toHaveLength(2 * attempts));
-  await untilDead(0);
+  await until(async () => expect(await scene.list('discarded'), 'the copies').toHaveLength(2 * (attempts - 1)));
+  for (const letter of await untilDead(2)) expect(letter.error_message, 'the error').toContain(expected.error);
   expect(await runsThat('failed'), 'runs with --retry').toEqual([attempts, attempts]);
 
-  // An operator can still restore one. A canary must not pass while the service is broken.
-  const copy = (await scene.list('discarded')).find(({ error_message: text }) => text.includes(expected.error ?? ''));
-  expect(copy, 'a copy that shows the error').toBeDefined();
-  await api.post('/v0/dead-letters/restore', { selection: { message_ids: [copy?.message_id] } });
-  await untilDead(1);
+  // A canary must not pass while the service is broken.
   expect(await scene.tryCanary(), 'the step of the canary').toMatchObject({ dead_again: 1, not_sent: 1 });
 
-  await untilDead(1);
+  await untilDead(2);
   await service.setFixed(true);
   await scene.redrive();
-  await until(async () => expect(await runsThat('succeeded'), 'runs after the redrive').toEqual([1]));
+  await until(async () => expect(await runsThat('succeeded'), 'runs after the redrive').toEqual([1, 1]));
   await api.stop();
   expect(await runsThat('failed'), 'failed runs in the end').toEqual([attempts, attempts]);
 }

@@ -36,13 +36,16 @@ export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFro
 const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
   and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;
 
-/** Counts the rejections that we have discarded in the last day, because their framework has kept a copy. */
+/** SQL condition on a discarded letter in `messages m`. We have discarded it ourselves, because its framework retries a copy. */
+export const IS_SET_ASIDE = `m.not_retried = 'framework_has_copy' and m.operation is null and m.freed_at is null and m.erased_cycle is null`;
+
+/** Counts the rejections that release 1.8.0 has discarded without having seen a later attempt. */
 export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
   rowsOf<{ queue: string; letters: number }>(
     pool,
-    `select died_in as queue, count(*)::int as letters from ingestion.messages
-      where ${inPhases('discarded')} and coalesce(due_at, changed_at) > now() - interval '1 day'
-        and not_retried = 'framework_has_copy' and operation is null and freed_at is null group by 1 order by 1`,
+    `select died_in as queue, count(*)::int as letters from ingestion.messages m
+      where ${inPhases('discarded')} and ${IS_SET_ASIDE}
+        and not exists (select from ingestion.letter_attempts where message_id = m.message_id) group by 1 order by 1`,
     [kinds],
   );
 

@@ -6,7 +6,7 @@ import { bulkOf, type Columns } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { change, copied, ID, setList } from '../messages/change.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from '../messages/encoding.ts';
-import { discardCopy, markDead, type Retaken, retryLetter, takeBack } from '../messages/letter-transitions.ts';
+import { markDead, type Retaken, retryLetter, takeBack } from '../messages/letter-transitions.ts';
 
 /** Hashes, formatted as UUIDs. */
 export interface LetterHashes {
@@ -70,21 +70,14 @@ const columnsOf = (hashes: readonly LetterHashes[]) => [
 
 /**
  * Finds sent-back dead letters of the given kinds, either by the IDs in `marked` or by the hashes of their AMQP message ID and body.
- * For `parked`, one of these hashes is enough, but only if we still watch the letter. `closed` has those of `ownIds` that we have given back,
- * and those of `newIds` that an operator has discarded, but not erased.
+ * For `parked`, one of these hashes is enough, but only if we still watch the letter.
  */
 export async function readKnownLetters(
   pool: Pool,
   kinds: readonly string[],
-  {
-    marked,
-    alike,
-    parked,
-    ownIds,
-    newIds,
-  }: Record<'marked' | 'ownIds' | 'newIds', readonly string[]> & Record<'alike' | 'parked', readonly LetterHashes[]>,
-): Promise<{ sent: SentLetter[]; closed: Set<string> }> {
-  const rows = await rowsOf<[string, number, string, string | null, string, Buffer | null, boolean, boolean]>(pool, {
+  { marked, alike, parked }: { marked: readonly string[] } & Record<'alike' | 'parked', readonly LetterHashes[]>,
+): Promise<SentLetter[]> {
+  const rows = await rowsOf<[string, number, string, string | null, string, Buffer, boolean, boolean]>(pool, {
     rowMode: 'array',
     text: `
       select message_id, s.cycle, s.body_hash, s.id_hash, s.death_hash, s.route, m.operation is not null,
@@ -92,26 +85,20 @@ export async function readKnownLetters(
         from (select * from ingestion.sent_letters where message_id = any ($2::uuid[])
               union select s.* from unnest($3::uuid[], $4::uuid[]) as i (id_hash, body_hash)
                                     join ingestion.sent_letters s using (id_hash, body_hash)
-              union select s.* from (select distinct * from unnest($6::uuid[], $7::uuid[])) as i (id_hash, body_hash) cross join lateral (
+              union select s.* from (select distinct * from unnest($5::uuid[], $6::uuid[])) as i (id_hash, body_hash) cross join lateral (
                 select s.* from (select * from ingestion.sent_letters where id_hash = i.id_hash
                                   union all select * from ingestion.sent_letters where body_hash = i.body_hash and queue_hash is not null) s
                  where exists (select from ingestion.letter_sends where message_id = s.message_id and cycle = s.cycle
                                   and state in ('sending', 'queued', 'delivered', 'watching', 'unknown') limit 1)
-                 limit cardinality($7) * 2) s) s
+                 limit cardinality($6) * 2) s) s
         join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) and not ${IS_GIVEN_BACK}
-       union all
-      select message_id, null, null, null, null, null, null, null from ingestion.messages m
-       where message_id = any ($5::uuid[]) and (${IS_GIVEN_BACK} or message_id = any ($8::uuid[]) and state = 'discarded' and erased_cycle is null)
        order by message_id`,
-    values: [kinds, marked, ...columnsOf(alike), ownIds, ...columnsOf(parked), newIds],
+    values: [kinds, marked, ...columnsOf(alike), ...columnsOf(parked)],
   });
-  const known = { sent: new Array<SentLetter>(), closed: new Set<string>() };
-  for (const [messageId, cycle, body, id, death, route, isOfOperator, isUnknown] of rows) {
+  return rows.map(([messageId, cycle, body, id, death, route, isOfOperator, isUnknown]) => {
     const hashes = { body, id: id ?? undefined, death };
-    if (route) known.sent.push({ messageId, isOfOperator, isUnknown, cycle, hashes, route: routeIn(route) });
-    else known.closed.add(messageId);
-  }
-  return known;
+    return { messageId, isOfOperator, isUnknown, cycle, hashes, route: routeIn(route) };
+  });
 }
 
 const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
@@ -197,11 +184,6 @@ export async function noteFirstDeaths(client: PoolClient, letters: readonly Iden
      insert into ingestion.sent_letters (${IDENTITIES.names}, cycle) select *, 0 from ${IDENTITIES.unnest(2)} on conflict do nothing`,
     [ancestors, ...IDENTITIES.values(letters)],
   );
-}
-
-/** Call this in the transaction that inserts the letters, so that nothing sees them as dead. */
-export async function discardCopies(client: PoolClient, letters: readonly { messageId: string }[]): Promise<void> {
-  await change(client, discardCopy, letters);
 }
 
 /** A letter that we have given back. */

@@ -100,8 +100,13 @@ export const returnToDesk: Transition<Identified & { cycle: number; error: Failu
   notifies: false,
 };
 
-/** Discards a rejected delivery of which its framework has kept a copy. */
-export const discardCopy: Transition = { from: ['dead'], to: 'discarded', notifies: false };
+/** Discards a rejection that a later attempt has followed, unless an operator has acted on it. Retention does not count that as a decision. */
+export const discardCopy: Transition = {
+  from: ['dead'],
+  to: 'discarded',
+  where: `m.not_retried = 'framework_has_copy' and m.operation is null`,
+  notifies: false,
+};
 
 const GIVEN_BACK = 'it was given back to its dead-letter queue';
 

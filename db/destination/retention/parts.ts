@@ -3,6 +3,7 @@ import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { KEYED_PREFIX } from '../../../messages/outgoing.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { IS_EDITED } from '../dead-letters/dead-letters.ts';
+import { IS_SET_ASIDE } from '../dead-letters/queues.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { HORIZON } from './horizons.ts';
@@ -58,7 +59,7 @@ const blankEdits = (acts: string) => `
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
   )`;
 
-const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters', 'letter_sends'].map(
+const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters', 'letter_sends', 'letter_attempts'].map(
   (table) =>
     `its_${table} as (delete from ingestion.${table} where message_id = any (array(select message_id from gone)))`,
 );
@@ -66,7 +67,8 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters', 'letter_sends'].
 /**
  * SQL for a message's retention period, where null means forever. We keep a message as long as its source row exists, or the next snapshot would
  * process and count that row again. A filtered-out row still exists too: its message is in state `deleted`, but has a digest in `content`.
- * The dead letter of a row never expires, because it is the only sign that the destination differs from the source.
+ * The dead letter of a row never expires, because it is the only sign that the destination differs from the source. A letter that no
+ * operator has discarded stays as long as a dead one.
  */
 const AGE_OF_MESSAGE = `
   case when m.reason = 'replaced' then r.stored
@@ -75,6 +77,7 @@ const AGE_OF_MESSAGE = `
        when m.state = 'stored' then r.stored
        when m.state = 'dead' then r.dead
        when m.state <> 'discarded' then null
+       when ${IS_SET_ASIDE} then r.dead
        when r.kind is not null then r.discarded
        when m.kind <> all (array(select unnest(kinds) from ingestion.lanes union select name from ingestion.kinds)) then (select unknown from given) end`;
 

@@ -1,4 +1,4 @@
-// Tells operators about the rejections that we discard. Without a failure transport, some of them are the only trace of a final failure.
+// Tells operators about the rejections that release 1.8.0 has discarded. Without a failure transport, some of them are the only trace of a final failure.
 import type { QueueNotice, WebPart } from '../../../apis/web/plugin.ts';
 import { countDiscardedCopies } from '../../../db/destination/dead-letters/queues.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -19,8 +19,8 @@ export const noticesOfCopies: NonNullable<WebPart['noticesOfQueues']> = async (k
   counters.set(pool, count);
   return (await count()).map(({ queue, letters }): QueueNotice => {
     const text =
-      `In the last day, we have discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
-      'it retries. Only its failure transport shows what has failed for good, so give it one. To see them, run: ' +
+      `An earlier release has discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
+      'it retries. Some may be final failures, so we keep them until you restore them, and then redrive or discard them. To see them, run: ' +
       `order-ingestion dead-letters list --discarded --queue ${shellWord(queue)}`;
     return { is: 'note', text };
   });

@@ -29,9 +29,8 @@ const CONCURRENCY = 200;
  * A redrive delivers each message at least once. It sends up to 200 at a time, so their order can change. While RabbitMQ is unavailable or
  * the queue is full, it waits without using up attempts.
  *
- * Each dead letter's title contains its queue, its task or type, and its ID. A delivery counts as a duplicate only if it has a message ID,
- * and its body, properties and routing keys all match. So messages that only share an ID, as after a fanout, stay separate. So do identical
- * ones that several services may have published.
+ * Each dead letter's title contains its queue, its task or type, and its ID. Identical messages stay separate letters. A delivery only
+ * counts as a duplicate if we have caused the repeat, by a crash before our acknowledgment or by sending a letter twice.
  *
  * If your messages came through the default exchange, the RabbitMQ user only needs to read the dead-letter queue and write to
  * `amq.default`. If their exchange also routes to other queues, we declare an exchange such as `billing.ingestion-redrive.events`, so that

@@ -64,6 +64,8 @@ export interface Framework {
   queuesOf?: (message: FailedMessage, survey: Survey | undefined) => string[];
   /** What a rejection means: the framework never wants the message again, or it has kept a copy of its own. */
   rejectionOf?: (message: FailedMessage) => 'given up' | 'copied' | undefined;
+  /** If the framework rejects every failed attempt, returns how many came before this copy of the message. */
+  retriesOf?: (message: FailedMessage) => number | undefined;
   /** The headers that describe a failure. We remove them from each message that we send back. */
   failureHeaders?: RegExp;
   /** Returns the value that a counter of retries has after a redrive, or undefined for other headers. Both values are in wire format. */

@@ -1,6 +1,8 @@
 // These tests add to the acceptance test in `test/frameworks`: handmade services, tasks that look alike, and private data in wrappers.
 import type { ConsumeMessage } from 'amqplib';
 import { describe, expect, test } from 'vitest';
+import { forgetPages } from '../../../../db/destination/retention/parts.ts';
+import { inTransaction } from '../../../../db/pool.ts';
 import { deadLettersOf } from '../../../../index.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
@@ -104,15 +106,48 @@ for (const { title, broker } of eachBroker()) {
       ).toBe('aaabbbccc');
     });
 
-    test("status says that we have discarded Symfony's rejections, which get no retry", async () => {
+    const STAMP = 'X-Message-Stamp-Symfony\\Component\\Messenger\\Stamp\\';
+    const retryStamps = (...counts: number[]) => ({
+      [`${STAMP}RedeliveryStamp`]: JSON.stringify(counts.map((retryCount) => ({ retryCount }))),
+    });
+
+    test('a rejection of Symfony is a dead letter until its next attempt arrives, and gets no retry', async () => {
       const system = await start({ retries: RETRIES }, 'reject');
-      const headers = { 'X-Message-Stamp-Symfony\\Component\\Messenger\\Stamp\\BusNameStamp': '[]' };
-      system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { headers });
-      await system.untilLetters('', [{ state: 'discarded', send: null }]);
+      const fail = (...counts: number[]) =>
+        system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { headers: retryStamps(...counts) });
+      const untilStates = (...states: string[]) =>
+        eventually(async () => expect((await system.letters('')).map(({ state }) => state).sort()).toEqual(states));
+      // Two identical messages fail, and only one of them is retried. Its attempts arrive out of order.
+      fail();
+      fail();
+      fail(1, 2);
+      await untilStates('dead', 'dead', 'dead');
+      fail(1);
+      await untilStates('dead', 'dead', 'discarded', 'discarded');
+
+      const sent = { [`${STAMP}SentToFailureTransportStamp`]: '[{"originalReceiverName":"billing"}]' };
+      system.channel.sendToQueue('billing.dlq', Buffer.from(PAYMENT), { headers: { ...retryStamps(1, 2, 0), ...sent } });
+      await untilStates('dead', 'dead', 'discarded', 'discarded', 'discarded');
+      expect(system.deliveries).toHaveLength(4);
+    });
+
+    test('retention keeps the rejections that release 1.8.0 has discarded, and status counts them', async () => {
+      const system = await start({}, 'reject');
+      for (const messageId of ['old', 'unwanted'])
+        system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { messageId, headers: retryStamps(1) });
+      await system.untilLetters('', [{ state: 'dead' }, { state: 'dead' }]);
+      await system.post('/v0/dead-letters/discard', { selection: { filter: { title: 'unwanted' } }, reason: 'a test' });
+      await system.untilLetters('', [{ state: 'dead' }, { state: 'discarded' }]);
+      await system.pool.query(`
+        delete from ingestion.letter_attempts; delete from ingestion.horizons;
+        update ingestion.messages set state = 'discarded', changed_at = now() - interval '1 year'`);
+      const rule = { kind: 'billing.dlq', lane: 'billing.dlq', stored: 1, deleted: 1, discarded: 1, dead: null, history: 1 };
+      const rules = { kinds: [rule], unknown: 1, audit: null };
+      await inTransaction(system.pool, (client) => forgetPages(client, 'messages', rules, { from: 0, to: 100 }));
+      expect(await system.letters('')).toMatchObject([{ title: 'billing old' }]);
       await eventually(async () =>
         expect(JSON.stringify(await system.get('/v0/overview'))).toContain('discarded 1 rejection of queue billing'),
       );
-      expect(system.deliveries).toHaveLength(1);
     });
 
     test.each(Object.entries(WRAPPERS))('hide, search and erasure reach into the wrapper of %s', async (_, wrapper) => {

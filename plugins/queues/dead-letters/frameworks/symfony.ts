@@ -10,6 +10,8 @@ import { hasHeaderWith, joined, parsed, textOf } from './values.ts';
 const STAMP_HEADER = 'X-Message-Stamp-Symfony\\Component\\Messenger\\Stamp\\';
 /** The name of a delay queue has the exchange, the routing key and the delay. For a retry, that key is the name of the worker's queue. */
 const DELAY_QUEUE = /^delay_(.*)_\d+(_retry|_delay)?$/;
+/** A higher count is malformed. */
+const MOST_RETRIES = 1_000_000;
 const START = String.raw`O:36:\"Symfony\\Component\\Messenger\\Envelope\"`;
 const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
@@ -59,6 +61,24 @@ function stampOf({ headers, body }: FailedMessage, stamp: string, fields: readon
 const transportOf = (message: FailedMessage): string | undefined =>
   stampOf(message, 'SentToFailureTransportStamp', ['originalReceiverName'])[0];
 
+/** Lists the numbers of the message's latest retries. A redrive renames the key of these stamps, and their objects stay behind it. */
+function retryCountsOf({ headers, body }: FailedMessage): number[] {
+  const header = headers[`${STAMP_HEADER}RedeliveryStamp`];
+  if (typeof header === 'string')
+    return Object.values(fieldsOf(parsed(header))).map((stamp) => Number(fieldsOf(stamp).retryCount));
+  const stamps = splitEnvelope(body)?.stamps ?? '';
+  const start = stamps.indexOf(String.raw`Symfony\\Component\\Messenger\\Stamp\\RedeliveryStamp\";a:`);
+  const counts = start < 0 ? [] : [...stamps.slice(start).matchAll(/RedeliveryStamp\\0retryCount\\";i:(\d+);/g)];
+  return counts.map(([, count]) => Number(count));
+}
+
+/** The copy in the failure transport follows the last attempt, although its own count starts again at 0. */
+function retriesOf(message: FailedMessage): number | undefined {
+  const counts = retryCountsOf(message);
+  const retries = transportOf(message) === undefined ? (counts.at(-1) ?? 0) : (counts.at(-2) ?? 0) + 1;
+  return Number.isInteger(retries) && retries >= 0 && retries <= MOST_RETRIES ? retries : undefined;
+}
+
 /** The name of the exchange can contain underscores, too, so each ending may be the queue. */
 function queuesInDelayQueue(name: unknown): string[] {
   const parts = DELAY_QUEUE.exec(textOf(name)?.slice(0, 255) ?? '')?.[1]?.split('_') ?? [];
@@ -97,6 +117,7 @@ export const symfony: Framework = {
   }),
   queuesOf,
   rejectionOf: (message) => (transportOf(message) === undefined ? 'copied' : 'given up'),
+  retriesOf,
   failureHeaders: /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
   resetBody: resetStamps,
   whyUseless: (message) =>

@@ -1,5 +1,7 @@
 // Turns a delivery from a dead-letter queue into the message that we store.
+import { randomUUID } from 'node:crypto';
 import type { Message } from 'amqplib';
+import { timeOrderedId } from '../../../../messages/body.ts';
 import { foreignDeathOf } from '../../../../messages/foreign-death.ts';
 import { type Incoming, type ReceivedMessage, receivedMessageOf } from '../../../../messages/incoming.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
@@ -10,16 +12,19 @@ import { rawPropertiesOf } from '../../../../rabbitmq/raw-properties.ts';
 import { hashOfQueue } from '../../queue.ts';
 import { incomingOf, type StoreOptions } from '../../store.ts';
 import { type Death, deathOf } from './death.ts';
+import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
 import type { KeptLetter } from '../kept.ts';
 import { deadOf, hashesOf, identityOf, readMark } from '../letter.ts';
 import { messageOf, payloadOf } from '../message.ts';
 import type { Seen } from './recognize.ts';
 import { type Decision, decideRetry, type Past } from './retry.ts';
 
-export interface Letter extends Pick<Seen, 'hashes' | 'mark' | 'hasOwnId'> {
+export interface Letter extends Pick<Seen, 'hashes' | 'mark' | 'hasOwnId' | 'isFirstDelivery'> {
   delivery: Message;
-  incoming: Incoming;
+  incoming: Incoming & { id: string };
   death: Death;
+  /** Only set if its framework rejects every failed attempt. It says how many came before this one. */
+  retries: number | undefined;
 }
 
 export function letterOf(delivery: Message, options: StoreOptions): Letter {
@@ -40,13 +45,12 @@ export function letterOf(delivery: Message, options: StoreOptions): Letter {
     virtualHost: kind.virtualHost,
   });
   const hashes = hashesOf(delivery, message);
-  // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
-  // because two identical deliveries may be separate messages. So may those that could be the failures of different services.
-  const key = hashes.id === undefined || death.isAmbiguous ? undefined : hashes.death;
-  incoming.key = key;
   return {
     delivery,
-    incoming,
+    // Separate messages can be identical, so nothing in a delivery makes its ID.
+    incoming: { ...incoming, key: undefined, id: timeOrderedId(Date.now(), randomUUID()) },
+    isFirstDelivery: !delivery.fields.redelivered,
+    retries: firstAnswer(frameworksOf(message), (framework) => framework.retriesOf?.(message)),
     hashes,
     death,
     mark: readMark(message.headers),

@@ -10,8 +10,9 @@ export interface Seen {
   /** Whether its framework has given it an ID that no other message has, and that does not change. */
   hasOwnId?: boolean;
   death: Pick<Death, 'queue' | 'hasTime'> & Partial<Pick<Death, 'isParked' | 'inferredQueue'>>;
-  /** A dead letter has already been stored from an identical delivery. */
+  /** A dead letter has already been stored from an earlier delivery of this very message. */
   isStored: boolean;
+  /** Set unless we may have received this very message before. */
   isFirstDelivery?: boolean;
 }
 
@@ -54,13 +55,16 @@ export function recognize<Letter extends Candidate>(seen: Seen, letters: readonl
   }
 
   const alike = letters.filter((letter) => hasSameId(letter) && hasSameBody(letter) && isInSameQueue(letter));
-  const repeated = alike.find((letter) => letter.hashes.death === hashes.death);
+  if (isStored) return undefined;
+  const identical = alike.filter((letter) => letter.hashes.death === hashes.death);
+  const repeated = (seen.isFirstDelivery ? identical.find(isSentBack) : undefined) ?? identical[0];
   // A new failure can look identical to the previous one if the headers have no time, if a retry dies within the same second, or if the
   // service keeps the time of the first failure.
   const mayKeepTime = repeated?.isOfOperator === false || death.isParked === true;
   const mayBeNew = !death.hasTime || (seen.isFirstDelivery === true && mayKeepTime);
-  if (repeated) return { is: isSentBack(repeated) && mayBeNew ? 'dead again' : 'duplicate', letter: repeated };
-  if (isStored) return undefined;
+  if (repeated && isSentBack(repeated) && mayBeNew) return { is: 'dead again', letter: repeated };
+  // Without our header, only a redelivery can be a repeat that we have caused. A letter that was never sent has died only once.
+  if (repeated) return seen.isFirstDelivery || repeated.cycle === 0 ? undefined : { is: 'duplicate', letter: repeated };
   const [letter, other] = alike.filter(isSentBack);
   if (letter && !other) return { is: 'dead again', letter };
   if (!death.isParked) return undefined;

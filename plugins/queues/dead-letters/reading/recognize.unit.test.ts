@@ -33,6 +33,7 @@ test.each<[string, Partial<Seen>, Candidate, string | undefined]>([
   ],
   ['without our header or an ID', { ...unmarked, hashes: { ...hashes, id: undefined } }, letter('stored'), undefined],
   ['with the time of its last death', { ...unmarked, hashes }, letter('stored'), 'duplicate'],
+  ['as an identical message', { ...unmarked, hashes, isFirstDelivery: true }, letter('dead'), undefined],
   ['unchanged and without a time', { ...unmarked, hashes, death: { hasTime: false } }, letter('stored'), 'dead again'],
 ])('a letter that was sent back arrives %s', (_, changes, candidate, expected) => {
   expect(recognize({ ...seen, ...changes }, [candidate])?.is).toBe(expected);

@@ -11,7 +11,7 @@ export interface Past {
   isOfOperator?: boolean | undefined;
   /** Set if this is the past of another letter, which the service may have published again as this one. */
   isInherited?: boolean;
-  /** Set if another letter has its ID and its body, so a crash of the broker has given us this death twice. */
+  /** Set if another letter has its ID and its body, so a crash of the broker may have given us this death twice. */
   isCopy?: boolean;
   /** Set if it has no ID, and may be a letter that we had stored before its delivery was repeated. */
   isIndistinct?: boolean;

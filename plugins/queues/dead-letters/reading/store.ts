@@ -1,8 +1,8 @@
 // Stores each delivery from a dead-letter queue, either as a new dead letter or as another failure of a redriven message.
 import type { Message } from 'amqplib';
+import { noteAttempts } from '../../../../db/destination/dead-letters/attempts.ts';
 import { type Lookalike, readLookalikes } from '../../../../db/destination/dead-letters/retried.ts';
 import {
-  discardCopies,
   type NextDeath,
   noteFirstDeaths,
   readKnownLetters,
@@ -11,10 +11,10 @@ import {
 import { readMessages } from '../../../../db/destination/messages/messages.ts';
 import type { BeforeCommit } from '../../../../db/destination/messages/receive.ts';
 import { queryOf } from '../../../../db/pool.ts';
+import { hashOf } from '../../../../messages/body.ts';
 import type { ReceivedMessage } from '../../../../messages/incoming.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../../messages/message.ts';
-import { idOfReceived } from '../../../../messages/outgoing.ts';
 import { recordLastAttempts } from '../../../../messages/record.ts';
 import { receiveAll, type Stored, type StoreOptions } from '../../store.ts';
 import { routeAfter } from './death.ts';
@@ -35,7 +35,7 @@ export async function storeLetters(
   deliveries: readonly Message[],
   options: StoreOptions,
 ): Promise<Stored & { received: number; deadAgain: number }> {
-  const letters = deliveries.map((delivery) => letterOf(delivery, options));
+  const letters = await identify(deliveries, options);
   const unknown: Unknown[] = [];
   const duplicates: ReceivedMessage[] = [];
   const { others, retried } = await options.retry(() => takeBackReturned(letters, options));
@@ -52,30 +52,56 @@ export async function storeLetters(
   const { rows, beforeCommit } = await newRowsOf(unknown, options);
   const receipts = await receiveAll([...rows, ...duplicates], {
     ...options,
-    beforeCommit: withCopiesDiscarded(rows, beforeCommit),
+    beforeCommit: withAttemptsNoted(unknown, options, beforeCommit),
   });
   retried.push(...rows.flatMap(({ retry, messageId }) => (retry ? messageId : [])));
   return {
     // One wake-up makes the lane set its timer for all of them.
     due: retried.slice(-1),
-    isRepeatable: letters.every(({ incoming }) => incoming.key !== undefined),
+    isRepeatable: letters.every(getsReceipt),
     received: receipts.filter(({ status }) => status === 'new').length,
     deadAgain: letters.length - receipts.length,
   };
 }
 
-/** A rejection after which the framework goes on needs no decision. We keep it as discarded, so that an operator can still restore it. */
-function withCopiesDiscarded(
-  rows: readonly ReceivedMessage[],
+/** Identical deliveries are common without a message ID, or if several services may have parked them. We would rather store those twice. */
+const getsReceipt = ({ hashes, death }: Letter): boolean => hashes.id !== undefined && !death.isAmbiguous;
+
+/** Gives each redelivery that has a receipt its earlier ID. Without one, this is its first delivery to us, whatever RabbitMQ says. */
+async function identify(deliveries: readonly Message[], options: StoreOptions): Promise<Letter[]> {
+  const { receipts, source } = options;
+  const letters = deliveries.map((delivery) => letterOf(delivery, options));
+  const entries = letters.filter(getsReceipt).map(({ incoming, hashes, delivery }) => ({
+    messageId: incoming.id,
+    hash: hashes.death,
+    isRedelivered: delivery.fields.redelivered,
+  }));
+  if (!receipts || entries.length === 0) return letters;
+  const earlierIds = await options.retry(receipts.prepare(source, entries));
+  return letters.map((letter) => {
+    if (!getsReceipt(letter)) return letter;
+    const id = earlierIds.get(letter.incoming.id);
+    return id ? { ...letter, incoming: { ...letter.incoming, id } } : { ...letter, isFirstDelivery: true };
+  });
+}
+
+/** If a framework rejects every attempt, the letter of the next one replaces the letter of the last. */
+function withAttemptsNoted(
+  letters: readonly Letter[],
+  { virtualHost }: StoreOptions,
   next: BeforeCommit | undefined,
 ): BeforeCommit | undefined {
-  const copies = rows.filter(({ dead }) => dead?.foreign?.notRetried === 'framework_has_copy');
-  if (copies.length === 0) return next;
+  const attempts = letters.flatMap(({ incoming, hashes, death, retries }) => {
+    if (retries === undefined) return [];
+    const identity = [virtualHost, death.queue ?? death.inferredQueue, incoming.metadata.headers?.type, hashes.body];
+    return { messageId: incoming.id, messageHash: hashOf(JSON.stringify(identity)), retries };
+  });
+  if (attempts.length === 0) return next;
   return async (client, inserted) => {
     const ids = new Set(inserted);
-    await discardCopies(
+    await noteAttempts(
       client,
-      copies.filter(({ messageId }) => ids.has(messageId)),
+      attempts.filter(({ messageId }) => ids.has(messageId)),
     );
     await next?.(client, inserted);
   };
@@ -152,24 +178,12 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
   const parked = letters.flatMap(({ mark, hashes, death }) => (!mark && death.isParked ? hashes : []));
   if (marked.length + alike.length + parked.length === 0) return { ...round, unknown: [...letters] };
-  const idsOf = ({ incoming: { key } }: Letter) => (key ? namesOf(kind).map((name) => idOfReceived(name, key)) : []);
-  const ownIds = letters.flatMap(idsOf);
-  // Without a time in its headers, a new failure looks like the old one. It is not a repeat of ours, because that would be a redelivery.
-  const newIds = letters.filter(({ death, delivery }) => !death.hasTime && !delivery.fields.redelivered).flatMap(idsOf);
-  const { sent, closed } = await readKnownLetters(pool, namesOf(kind), { marked, alike, parked, ownIds, newIds });
-  if (closed.size > 0) {
-    // Such a letter would count as a duplicate of its old row, so it gets another key. A letter that was given back only gets here if
-    // release 1.7.0 has done that, or if it has changed since.
-    for (const one of letters)
-      if (idsOf(one).some((id) => closed.has(id))) one.incoming.key = `${one.incoming.key ?? ''}+`;
-    return { ...round, open: [...letters] };
-  }
+  const sent = await readKnownLetters(pool, namesOf(kind), { marked, alike, parked });
   if (sent.length === 0) return { ...round, unknown: [...letters] };
 
-  const ownIdOf = ({ incoming: { key } }: Letter) => key && idOfReceived(kind.name, key);
   const rows = await readMessages(pool, [
     ...sent.map(({ messageId }) => messageId),
-    ...letters.flatMap((letter) => ownIdOf(letter) ?? []),
+    ...letters.flatMap(({ incoming, isFirstDelivery }) => (isFirstDelivery ? [] : incoming.id)),
   ]);
   const candidates = sent.flatMap((one): Sent | [] => {
     const row = rows.get(one.messageId);
@@ -178,9 +192,8 @@ async function classify(letters: readonly Letter[], options: StoreOptions): Prom
   const deaths = new Map<string, NextDeath & { letter: Letter }>();
   const unrecorded: KeptMessage[] = [];
   for (const letter of letters) {
-    const { mark, death, delivery } = letter;
-    const isFirstDelivery = !delivery.fields.redelivered;
-    const verdict = recognize({ ...letter, isStored: rows.has(ownIdOf(letter) ?? ''), isFirstDelivery }, candidates);
+    const { mark, death, incoming } = letter;
+    const verdict = recognize({ ...letter, isStored: rows.has(incoming.id) }, candidates);
     if (!verdict) {
       const isNamed = ({ messageId, route }: Sent) => messageId === mark?.messageId && route.queue === death.queue;
       round.unknown.push({ ...letter, marked: candidates.find(isNamed) });
