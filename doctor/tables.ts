@@ -9,7 +9,7 @@ import { kindsOf, sampleMoves } from '../db/destination/scheduler/regroup.ts';
 import { readRules } from '../db/destination/scheduler/rules.ts';
 import { faultOfChange, type PrefixSettings, readPrefix } from '../db/destination/prefix.ts';
 import { BrokerInUseError, checkLeaving } from '../db/destination/recovery/leave-broker.ts';
-import { LOSSES, readLosses } from '../db/destination/recovery/losses.ts';
+import { describeLoss, readLosses } from '../db/destination/recovery/losses.ts';
 import { examinePairing } from '../db/destination/recovery/pairing.ts';
 import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import { tableExists, tableOf } from '../db/destination/sinks/table.ts';
@@ -92,8 +92,8 @@ export async function checkWayBack(report: Report, client: pg.Client, broker: Br
 }
 
 export async function checkLosses(report: Report, client: pg.Client): Promise<void> {
-  for (const { server } of await readLosses(client))
-    report.warning('broker', `${LOSSES[server]}: follow docs/recovery.md`);
+  for (const loss of await readLosses(client))
+    report.warning('broker', `${describeLoss(loss)}: follow docs/recovery.md`);
 }
 
 /** Consumers purge expired attempts every minute. If an attempt is this far past its expiry, the purge is not running. */

@@ -3,6 +3,7 @@
 import { type BrokerConnection, onChannel, replyCodeOf } from './connection.ts';
 import { type Hazard, hazard } from './hazards/hazard.ts';
 import { isDeskMarker } from './markers.ts';
+import { MARK_KEY } from './progress-marks.ts';
 import type { Survey } from './survey.ts';
 
 /** Only one database can use a prefix in a virtual host, so these two identify a desk. `home` is URL-encoded. */
@@ -88,6 +89,7 @@ export async function passOnReleased(
   heir: string,
 ) {
   const queues = new Set(markers.flatMap((name) => survey.exchanges.get(name)?.bindings.map(({ key }) => key) ?? []));
+  queues.delete(MARK_KEY);
   await onChannel(connection, async (channel) => {
     for (const queue of queues) await channel.bindExchange(heir, heir, queue, RELEASED);
   }).catch((error: unknown) => {

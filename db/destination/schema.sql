@@ -220,6 +220,11 @@ CREATE TABLE ingestion.letter_attempts (
 );
 CREATE INDEX letter_attempts_by_hash ON ingestion.letter_attempts USING btree (message_hash);
 
+CREATE TABLE ingestion.letter_progress (
+  reader uuid NOT NULL, at bigint, reported bigint,
+  CONSTRAINT letter_progress_pkey PRIMARY KEY (reader)
+) WITH (fillfactor=50);
+
 CREATE TABLE ingestion.letter_readers (
   kind text NOT NULL, reader uuid NOT NULL, stored_until timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),
@@ -269,6 +274,13 @@ CREATE TABLE ingestion.losses (
   server text NOT NULL, noticed_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT losses_pkey PRIMARY KEY (server),
   CONSTRAINT losses_server_check CHECK ((server = ANY (ARRAY['broker'::text, 'destination'::text])))
+);
+
+CREATE TABLE ingestion.lost_letters (
+  single boolean NOT NULL DEFAULT true, since timestamp with time zone, until timestamp with time zone NOT NULL,
+  queues text[] NOT NULL,
+  CONSTRAINT lost_letters_pkey PRIMARY KEY (single),
+  CONSTRAINT lost_letters_single_check CHECK (single)
 );
 
 CREATE TABLE ingestion.message_bodies (

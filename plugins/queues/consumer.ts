@@ -12,6 +12,7 @@ import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { createCustody } from './custody.ts';
+import type { Books } from './dead-letters/reading/bookkeeping.ts';
 import { createFloodLimit } from './flood.ts';
 import { surveyorOf } from './inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
@@ -105,6 +106,7 @@ async function consumeQueue(
   );
   const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
   const custody = kind.sendsBack && createCustody(read, { ...context, logger }, steps);
+  let books: Books | undefined;
   const roomOfLane = async (): Promise<Room> => (await tryOnce('checking the lane', lane.room())) ?? 'closed';
   const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
     check === undefined || (await tryOnce('becoming its only reader', check)) === true;
@@ -183,7 +185,7 @@ async function consumeQueue(
     const store = async (batch: Parameters<typeof pass>[0]) => {
       const [room] = await Promise.all([
         roomOfLane(),
-        pass(batch, { source, queueName, virtualHost: custody?.virtualHost(), receipts: custody?.receipts() }),
+        pass(batch, { source, queueName, virtualHost: custody?.virtualHost(), books }),
       ]);
       if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
     };
@@ -212,7 +214,7 @@ async function consumeQueue(
   async function session(works: () => void): Promise<void> {
     step = 'opening';
     const connection = await connectTo(queue, rabbitmq, `consumer: ${source}`);
-    custody?.open(connection);
+    books = custody?.openBooks(connection);
     const closing = new AbortController();
     let binding: Promise<void> | undefined;
     try {
@@ -245,7 +247,7 @@ async function consumeQueue(
       }
     } finally {
       closing.abort();
-      await custody?.close();
+      await books?.close();
       await connection.close();
       await binding;
       await soleReader?.release();

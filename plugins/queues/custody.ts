@@ -8,7 +8,9 @@ import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { findTwin, holderOf, isAt, settleOrigin, WrongVirtualHostError } from './dead-letters/origin.ts';
-import { createReceipts, type Receipts } from './dead-letters/reading/receipts.ts';
+import { createBookkeeping } from './dead-letters/reading/bookkeeping.ts';
+import { sendersOf } from './dead-letters/reading/progress.ts';
+import { surveyorOf } from './inspect.ts';
 import { OWN_READING_LASTS } from './plan/observer.ts';
 import { deskOf } from './plan/selection.ts';
 import { hashOfQueue, type ReadQueue } from './queue.ts';
@@ -25,11 +27,11 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
   const { kind, queue, isSelected } = read;
   const desk = deskOf(configuration.rabbitmq);
   const names = namesOf(kind);
+  const surveyor = surveyorOf(configuration.rabbitmq, queue, configuration.rabbitmq);
   let settled: { connection: BrokerConnection; host: VirtualHost; at: number } | undefined;
   let refusedAt = -Infinity;
   const [announcedAt, claimedAt] = [new Map<string, number>(), new Map<string, number>()];
   let mayClaim = true;
-  let receipts: Receipts | undefined;
 
   function giveUpClaiming(): void {
     if (mayClaim)
@@ -49,21 +51,19 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
   }
 
   return {
-    /** Call this for each new connection, and `close` before closing it. */
-    open(connection: BrokerConnection): void {
-      receipts = createReceipts(pool, connection);
-    },
-    /** Never rejects. */
-    async close(): Promise<void> {
-      await receipts?.close();
-    },
-    receipts: () => receipts,
+    /** Call this for each new connection. */
+    openBooks: createBookkeeping({
+      pool,
+      logger,
+      placeOf: (connection) =>
+        settled?.connection === connection ? { marker: settled.host.marker, survey: surveyor.last().survey } : undefined,
+      hasSent: () => sendersOf(configuration.rabbitmq).delete(kind.name),
+    }),
     /**
      * Resolves with false, and reports why, if the kind's letters belong to another virtual host. Rejects if a server is unavailable. It is
      * cheap enough to call before each read.
      */
     async settle(connection: BrokerConnection): Promise<boolean> {
-      if (settled?.connection === connection && receipts) await unlessAborted(receipts.prune(), stop);
       const at = performance.now();
       if (at - refusedAt < REFUSAL_INTERVAL) return false;
       if (settled?.connection === connection && at - settled.at < RENEW_INTERVAL) return true;

@@ -9,6 +9,7 @@ import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { createCustody } from './custody.ts';
+import type { Books } from './dead-letters/reading/bookkeeping.ts';
 import { createFloodLimit } from './flood.ts';
 import { slowdownFor, surveyorOf } from './inspect.ts';
 import type { LaneAccess } from './lane-access.ts';
@@ -71,6 +72,7 @@ export async function consumeMatches(
   const said = new Map<string, Set<string>>();
   const planner = createPlanner(read, rabbitmq, pool);
   const custody = createCustody(read, { ...context, logger }, steps);
+  let books: Books | undefined;
   let planned: Survey | undefined;
   let storedAt = -Infinity;
   /** From then on, the plan needs a new survey. This is a value of `performance.now()`. */
@@ -146,7 +148,7 @@ export async function consumeMatches(
     try {
       const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
       await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost(), receipts: custody.receipts() });
+        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost(), books });
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -163,7 +165,7 @@ export async function consumeMatches(
 
   async function session(works: () => void): Promise<void> {
     const connection = await connectTo(many, rabbitmq, `consumer: ${kind.name}`);
-    custody.open(connection);
+    books = custody.openBooks(connection);
     try {
       steps.report();
       while (!stop.aborted) {
@@ -193,7 +195,7 @@ export async function consumeMatches(
         else await pause(REST * (performance.now() - storedAt < LATELY ? 1 : slowdownFor(neighbors())), stop);
       }
     } finally {
-      await custody.close();
+      await books.close();
       await connection.close();
     }
   }

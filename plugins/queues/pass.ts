@@ -23,7 +23,7 @@ export async function createPass(
   const virtualHostName = virtualHostNameOf(queue, rabbitmq);
   return async (
     batch: Batch<Message>,
-    from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost' | 'receipts'>,
+    from: Pick<StoreOptions, 'source' | 'queueName' | 'virtualHost' | 'books'>,
   ): Promise<void> => {
     const { due, isRepeatable } = await store(batch.messages(), {
       ...from,
@@ -47,7 +47,7 @@ export async function createPass(
     const announce = () => keepTrying('publishing tickets', () => lane.announce(due));
     async function confirm(): Promise<void> {
       await batch.confirm();
-      from.receipts?.noteAcknowledgment();
+      from.books?.receipts.noteAcknowledgment();
     }
     // Publish the tickets before acknowledging, so that a crash leads to a redelivery instead of a wait for the sweeper. Messages without a
     // key need the opposite order, because a redelivery would store them twice.

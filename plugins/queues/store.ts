@@ -11,7 +11,7 @@ import type { Lanes } from '../../messages/lanes.ts';
 import type { RetryPolicy } from '../../messages/retries.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
-import type { Receipts } from './dead-letters/reading/receipts.ts';
+import type { Books } from './dead-letters/reading/bookkeeping.ts';
 import { decodeDelivery } from './decode.ts';
 import { describeDelivery } from './headers.ts';
 
@@ -32,7 +32,7 @@ export interface StoreOptions {
   /** Retries a step until it succeeds. Rejects on shutdown. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
   /** Only set for the kinds of `deadLettersOf`. */
-  receipts?: Receipts | undefined;
+  books?: Books | undefined;
   /** Throws if the broker has requeued the deliveries. */
   beforeCommit?: (() => void) | undefined;
   logIgnored?: (type: string) => void;

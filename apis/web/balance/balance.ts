@@ -1,5 +1,6 @@
 import type { Drift } from '../../../tables/schema/drift.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
+import { describeLoss, type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { countFailedDeletions, countSettled, readTotals, type Total } from '../../../db/destination/totals.ts';
 import { readVerifications, type Verification } from '../../../tables/verify/verifications.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -42,13 +43,14 @@ export function createBalanceReader(
   const hasSettled = createStillness();
   async function read() {
     const received = await readReceived();
-    const [totals, failedDeletions, verifications, lanes, drift, lines] = await Promise.all([
+    const [totals, failedDeletions, verifications, lanes, drift, lines, losses] = await Promise.all([
       readTotals(pool),
       countFailedDeletions(pool),
       readVerifications<TableResult>(pool).then((all) => all.map((one) => withShownKeys(kinds, one))),
       readLanes(pool),
       readDrift(),
       readSchedulerCounts(),
+      readLosses(pool),
     ]);
     const depths = [queues.readReady(), queues.readInFlight(), queues.readyIn(DEAD_LETTER_QUEUE)];
     const [ready, inHand, deadLetters] = await Promise.all(depths);
@@ -59,7 +61,7 @@ export function createBalanceReader(
     const own = totals.filter(({ source }) => source === HTTP_SOURCE);
     const rows = sumOf(own, 'messages');
     if (rows > 0) sources.set(HTTP_SOURCE, { rows, unpublished: 0, running: false });
-    const reads = { totals, received, failedDeletions, verifications, lanes, drift, lines, sources };
+    const reads = { totals, received, failedDeletions, verifications, lanes, drift, lines, losses, sources };
     const balance = balanceOf({ ...reads, queues: { ready, inHand, deadLetters } }, hasSettled, new Date());
     return { ...balance, ...queues.note };
   }
@@ -146,6 +148,7 @@ export interface BalanceReads {
   lanes?: readonly Pick<LaneState, 'name' | 'service'>[];
   drift?: readonly Drift[];
   lines?: SchedulerCounts;
+  losses?: readonly Loss[];
   verifications?: readonly Verification<TableResult>[];
   /** Broker queue depths. The first two are the ready and the unacknowledged messages, summed over all lanes and the quarantine. */
   queues: { ready: number | undefined; inHand: number | undefined; deadLetters: number | undefined };
@@ -228,11 +231,14 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   const isOff = sources.some((one) =>
     ['stopped', 'different', 'unaccounted'].includes(judgeSource({ ...one, difference: null })),
   );
+  // The counts are in the database, so they still add up after it has gone back in time.
+  const loss = reads.losses?.find(({ server }) => server === 'destination');
   const compared = sources.map((source) => ({ ...source, difference: quiet ? source.in_flight : null }));
   const balance = {
     as_of: now.toISOString(),
     quiet,
-    balanced: isOff ? false : isKnown ? addsUp : null,
+    balanced: isOff || loss ? false : isKnown ? addsUp : null,
+    ...(loss && { lost: describeLoss(loss) }),
     sources: compared.map((source) => ({ ...source, verdict: judgeSource(source) })),
     unknown,
     queues: {

@@ -21,8 +21,11 @@ export const Balance = named('Balance', {
   balanced: nullable(
     Type.Boolean(),
     'Whether every row of every source is accounted for, and none has changed since it was published. ' +
-      'False while a table is stopped or is known to differ from the destination, a received message is unaccounted for, or the queue of a ' +
+      'False while the database has lost data, a table is stopped or is known to differ from the destination, a received message is unaccounted for, or the queue of a ' +
       'source is missing or unsupported. Otherwise null while the system is not quiet or a source is unavailable. Ignores sources without an API.',
+  ),
+  lost: Type.Optional(
+    Type.String({ description: 'Says in English what the database has lost. Missing if nothing, and after `recovery done`.' }),
   ),
   verdict: Type.Optional(
     Type.Object({

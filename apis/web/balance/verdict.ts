@@ -40,11 +40,19 @@ const countUnknownFates = (sources: readonly Source[]): number =>
 
 /** A letter of unknown fate counts as dead, so it changes the text, but not the state. */
 export function judgeBalance(balance: Balance): Verdict {
-  const { state, text } = judgeCounts(balance);
+  const { state, text } = balance.lost === undefined ? judgeCounts(balance) : judgeLoss(balance, balance.lost);
   const letters = countUnknownFates(balance.sources);
   if (letters === 0) return { state, text };
   const warning = `The fate of ${counted(letters, 'letter')} is unknown, because we could have missed another death. Such letters count as dead. order-ingestion status says what to do.`;
   return { state, text: `${text}\n${warning}` };
+}
+
+function judgeLoss(balance: Balance, lost: string): Verdict {
+  const counts = judgeCounts(balance);
+  const text =
+    `NOT BALANCED: ${lost}.\nThese counts went back in time with the database, so they cannot show what is missing. ` +
+    'Follow docs/recovery.md, and then run: order-ingestion recovery done';
+  return { state: 'wrong', text: counts.state === 'wrong' ? `${text}\n${counts.text}` : text };
 }
 
 function judgeCounts({ balanced, quiet, sources, queues }: Balance): Verdict {

@@ -1,6 +1,6 @@
 // Defines every problem that the system can detect. The pages, the CLI and notifications only display the findings. To add a problem, add
 // its code to schema.ts. The compiler then requires a rule here, UI strings, and a test case.
-import { LOSSES } from '../../../db/destination/recovery/losses.ts';
+import { describeLoss } from '../../../db/destination/recovery/losses.ts';
 import { inVirtualHost } from '../../../messages/virtual-hosts.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
@@ -109,7 +109,7 @@ export const RULES: Record<ProblemType, Rule> = {
   data_lost: rule({
     severity: 'problem',
     find({ losses }) {
-      const what = losses.map(({ server }) => LOSSES[server]).join(', and ');
+      const what = losses.map(describeLoss).join(', and ');
       const detail = `${what}. Follow docs/recovery.md, and then run: order-ingestion recovery done`;
       return losses.slice(0, 1).map(({ noticedAt }) => ({ kinds: [], since: noticedAt.toISOString(), detail }));
     },

@@ -100,7 +100,8 @@ export function startBalance(page) {
   });
 
   /** @param {Balance} of */
-  function noteOf({ queues, balanced, quiet, sources, broker }) {
+  function noteOf({ queues, balanced, quiet, sources, broker, lost }) {
+    if (lost !== undefined) return text('balance.lost');
     if (sources.length === 0) return text('balance.none');
     if (!has('jobs')) return '';
     if (broker === false) return text('balance.note.waiting', { waiting: number(queues.retries) });
@@ -140,6 +141,7 @@ export function startBalance(page) {
     if (verdict === 'unaccounted')
       return unaccounted > 0 ? count('received.missing', unaccounted) : count('received.too-many', -unaccounted);
     if (verdict === 'stopped' || verdict === 'away') return text(`received.${verdict}`);
+    if (balance?.lost !== undefined) return text('received.incomplete');
     if (unknown) return count('received.unknown-fates', unknown);
     return text(verdict === 'moving' ? 'balance.moving' : 'balance.balanced');
   }

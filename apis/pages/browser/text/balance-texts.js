@@ -87,6 +87,11 @@ export const balanceTexts = {
   'balance.verified.remedy': ['The command verify --repair corrects this.', 'O comando verify --repair corrige isso.'],
   'balance.verified.unfinished': ['Not all rows were compared:', 'Nem todas as linhas foram comparadas:'],
   'balance.announce.off': ['The balance has a difference.', 'O balanço tem uma diferença.'],
+  'balance.lost': [
+    'The database has gone back in time, and these counts with it. The command status says what is missing.',
+    'O banco de dados voltou no tempo, e estas contagens também. O comando status informa o que falta.',
+  ],
+  'received.incomplete': ['May be incomplete', 'Pode estar incompleto'],
   'balance.none': ['No sources yet.', 'Nenhuma origem ainda.'],
   'balance.right': ['No missing messages found', 'Nenhuma mensagem faltando'],
   'balance.note.waiting': ['Waiting or running: {waiting}.', 'Em espera ou em execução: {waiting}.'],

@@ -31,10 +31,15 @@ for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, what we know of frameworks`, () => {
     /** `fail` is the handler of the queue `billing`. */
     async function start(options: DeadLettersOptions, fail: 'reject' | ((delivery: ConsumeMessage) => object)) {
-      const system = await systemFor(broker, { kinds: [deadLettersOf('billing.dlq', { watch: '0s', ...options })] });
+      const system = await systemFor(broker, {
+        kinds: [deadLettersOf('billing.dlq', { watch: '0s', ...options })],
+        async prepare(channel) {
+          await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
+          return undefined;
+        },
+      });
       const { channel } = system;
       const deliveries: ConsumeMessage[] = [];
-      await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
       await channel.consume('billing', (delivery) => {
         if (!delivery) return;
         deliveries.push(delivery);

@@ -33,7 +33,7 @@ import { withQueue } from './open.ts';
 import { openOutlet } from './outlet.ts';
 import type { ImportOptions, ImportReport } from '../options.ts';
 import { holderOf, settleOrigin } from '../origin.ts';
-import { createReceipts } from '../reading/receipts.ts';
+import { createBookkeeping } from '../reading/bookkeeping.ts';
 import { storeLetters } from '../reading/store.ts';
 import { requireAddress } from '../../../../db/destination/address.ts';
 
@@ -62,10 +62,8 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       throw error;
     });
     const outlet = await openOutlet(env, { kinds, lanes, lane: lanes.of(kind.name), pool, rabbitmq, logger });
-    const receipts = createReceipts(pool, connection);
     const storing: StoreOptions = {
       ...{ kind, kinds, lanes, source, queueName: queue, pool, record: outlet.record },
-      receipts,
       retry: (step) => step(),
     };
     const report: ImportReport = { source, found, taken: 0, received: 0, duplicates: 0, ignored: 0, deadAgain: 0 };
@@ -75,14 +73,18 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       await outlet.prepare();
       if (found === 0) return report;
       await noteOwnReading(pool, [hashOfQueue(opened.foreign, queue)], OWN_READING_LASTS);
-      if (kind.sendsBack) storing.virtualHost = (await settleOrigin(pool, connection, holderOf(kind))).id;
+      if (kind.sendsBack) {
+        const { id, marker } = await settleOrigin(pool, connection, holderOf(kind));
+        const placeOf = () => ({ marker, survey: opened.survey });
+        storing.virtualHost = id;
+        storing.books = createBookkeeping({ pool, logger, placeOf })(connection);
+      }
       // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
       await readUntil(connection, { ...inspection, queue }, found, signal, async (deliveries, confirm) => {
         const { due, ...counts } = await store(deliveries, storing, options);
         await confirm();
-        receipts.noteAcknowledgment();
-        await receipts.prune();
+        storing.books?.receipts.noteAcknowledgment();
         for (const name of ['received', 'ignored', 'deadAgain'] as const) report[name] += counts[name] ?? 0;
         report.taken += deliveries.length;
         report.duplicates = report.taken - report.received - report.ignored - report.deadAgain;
@@ -94,7 +96,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       await audit('import_ended', { received, duplicates, ignored, dead_again: deadAgain });
       return report;
     } finally {
-      await receipts.close();
+      await storing.books?.close();
       await Promise.all([outlet.close(), pool.end()]);
     }
   });

@@ -4,7 +4,7 @@ import { type AnyKind, hasBroker, type Kinds } from '../../../../messages/messag
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../../rabbitmq/declare.ts';
 import { describeHazard } from '../../../../rabbitmq/hazards/hazard.ts';
-import { createSurveyor } from '../../../../rabbitmq/survey.ts';
+import { createSurveyor, type Survey } from '../../../../rabbitmq/survey.ts';
 import { ConfigurationError, readConfiguration } from '../../../../runtime/configuration.ts';
 import { reasonOf } from '../../../../runtime/errors.ts';
 import { suggest } from '../../../../runtime/options.ts';
@@ -28,6 +28,7 @@ export interface OpenedQueue {
   rabbitmq: ReturnType<typeof brokerOf>;
   found: number;
   inspection: Inspection;
+  survey: Survey | undefined;
 }
 
 /** Rejects with a `ConfigurationError` if the options conflict with the config, or the queue is missing or must not be read. */
@@ -65,7 +66,7 @@ export async function withQueue<T>(
     const refusal = inspection.hazards.find(({ verdict }) => verdict === 'refuse');
     if (refusal) throw new ConfigurationError(`${options.queue} cannot be imported: ${describeHazard(refusal)}`);
     if (!inspection.counts) throw new ConfigurationError(`Queue ${options.queue} exists, but ${NO_COUNTS}`);
-    return await use({ connection, kind, foreign, rabbitmq, inspection, found: inspection.counts.ready });
+    return await use({ survey: view.survey, connection, kind, foreign, rabbitmq, inspection, found: inspection.counts.ready });
   } finally {
     await connection.close();
   }

@@ -3,12 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { deleteReceipts, type Receipt, writeReceipt } from '../../../../db/destination/dead-letters/receipts.ts';
 import type { Pool } from '../../../../db/pool.ts';
 import { type BrokerConnection, onChannel } from '../../../../rabbitmq/connection.ts';
-import { inTime } from '../../../../runtime/abort.ts';
 
 /** RabbitMQ writes an acknowledgment to disk within this many milliseconds. If it crashes earlier, it delivers the letter again. */
 const DURABLE_AFTER = 2_000;
-/** How long closing waits for the servers, in milliseconds. */
-const CLOSE_TIMEOUT = 1_000;
 
 export type Receipts = ReturnType<typeof createReceipts>;
 
@@ -17,7 +14,8 @@ export function createReceipts(pool: Pool, connection: BrokerConnection) {
   const acknowledgedAt = new Map<string, number>();
   let written: string | undefined;
 
-  async function deleteOlderThan(age: number): Promise<void> {
+  /** Deletes the receipts that we have acknowledged at least this many milliseconds ago. */
+  async function prune(age = DURABLE_AFTER): Promise<void> {
     const due = [...acknowledgedAt].flatMap(([id, at]) => (performance.now() - at >= age ? id : []));
     if (due.length === 0) return;
     // An acknowledgment gets no answer. The answer to a later request shows that the connection has carried it.
@@ -38,9 +36,6 @@ export function createReceipts(pool: Pool, connection: BrokerConnection) {
       if (written !== undefined) acknowledgedAt.set(written, performance.now());
       written = undefined;
     },
-    /** Deletes the receipts that are no longer needed. It is cheap enough to call before each read. */
-    prune: () => deleteOlderThan(DURABLE_AFTER),
-    /** Call this before closing the connection. Never rejects. */
-    close: () => inTime(deleteOlderThan(0), CLOSE_TIMEOUT).catch(() => undefined),
+    prune,
   };
 }

@@ -9,13 +9,14 @@ import {
   settleDeaths,
 } from '../../../../db/destination/dead-letters/sent-back.ts';
 import { readMessages } from '../../../../db/destination/messages/messages.ts';
-import type { BeforeCommit } from '../../../../db/destination/messages/receive.ts';
+import type { BeforeCommit, Receipt } from '../../../../db/destination/messages/receive.ts';
 import { queryOf } from '../../../../db/pool.ts';
 import { hashOf } from '../../../../messages/body.ts';
 import type { ReceivedMessage } from '../../../../messages/incoming.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../../messages/message.ts';
 import { recordLastAttempts } from '../../../../messages/record.ts';
+import { shownName } from '../../../../messages/virtual-hosts.ts';
 import { receiveAll, type Stored, type StoreOptions } from '../../store.ts';
 import { routeAfter } from './death.ts';
 import { type Letter, letterOf, policyFor, queueHashOf, rowOf } from './delivery.ts';
@@ -50,10 +51,7 @@ export async function storeLetters(
     open = round.open;
   }
   const { rows, beforeCommit } = await newRowsOf(unknown, options);
-  const receipts = await receiveAll([...rows, ...duplicates], {
-    ...options,
-    beforeCommit: withAttemptsNoted(unknown, options, beforeCommit),
-  });
+  const receipts = await receiveWithCheckpoint([...rows, ...duplicates], withAttemptsNoted(unknown, options, beforeCommit), options);
   retried.push(...rows.flatMap(({ retry, messageId }) => (retry ? messageId : [])));
   return {
     // One wake-up makes the lane set its timer for all of them.
@@ -64,20 +62,43 @@ export async function storeLetters(
   };
 }
 
+/** The checkpoint commits with the letters, so a database that has lost them also lacks it. */
+async function receiveWithCheckpoint(
+  rows: readonly ReceivedMessage[],
+  next: BeforeCommit | undefined,
+  options: StoreOptions,
+): Promise<Receipt[]> {
+  const progress = options.books?.progress;
+  const deadLetterQueue = shownName(options.queueName, options.kind);
+  if (rows.length === 0) {
+    if (progress) await options.retry(() => progress.advance([deadLetterQueue]));
+    return [];
+  }
+  const queues = [deadLetterQueue, ...rows.flatMap(({ dead }) => dead?.foreign?.queue ?? [])];
+  let remember: (() => void) | undefined;
+  const beforeCommit: BeforeCommit = async (client, inserted) => {
+    remember = await progress?.checkpoint(client, queues);
+    await next?.(client, inserted);
+  };
+  const receipts = await receiveAll(rows, { ...options, beforeCommit });
+  remember?.();
+  return receipts;
+}
+
 /** Identical deliveries are common without a message ID, or if several services may have parked them. We would rather store those twice. */
 const getsReceipt = ({ hashes, death }: Letter): boolean => hashes.id !== undefined && !death.isAmbiguous;
 
 /** Gives each redelivery that has a receipt its earlier ID. Without one, this is its first delivery to us, whatever RabbitMQ says. */
 async function identify(deliveries: readonly Message[], options: StoreOptions): Promise<Letter[]> {
-  const { receipts, source } = options;
+  const { books, source } = options;
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
   const entries = letters.filter(getsReceipt).map(({ incoming, hashes, delivery }) => ({
     messageId: incoming.id,
     hash: hashes.death,
     isRedelivered: delivery.fields.redelivered,
   }));
-  if (!receipts || entries.length === 0) return letters;
-  const earlierIds = await options.retry(receipts.prepare(source, entries));
+  if (!books || entries.length === 0) return letters;
+  const earlierIds = await options.retry(books.receipts.prepare(source, entries));
   return letters.map((letter) => {
     if (!getsReceipt(letter)) return letter;
     const id = earlierIds.get(letter.incoming.id);

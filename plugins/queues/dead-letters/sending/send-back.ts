@@ -8,6 +8,7 @@ import type { AnyKind, Kinds } from '../../../../messages/message-kind.ts';
 import { type HandlerContext, type Query, StepDone } from '../../../../messages/steps.ts';
 import { readQueueOf } from '../../queue.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
+import { sendersOf } from '../reading/progress.ts';
 import { createOverdueCheck, FALLBACK } from '../watching/overdue.ts';
 import { type Due, NOT_DUE, type Result } from './due.ts';
 import { createSender } from './sender.ts';
@@ -69,6 +70,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
       : NOT_DUE;
     if (result === NOT_DUE) throw new InvalidMessageError('only a redrive sends a dead letter back');
     if ('error' in result) throw sharesLane ? holdingOnlyGroup(result.error) : result.error;
+    sendersOf(configuration.rabbitmq).add(kind.name);
     // If the sender has returned the letter to the desk, this attempt has lost its position, and is dropped.
     return new StepDone('send', { queue: result.queue }, result.checkIn ?? watch + FALLBACK);
   };
