@@ -41,13 +41,13 @@ function readShare(text: string): number {
 
 const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text));
 
-const addCondition = (text: string, earlier: string[] = []): string[] => [...earlier, readFilter(text, undefined)];
+const addValue = (text: string, earlier: string[] = []): string[] => [...earlier, readFilter(text, undefined)];
 
 /** The filters that do not look into the letters. */
 const narrowing = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
-    .option('--kind <name>', 'only this kind, including its aliases', readFilter)
-    .option('--queue <name>', "only other programs' letters that died in this queue", readFilter)
+    .option('--kind <name>', 'only this kind, including its aliases. Repeat it for several', addValue)
+    .option('--queue <name>', "only other programs' letters that died in this queue. Repeat it for several", addValue)
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
     .option(
@@ -75,7 +75,7 @@ const selecting = (usage: string, description: string): Command =>
     .option(
       '--where <condition>',
       "only dead letters with such a field, as in body.currency=CHF, key!=order.paid, 'body.amount<0', 'header.tenant~test' or body.email:missing. It can be repeated",
-      addCondition,
+      addValue,
     );
 
 const reading = (usage: string, description: string): Command =>

@@ -29,6 +29,12 @@ export interface ChannelOptions {
    */
   queues?: readonly string[];
   /**
+   * Adds up to 500 characters each of one job's title and error, which may contain personal data. Without this option, a notification only
+   * has the cause, which is the error without its quoted texts, addresses, IDs and numbers.
+   * @defaultValue `false`
+   */
+  quotes?: boolean;
+  /**
    * Identifies the channel in logs, metrics and the database, with up to 63 letters, digits, `_` and `-`. A renamed channel reports all
    * current problems again.
    * @defaultValue `slack` or `webhook`, then `slack-2` and so on
@@ -54,7 +60,7 @@ export interface WebhookChannelOptions extends ChannelOptions {
  * eighth response with status 400, 413 or 422, the notification is dropped.
  *
  * While your database is down or read-only, each web process reports that itself, and nothing else. A process that restarts meanwhile may not
- * report the end. A notification can contain up to 500 characters each of a job's title and error, which may quote the job's data.
+ * report the end.
  */
 export interface Channel {
   readonly type: 'slack' | 'webhook';
@@ -70,6 +76,7 @@ export interface ConfiguredChannel extends Omit<Channel, 'options'> {
   readonly every: number;
   readonly kinds: readonly string[] | undefined;
   readonly queues?: readonly string[] | undefined;
+  readonly quotes?: boolean | undefined;
 }
 
 /** It may be missing, because only the web process needs it. */
@@ -114,7 +121,7 @@ export function webhook(url: string | undefined, options: WebhookChannelOptions)
   return { type: 'webhook', options: others, credentials: () => ({ url, secrets: [secret].flat() }) };
 }
 
-const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, queues: 1, name: 1 });
+const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, queues: 1, quotes: 1, name: 1 });
 
 /** Validates `notify`, except for values that come from the environment. `isKind` tests whether a kind name is valid for this project. */
 export function faultsOfChannels(notify: unknown, isKind: (name: string) => boolean): string[] {
@@ -133,12 +140,13 @@ export function faultsOfChannels(notify: unknown, isKind: (name: string) => bool
 }
 
 function faultsOfValues(options: unknown, isKind: (name: string) => boolean): string[] {
-  const { every = '15m', name = 'default', kinds, queues } = fieldsOf(options);
+  const { every = '15m', name = 'default', kinds, queues, quotes = false } = fieldsOf(options);
   const faults: string[] = [];
   if (typeof every !== 'string' || !isDuration(every) || faultOfDuration(every, '10s', '24h'))
     faults.push('every must be a duration from 10s to 24h, such as 15m');
   if (typeof name !== 'string' || !/^[\w-]{1,63}$/.test(name))
     faults.push('name must consist of up to 63 letters, digits, _ and -');
+  if (typeof quotes !== 'boolean') faults.push('quotes must be true or false');
   if (queues !== undefined) faults.push(...faultsOfQueues(queues));
   if (kinds === undefined) return faults;
   const names = Array.isArray(kinds) ? kinds.map((kind: unknown) => fieldsOf(kind).name ?? kind) : [];
@@ -160,7 +168,7 @@ function faultsOfQueues(queues: unknown): string[] {
 }
 
 export const configureChannels = (channels: readonly Channel[]): ConfiguredChannel[] =>
-  channels.map(({ type, credentials, options: { name, every = '15m', kinds, queues } }, n) => {
+  channels.map(({ type, credentials, options: { name, every = '15m', kinds, queues, quotes } }, n) => {
     const earlier = channels.slice(0, n).filter((other) => other.type === type && other.options.name === undefined);
     return {
       type,
@@ -169,6 +177,7 @@ export const configureChannels = (channels: readonly Channel[]): ConfiguredChann
       every: parseDuration(every),
       kinds: kinds?.map((kind) => (typeof kind === 'string' ? kind : kind.name)),
       queues,
+      quotes,
     };
   });
 

@@ -69,16 +69,24 @@ export async function explainLetters(terminal: Terminal, options: FilterOptions)
     throw mistake(
       'Say which letters to explain, with --queue or --cause. "order-ingestion dead-letters queues" lists the queues.',
     );
-  const { queue, cause_key, kind, source, died_from, died_before } = await readFilter(terminal, options);
-  const filter = { queue, cause_key, kind, source, died_from, died_before };
+  const { queue, queues, cause_key, kind, kinds, source, died_from, died_before } = await readFilter(terminal, options);
+  const filter = { queue, queues, cause_key, kind, kinds, source, died_from, died_before };
   // A script needs exact counts more than a quick answer.
   const found = await terminal.web.get<Explanation>('/v0/dead-letters/explanation', {
     ...filter,
     exact: terminal.json,
   });
   const [largest] = found.groups;
-  const flags = Object.entries({ queue, cause: cause_key, kind, source, since: died_from, until: died_before }).flatMap(
-    ([name, value]) => (typeof value === 'string' ? `--${name} ${conditionWord(value)}` : []),
+  const given = {
+    queue: queues ?? queue,
+    cause: cause_key,
+    kind: kinds ?? kind,
+    source,
+    since: died_from,
+    until: died_before,
+  };
+  const flags = Object.entries(given).flatMap(([name, values = []]) =>
+    [values].flat().map((value) => `--${name} ${conditionWord(value)}`),
   );
   const conditions = largest?.where.map((one) => `--where ${conditionWord(one)}`) ?? [];
   const sentences = (texts: string[]) => texts.flatMap((text) => wrap(text, terminal.width));

@@ -40,7 +40,7 @@ export interface Listed<Row> {
 export function noteUnread({ note }: Terminal, unread = 0): void {
   if (unread > 0)
     note(
-      `We could not look into ${counted(unread, 'letter')}. Bodies need a login, and some are binary, hidden or too large.`,
+      `We could not look into ${counted(unread, 'letter')}. Bodies need a login, and some are hidden, too large or not JSON.`,
     );
 }
 

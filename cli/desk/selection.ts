@@ -9,8 +9,8 @@ import type { Terminal } from './terminal.ts';
 import { ago, type Column, table } from './text.ts';
 
 export interface FilterOptions {
-  kind?: string;
-  queue?: string;
+  kind?: string | string[];
+  queue?: string | string[];
   fate?: string;
   cause?: string;
   source?: string;
@@ -69,17 +69,23 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
   return [...new Set(ids.map(readId))];
 }
 
+/** The API takes one name in `kind` or `queue`, and several in `kinds` or `queues`. */
+function oneOrSeveral(field: 'kind' | 'queue', given: string | string[] = []): Filter {
+  const names = [...new Set([given].flat())];
+  return names.length > 1 ? { [`${field}s`]: names } : { [field]: names[0] };
+}
+
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
   const { kind, queue, fate, cause, source, reason, title, search, where, since, until, discarded } = options;
-  if (queue !== undefined && !discarded && !('again' in options)) await checkQueue(terminal, queue);
+  if (!discarded && !('again' in options)) for (const name of [queue ?? []].flat()) await checkQueue(terminal, name);
   if (search !== undefined && !(await terminal.web.tryLogin()))
     terminal.note('Without a login, a search only reads titles and errors. Set INGESTION_TOKEN.');
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
-    kind,
-    queue,
+    ...oneOrSeveral('kind', kind),
+    ...oneOrSeveral('queue', queue),
     fate,
     source: source && sourceOfTitle(source),
     reason,

@@ -22,7 +22,7 @@ export interface Fields {
   /** The fields whose value is hidden, or has a hidden part. */
   masked: Set<string>;
   hide: Hide;
-  /** False if we cannot read the body, or if it has too many values. */
+  /** False if we cannot parse the body, or if it has too many values. Its paths are then unknown, but a text is still the field `body`. */
   isBodyRead: boolean;
 }
 
@@ -73,7 +73,7 @@ export function fieldsIn({ properties, headers, body, hide }: View, wanted?: rea
   for (const name of Object.keys(properties)) visit(name, properties, name);
   for (const name of Object.keys(headers)) visit(`header.${name}`, headers, name);
   if (body.format === 'text') visit('body', body, 'text');
-  fields.isBodyRead = body.format === 'text' || (body.format === 'json' && !hasTooManyValues(body.json.data));
+  fields.isBodyRead = body.format === 'json' && !hasTooManyValues(body.json.data);
   if (body.format === 'json' && fields.isBodyRead) visit('body', body.json, 'data');
   return fields;
 }
@@ -85,6 +85,7 @@ export function valuesOf(
   { values, masked, hide, isBodyRead }: Fields,
   name: string,
 ): readonly FieldValue[] | undefined {
-  if (masked.has(name) || (!isBodyRead && isOfBody(name))) return undefined;
+  if (masked.has(name)) return undefined;
+  if (!isBodyRead && isOfBody(name)) return values.get(name);
   return values.get(name) ?? (hide.length > 0 && isHiddenBy(hide, name) ? undefined : NONE);
 }

@@ -33,19 +33,30 @@ const ENVELOPE = new Set([
 ]);
 
 export function viewOf(kinds: Kinds, { messageId, kind }: Named, stored: Buffer): View {
-  const envelope = parsedOfKept(messageId, stored) ?? stored.toString();
+  const parsed = parsedOfKept(messageId, stored);
+  const envelope = parsed ?? stored.toString();
   const hide = hideOf(kinds, kind, fieldsOf(envelope).origin);
   const sendsBack = kinds.get(kind)?.sendsBack;
   const foreign = sendsBack?.bodyOf(envelope);
   const shown = hide ? hideInBody(hide, foreign ? withBody(envelope, foreign) : envelope) : envelope;
+  const read = foreign ?? unparsedBodyOf(parsed, stored);
   const own = (): LetterBody => ({ format: 'json', json: dataIn(shown), bytes: stored.length });
   return {
     properties: propertiesOf(shown, sendsBack?.exchangeOf),
     headers: fieldsOf(receivedOf(shown)?.headers),
-    body: !foreign ? own() : hide ? withoutHidden(foreign, shown) : foreign,
+    body: !read ? own() : hide ? withoutHidden(read, shown) : read,
     hide: hide ?? [],
     envelope,
   };
+}
+
+/** Returns undefined unless the kind has failed to parse the message, or the payload that it has received. */
+function unparsedBodyOf(parsed: unknown, stored: Buffer): LetterBody | undefined {
+  const received = receivedOf(parsed);
+  if (parsed !== undefined && (!received || 'data' in fieldsOf(parsed))) return undefined;
+  const payload = typeof received?.bytes === 'string' ? received.bytes : '';
+  const bytes = received ? Buffer.from(payload, 'base64') : stored;
+  return { format: 'text', text: bytes.toString(), bytes: bytes.length };
 }
 
 function withoutHidden(body: LetterBody, shown: unknown): LetterBody {
@@ -56,7 +67,7 @@ function withoutHidden(body: LetterBody, shown: unknown): LetterBody {
   return { format: 'text' in body ? 'hidden' : body.format, bytes, compression, decodeError };
 }
 
-/** Removes the envelope. A body that is not JSON is a string here. */
+/** Removes the envelope. */
 function dataIn(shown: unknown): { data: unknown } {
   const fields = fieldsOf(shown);
   if (fields !== shown || Array.isArray(shown)) return inheritLongNumbers({ data: shown }, shown);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { parseJson } from '../json.ts';
 import { fieldsIn, MAX_VALUES } from './fields.ts';
 import { faultOfLink, linksOf } from './links.ts';
-import type { View } from './view.ts';
+import { type View, viewOf } from './view.ts';
 import { matcherOf, readWhere, writeWhere } from './where.ts';
 
 const viewWith = (json: string, more: Partial<View> = {}): View => ({
@@ -54,6 +54,19 @@ test('a body that is binary or has too many values lacks no field, and its heade
   for (const view of [binary, viewWith(JSON.stringify(Array(MAX_VALUES).fill(1)))])
     expect([matches('body.id:missing', view), matches('header.tenant=acme', view)]).toEqual([undefined, true]);
 });
+
+test.each(['body.currency=CHF', 'body.currency!=CHF', 'body.currency:missing', 'body.rate<1'])(
+  '%s has no answer for a body that we cannot parse',
+  (condition) => {
+    const text = '{"currency": "CHF", "rate": NaN}';
+    const ofWebhook = JSON.stringify({ received: { bytes: btoa(text), error: 'the payload is not JSON' } });
+    const ofJobs = [text, ofWebhook].map((stored) =>
+      viewOf(new Map(), { messageId: '', kind: '' }, Buffer.from(stored)),
+    );
+    for (const view of [viewWith('0', { body: { format: 'text', text, bytes: 0 } }), ...ofJobs])
+      expect([matches(condition, view), matches('body~NaN', view)]).toEqual([undefined, true]);
+  },
+);
 
 test.each([
   ['currency', 'is incomplete'],

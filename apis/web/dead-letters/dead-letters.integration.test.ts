@@ -173,6 +173,7 @@ test('invalid queries are refused, and filters that can never match find nothing
     '?after=1',
     `?after=1~2~${randomUUID()}`,
     '?cause_key=x',
+    '?queues=',
     '?died_from=yesterday',
     '?died_before=2026-13-01',
     '?died_from=0000-01-01',

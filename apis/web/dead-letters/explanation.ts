@@ -39,7 +39,7 @@ export const Explanation = named('Explanation', {
       'The most frequent values of the unexplained letters, if too few letters recovered among them. Healthy messages may have them, too.',
   }),
   unread: Type.Integer({
-    description: 'The letters whose body is binary, hidden, too large, too deep or has too many values.',
+    description: 'The letters whose body is not JSON, or is hidden, too large, too deep or has too many values.',
   }),
   unknown_fates: Type.Integer({
     description: 'The letters that their service may have processed. They are counted, but not compared.',
@@ -48,13 +48,13 @@ export const Explanation = named('Explanation', {
 });
 export type Explanation = Static<typeof Explanation>;
 
-const { kind, queue, cause_key, source, died_from, died_before } = filterFields;
+const { kind, kinds: ofKinds, queue, queues, cause_key, source, died_from, died_before } = filterFields;
 const schema = {
   tags: ['desk'],
   summary: 'Say what the dead letters of a queue or a cause have in common',
   description: `It requires the login of a viewer, and \`queue\` or \`cause_key\`. The groups come from a sample of about ${number(SAMPLE.dead)} letters.`,
   querystring: strict('ExplanationQuery', {
-    ...{ queue, cause_key, kind, source, died_from, died_before },
+    ...{ queue, queues, cause_key, kind, kinds: ofKinds, source, died_from, died_before },
     exact: Type.Optional(
       Type.Boolean({
         description: `Counts all letters even if there are more than ${number(MAX_COUNTED)}, which takes longer.`,
@@ -84,7 +84,7 @@ export function registerExplanation(app: HttpServer, { kinds, deskPool: pool, gu
     options,
     async ({ query: { exact, ...asked } }, reply): Promise<Explanation> => {
       const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
-      if (!filter || (filter.queue ?? filter.cause_key) === undefined)
+      if (!filter || (filter.queue ?? filter.queues ?? filter.cause_key) === undefined)
         throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
       const { signal } = follow(abortedOnClose(reply), AbortSignal.timeout(responseTimeout(TIMEOUT)));
       const found = await onDestination(() =>

@@ -7,7 +7,7 @@ import { isPlain } from '../../../messages/failure.ts';
 import { wantedOf } from '../../../messages/fields/search.ts';
 import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
 import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
@@ -45,7 +45,7 @@ export const ForeignFields = {
 export const Unread = Type.Optional(
   Type.Integer({
     description:
-      'How many further letters might match `q` or `where`, if we could look into their body. It is binary, hidden or too large, or the request has no login. Missing if 0.',
+      'How many further letters might match `q` or `where`, if we could look into their body. It is binary, hidden or too large, or a condition has a path and it is not JSON, or the request has no login. Missing if 0.',
   }),
 );
 
@@ -53,7 +53,21 @@ export const filterFields = {
   state: Type.Optional(LetterState),
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
   kind: KindAsked,
+  kinds: Type.Optional(
+    Type.Array(Type.String({ minLength: 1, maxLength: 255 }), {
+      minItems: 1,
+      maxItems: 200,
+      description: 'Only letters of one of these kinds.',
+    }),
+  ),
   queue: Type.Optional(QueueName),
+  queues: Type.Optional(
+    Type.Array(QueueName, {
+      minItems: 1,
+      maxItems: 200,
+      description: 'Only letters that died in one of these queues.',
+    }),
+  ),
   fate: Type.Optional(FateName),
   reason: Type.Optional(Reason),
   cause_key: Type.Optional(Uuid('The `cause_key` of a group.')),
@@ -91,18 +105,20 @@ const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{
 
 /** Normalizes a filter, except for `q` and `where`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
 export function readLetterFilter(
-  { title, kind, q, ...asked }: LetterFilter,
+  { title, kind, kinds: anyKind, q, ...asked }: LetterFilter,
   kinds: Kinds,
 ): DeadLetterFilter | undefined {
   delete asked.where;
   if (title !== undefined && title !== (asked.product ?? title))
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
   const { source, product = title, cause_key, died_from, died_before } = asked;
-  if (![source, kind, asked.queue, product, q].every((text = '') => isPlain(text))) return undefined;
+  const texts = [source, kind, asked.queue, product, q, ...(anyKind ?? []), ...(asked.queues ?? [])];
+  if (!texts.every((text = '') => isPlain(text))) return undefined;
   const names = namesAsked(kind, kinds);
   return {
     ...asked,
     ...(names && { kinds: names }),
+    ...(anyKind && { any_kind: anyKind.flatMap((name) => namesFor(name, kinds)) }),
     ...(product !== undefined && { product }),
     ...(cause_key !== undefined && { cause_key: cause_key.toLowerCase() }),
     ...(died_from !== undefined && { died_from: readTime('died_from', died_from) }),

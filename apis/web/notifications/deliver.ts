@@ -1,6 +1,7 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { readVirtualHostNames } from '../../../db/destination/dead-letters/origins.ts';
 import {
   type Leased,
   leaseNotification,
@@ -13,13 +14,15 @@ import { isForeign, type Kinds, namesFor } from '../../../messages/message-kind.
 import { backoffDelay, inTime, unlessAborted } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { currentName } from '../by-kind.ts';
 import { explainLetters } from '../dead-letters/explain.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { RULES } from '../status/problems.ts';
+import type { Counted } from './counted.ts';
 import type { Notification } from './decide.ts';
 import { post, POST_TIMEOUT, type Posted } from './post.ts';
 import { type Details, reportOf } from './report.ts';
-import { readScope } from './scope.ts';
+import { namesWanted, readScope } from './scope.ts';
 import type { HealthCheck } from './select.ts';
 
 export interface DeliveryContext {
@@ -49,8 +52,8 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
   if (!leased) return;
   // If the details (such as an example dead letter) take too long to load, send the notification without them.
-  const details = await inTime(readDetails(context, channel, leased.content), DETAILS_TIMEOUT);
-  const release = await send(context, channel, leased, details);
+  const loaded = await inTime(load(context, channel, leased.content), DETAILS_TIMEOUT);
+  const release = await send(context, channel, leased, loaded);
   // Keep trying to record the outcome. Otherwise, the notification would be posted again when its lease expires.
   await retry(() => releaseNotification(pool, leased, release), {
     stop,
@@ -59,16 +62,23 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   });
 }
 
+interface Loaded {
+  details: Details;
+  scope?: Counted;
+}
+
 export type Queued = Omit<Leased<Notification>, 'channel' | 'lease'>;
 
 /** Posts a notification, logs and counts the outcome, and decides whether to retry. Works even if the destination is down. */
-export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, details?: Details) {
+export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, loaded?: Loaded) {
   const { kinds, deskUrl, metrics, logger, stop } = context;
   const isConfigured = (kind: string) => kinds.has(kind);
-  const report = reportOf(queued.content, details ?? new Map(), {
+  const report = reportOf(queued.content, loaded?.details ?? new Map(), {
     deskUrl: deskUrl(),
     isConfigured,
     isForeign: (kind) => isForeign(kinds, kind),
+    scope: loaded?.scope ?? { queues: channel.queues && [], kinds: channel.kinds },
+    quotes: channel.quotes,
   });
   const posted = await post(channel, report, queued, stop);
   const release = releaseOf(posted, queued);
@@ -112,16 +122,23 @@ async function findCommonFields(
   }
 }
 
+async function load(context: DeliveryContext, channel: ConfiguredChannel, notification: Notification): Promise<Loaded> {
+  const { pool, kinds } = context;
+  const { queues } = await readScope(pool, kinds, channel.queues);
+  const wanted = channel.kinds && namesWanted(channel.kinds, kinds, await readVirtualHostNames(pool));
+  const scope = { queues, kinds: wanted && [...new Set(wanted.map((name) => currentName(name, kinds)))] };
+  return { scope, details: await readDetails(context, queues, notification) };
+}
+
 /** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
   { pool, kinds, checkHealth, logger }: DeliveryContext,
-  channel: ConfiguredChannel,
+  queues: string[] | undefined,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
   if (type !== 'dead_letters')
     return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
-  const { queues } = await readScope(pool, kinds, channel.queues);
   const examples = troubles.map(async (problem) => {
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));

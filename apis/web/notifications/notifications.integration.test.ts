@@ -62,7 +62,11 @@ async function takeOutbox(): Promise<Notification[]> {
 const endWait = () => pool.query(`update ingestion.notification_channels set not_before = '-infinity'`);
 
 /** Starts a receiver that gives these responses, and then 200. */
-async function receive(create: (url: string) => Channel, responses: [number, Record<string, string>?][] = []) {
+async function receive(
+  create: (url: string) => Channel,
+  responses: [number, Record<string, string>?][] = [],
+  health = healthy,
+) {
   const requests: { url: string | undefined; headers: Record<string, string>; body: string }[] = [];
   const server = createServer((request, response) => {
     void text(request).then((body) => {
@@ -77,7 +81,7 @@ async function receive(create: (url: string) => Channel, responses: [number, Rec
   const context = {
     ...{ pool, kinds, logger, stop: new AbortController().signal },
     metrics: createWebMetrics(createMetricsRegistry({}, { isEmbedded: true }), kinds),
-    checkHealth: () => Promise.resolve(healthy),
+    checkHealth: () => Promise.resolve(health),
     deskUrl: () => 'https://ops.example.com/ingestion',
   };
   return { requests, deliver: () => Promise.all(channels.map((channel) => deliverNext(context, channel))) };
@@ -233,7 +237,7 @@ test.each([
   ['Failed query: select $1\nparams: Re: Ada\nCaused by: denied', 'Failed query: select\nCaused by: denied'],
   [`update t set a = 'Ada' - denied\n - detail: Failing row contains (7, Ada).`, 'Failed query: update t: denied'],
 ])('an error that 1.6.0 has stored leaves without the values of its statement: %#', async (stored, error) => {
-  const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
+  const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET, quotes: true }));
   await die(pool, 1, { error: stored });
   await check('webhook');
   await deliver();
@@ -241,6 +245,35 @@ test.each([
     data: { troubles: [{ cause: error.replace('\nCaused by', ''), example: { error } }] },
   });
 });
+
+test.each([
+  ['slack', undefined, slack],
+  ['slack', true, slack],
+  ['webhook', undefined, (url, options) => webhook(url, { ...options, secret: SECRET })],
+] satisfies [string, true | undefined, typeof slack][])(
+  'a notification by %s has values from errors and titles only if it asks for them: %s',
+  async (name, quotes, create) => {
+    const error = 'no account for "Lovelace" at 4711';
+    const problem: StoredProblem = {
+      type: 'failing',
+      key: 'failing:order',
+      kinds: ['order'],
+      kind: 'order',
+      count: 10,
+    };
+    const health = { ...healthy, found: [{ problem, detail: error }] };
+    const { requests, deliver } = await receive((url) => create(url, { ...(quotes && { quotes }) }), [], health);
+    await die(pool, 1, { error });
+    await check(name, undefined, [problem]);
+    await deliver();
+    await endWait();
+    await deliver();
+    expect(requests.map(({ body }) => [body.includes('no account for'), body.includes('Lovelace')])).toEqual([
+      [true, quotes === true],
+      [true, quotes === true],
+    ]);
+  },
+);
 
 test('release 1.3.0 only sees the types that it knows, and all types are delivered in order', async () => {
   const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));

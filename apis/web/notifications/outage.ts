@@ -42,7 +42,7 @@ export function watchDestination(
       context,
       channel,
       queued,
-      outage && new Map([[outage.type, outage]]),
+      outage && { details: new Map([[outage.type, outage]]) },
     );
     queued.failures += 1;
     queued.rejections += Number(isRejected);

@@ -10,13 +10,12 @@ import {
   readTracked,
 } from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
-import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
-import { splitKindName } from '../../../messages/virtual-hosts.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { decide, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
 import { RULES } from '../status/problems.ts';
 import type { Absence } from '../status/rule.ts';
-import { readScope } from './scope.ts';
+import { namesWanted, readScope } from './scope.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
 
 /** Stop queuing notifications once this many are pending. When the channel recovers, it is notified of any problems that are still open. */
@@ -67,13 +66,6 @@ export const planNotifications = (
       notifications,
     });
   });
-
-/** Returns the names of these kinds with their aliases, and those of the kinds that they have in other virtual hosts. */
-function namesWanted(asked: readonly string[], kinds: Kinds, virtualHosts: ReadonlyMap<string, string>): string[] {
-  const names = asked.flatMap((name) => namesFor(name, kinds));
-  const all = new Set([...kinds.keys(), ...virtualHosts.keys()]);
-  return [...names, ...[...all].filter((name) => names.includes(splitKindName(name)?.base ?? ''))];
-}
 
 function digestOf({ causeKey, causes, reason, recent, returned, kinds: stored }: CauseCount, kinds: Kinds) {
   const largest = byKind(stored, kinds)

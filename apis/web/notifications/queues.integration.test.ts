@@ -67,9 +67,7 @@ test('a limited channel learns nothing about other queues, even if they share a 
     { queue: 'billing.eu', count: 2 },
     { queue: 'billing.eu@staging', count: 1 },
   ];
-  expect(sent).toMatchObject([
-    about({ count: 3, new: 3, by_queue, example: { title: 'title in billing.eu@staging' } }),
-  ]);
+  expect(sent).toMatchObject([about({ count: 3, new: 3, by_queue, example: { kind: STAGING } })]);
   expect(sent).toMatchObject([{ data: { title: '3 dead letters', more: 0 } }]);
   expect(JSON.stringify(sent)).not.toContain('payroll');
 });
@@ -128,7 +126,9 @@ test('a channel for a kind gets the letters of all its virtual hosts', async () 
 test('a notification links to the page of each queue in which its letters died', async () => {
   const check = await openChannel();
   for (const queue of ['a&b', 'billing@staging']) await addLetters(queue);
-  const by_queue = [{ url: `${DESK}/desk?queue=a%26b` }, { url: `${DESK}/desk?queue=billing%40staging` }];
+  const by_queue = ['a%26b', 'billing%40staging'].map((queue) => ({
+    url: expect.stringMatching(new RegExp(`^${DESK}/desk\\?cause_key=[\\da-f-]{36}&queue=${queue}$`)) as unknown,
+  }));
   expect(await check()).toMatchObject([about({ by_queue })]);
 });
 
@@ -140,7 +140,38 @@ test('a notification about a failing service links to the page of its queue', as
 test('the name of a queue cannot leave its link in Slack', async () => {
   const check = await openChannel({}, 'slack');
   await addLetters('a> <!channel');
-  expect(JSON.stringify(await check())).toContain(`"<${DESK}/desk?queue=a%3E%20%3C!channel|Queue a&gt; &lt;!channel>"`);
+  const sent = JSON.stringify(await check());
+  expect(sent).toContain(`&amp;queue=a%3E%20%3C!channel|Queue a&gt; &lt;!channel>"`);
+  expect(sent).not.toContain('<!channel');
+});
+
+const selecting = (query: string, flags: string) => ({
+  url: expect.stringContaining(`${query}#`) as unknown,
+  command: expect.stringMatching(new RegExp(`${flags}$`)) as unknown,
+});
+
+test.each([
+  [{ queues: ['billing@/'] }, '&queue=billing', '--queue billing'],
+  [{ queues: ['bill*'] }, '&queues=billing&queues=billing%40staging', "--queue billing --queue 'billing@staging'"],
+  [{ kinds: ['letters'] }, '&kinds=letters&kinds=letters%40staging', "--kind letters --kind 'letters@staging'"],
+])('the link and the command of a channel with %j select only what it has counted', async (options, query, flags) => {
+  const check = await openChannel(options);
+  for (const queue of ['billing', 'billing@staging', 'payroll']) await addLetters(queue);
+  expect(await check()).toMatchObject([about(selecting(query, flags))]);
+});
+
+test('the link and the command for letters of unknown fate name their queue', async () => {
+  const check = await openChannel();
+  expect(await check([{ ...failing('billing'), type: 'fate_unknown' }])).toMatchObject([
+    about(selecting('?fate=unknown&queue=billing', 'list --fate unknown --queue billing')),
+  ]);
+});
+
+test('the link of a notification with several causes stays within the queues of its channel', async () => {
+  const check = await openChannel({ queues: ['billing'] });
+  for (const cause of ['one', 'another'])
+    for (const queue of ['billing', 'payroll']) await addLetters(queue, { cause });
+  expect(await check()).toMatchObject([{ data: { url: `${DESK}/desk?queue=billing#groups` } }]);
 });
 
 /** Adds letters that failed for one value of a field, among letters whose retry succeeded. */

@@ -1,12 +1,13 @@
 // Renders a notification as text. Message content is kept separate from our own wording, so that chat channels can treat it as untrusted.
 import type { Example } from '../../../db/destination/notifications/problems.ts';
-import { causeUnder } from '../../../messages/cause.ts';
+import { causeOf, causeUnder } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import { reasonOf } from '../../../messages/foreign-death.ts';
 import { cleanDescription } from '../../../runtime/errors.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { RULES } from '../status/problems.ts';
 import { SUBJECTS } from '../status/rule.ts';
+import { commandOfCounted, type Counted, pageOfCounted } from './counted.ts';
 import type { Notification } from './decide.ts';
 import type { StoredProblem } from './select.ts';
 
@@ -24,6 +25,7 @@ export interface Item {
   url: string | null;
   /** The pages of the queues that the problem is about. Their names may come from a message. */
   queuePages: { queue: string; url: string }[];
+  /** It may have the names of queues, too. */
   command: string | null;
   /** The problem's fields for the webhook payload. */
   fields: object;
@@ -44,6 +46,10 @@ interface ReportContext {
   isConfigured: (kind: string) => boolean;
   /** Whether a kind holds the dead letters of other programs, whose operators know queues instead of kinds. */
   isForeign?: (kind: string) => boolean;
+  /** The queues and kinds to which the channel is limited. */
+  scope?: Counted;
+  /** Whether the channel has asked for titles and errors. */
+  quotes?: boolean | undefined;
 }
 
 /** Text quoted from a message is truncated to this many characters. */
@@ -58,21 +64,21 @@ export const shorten = (text: string, longest = LONGEST): string =>
 
 export function reportOf(notification: Notification, details: Details, context: ReportContext): Report {
   const { type, status, troubles, more } = notification;
-  const linkTo = (query: string, section = RULES[type].section) =>
-    context.deskUrl === undefined ? null : `${context.deskUrl}/${section ? `desk${query}#${section}` : ''}`;
-  const pageOf = (queue: string) =>
-    context.deskUrl === undefined ? null : `${context.deskUrl}/desk?queue=${encodeURIComponent(queue)}`;
-  const queryOf = (problem: StoredProblem, { queues: [first, second] = [] }: Partial<Example> = {}) => {
-    if (problem.type === 'fate_unknown') return `?fate=unknown&queue=${encodeURIComponent(problem.queue ?? '')}`;
-    if (problem.type !== 'dead_letters' || problem.cause_key === null) return '';
-    return `?cause_key=${problem.cause_key}${first && !second ? `&queue=${encodeURIComponent(first.queue)}` : ''}`;
-  };
+  const { deskUrl, scope = {}, quotes } = context;
+  const urlOf = (page: string | undefined, section?: string) =>
+    deskUrl === undefined || page === undefined ? null : `${deskUrl}/${page}${section ? `#${section}` : ''}`;
+  const linkTo = (letters: Counted = {}, section = RULES[type].section) =>
+    urlOf(section ? pageOfCounted(letters) : '', section);
   const items = troubles.map((problem): Item => {
     const { example, common, detail: stored } = details.get(problem.key) ?? {};
-    const detail = problem.type === 'failing' && stored ? cleanDescription(stored) : stored;
+    const detail = problem.type === 'failing' && stored ? (quotes ? cleanDescription : causeOf)(stored) : stored;
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
+    const letters = countedBy(problem, example, scope);
+    const pageOf = (queue: string) => urlOf(pageOfCounted({ ...letters, queues: [queue] }));
     const shown: Nullable<Shown> =
-      example && causeKey !== null ? exampleOf(causeKey, example, common, pageOf) : { cause: null, example: null };
+      example && causeKey !== null
+        ? exampleOf(causeKey, example, { common, pageOf, quotes })
+        : { cause: null, example: null };
     const queue = HAVE_QUEUE_PAGE.includes(problem.type) ? problem.queue : undefined;
     const queueUrl = queue === undefined ? null : pageOf(queue);
     const pages = queue === undefined ? (shown.by_queue ?? []) : [{ queue, url: queueUrl }];
@@ -82,15 +88,13 @@ export function reportOf(notification: Notification, details: Details, context: 
     };
     const isOpen = status === 'open';
     const opened = 'message_id' in problem ? `message=${problem.message_id}` : undefined;
+    const command = letters ? commandOfCounted(example?.death ? 'explain' : 'list', letters) : commandOf(problem);
     return {
       summary: summaryOf(problem, isOpen, context),
       facts: isOpen ? factsOf(problem, shown, detail, context) : [],
-      url:
-        queueUrl && !RULES[type].section
-          ? queueUrl
-          : linkTo(queryOf(problem, example), example?.death ? 'explanation' : opened),
+      url: queueUrl && !RULES[type].section ? queueUrl : linkTo(letters, example?.death ? 'explanation' : opened),
       queuePages: pages.flatMap((page) => (page.url === null ? [] : { queue: page.queue, url: page.url })),
-      command: isOpen ? `npx order-ingestion ${commandOf(problem, example)}` : null,
+      command: isOpen && command !== undefined ? `npx order-ingestion ${command}` : null,
       fields: isOpen
         ? { ...problem, ...(causeKey === null ? ofProblem : shown) }
         : Object.fromEntries(Object.entries(problem).filter(([name]) => IDENTIFYING.includes(name))),
@@ -98,7 +102,20 @@ export function reportOf(notification: Notification, details: Details, context: 
   });
   const only = more === 0 && items.length === 1 ? items[0] : undefined;
   const title = only?.summary ?? titleOfMany(notification, items[0]?.summary);
-  return { event: `${type}.${status}`, title, items, more, url: only?.url ?? linkTo('') };
+  const all = type === 'fate_unknown' ? ({ ...scope, fate: 'unknown' } as const) : type === 'dead_letters' ? scope : {};
+  return { event: `${type}.${status}`, title, items, more, url: only ? only.url : linkTo(all) };
+}
+
+/** Returns undefined if the problem does not count dead letters. */
+function countedBy(problem: StoredProblem, example: Example | undefined, scope: Counted): Counted | undefined {
+  const kinds = scope.kinds && problem.kinds;
+  if (problem.type === 'fate_unknown') return { fate: 'unknown', queues: [problem.queue ?? ''] };
+  if (problem.type !== 'dead_letters') return undefined;
+  const found = example?.queues;
+  // Jobs have no queue, and can have the same cause as the letters in one.
+  const isInOneQueue = found?.length === 1 && found.every(({ letters }) => letters >= problem.count);
+  const queues = scope.queues || isInOneQueue ? (found?.map(({ queue }) => queue) ?? scope.queues) : undefined;
+  return { cause: problem.cause_key ?? undefined, queues, kinds };
 }
 
 /** The fields that still apply once a problem is resolved. */
@@ -112,25 +129,32 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
   url: deskUrl === undefined ? null : `${deskUrl}/desk`,
 });
 
-const exampleOf = (
-  causeKey: string,
-  { messageId, kind, title, queues, death: how, ...death }: Example,
-  common: string[] | undefined,
-  pageOf: (queue: string) => string | null,
-) => ({
-  cause: causeUnder(causeKey, death),
-  ...(how && {
-    death: how,
-    by_queue: queues?.slice(0, MAX_QUEUES).map(({ queue, letters }) => ({ queue, count: letters, url: pageOf(queue) })),
-  }),
-  ...(common && { common_fields: common }),
-  example: {
-    message_id: messageId,
-    kind,
-    title: title && shorten(title),
-    error: storableError(cleanDescription(death.errorMessage), LONGEST),
-  },
-});
+interface ExampleContext {
+  common: string[] | undefined;
+  pageOf: (queue: string) => string | null;
+  quotes: boolean | undefined;
+}
+
+function exampleOf(causeKey: string, example: Example, { common, pageOf, quotes }: ExampleContext) {
+  const { messageId, kind, title, queues, death: how, ...death } = example;
+  const cause = causeUnder(causeKey, death);
+  return {
+    cause,
+    ...(how && {
+      death: how,
+      by_queue: queues
+        ?.slice(0, MAX_QUEUES)
+        .map(({ queue, letters }) => ({ queue, count: letters, url: pageOf(queue) })),
+    }),
+    ...(common && { common_fields: common }),
+    example: {
+      message_id: messageId,
+      kind,
+      title: quotes ? title && shorten(title) : null,
+      error: quotes ? storableError(cleanDescription(death.errorMessage), LONGEST) : cause,
+    },
+  };
+}
 
 /** Publishers can send arbitrary kind names, so a summary only mentions configured kinds. */
 function summaryOf(
@@ -197,10 +221,7 @@ function factsOf(
   ];
 }
 
-function commandOf(problem: StoredProblem, example: Example | undefined): string {
-  if (problem.type === 'dead_letters')
-    return `dead-letters ${example?.death ? 'explain' : 'list'} --cause ${problem.cause_key ?? ''}`;
-  if (problem.type === 'fate_unknown') return 'dead-letters list --fate unknown';
+function commandOf(problem: StoredProblem): string {
   if (problem.message_id) return `messages show ${problem.message_id}`;
   return problem.type === 'differences' ? 'verify' : 'status';
 }

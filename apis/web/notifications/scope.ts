@@ -1,8 +1,8 @@
-// Limits a channel to the queues that match its option `queues`.
+// Limits a channel to the queues and kinds that its options name.
 import { listQueuesWithLetters } from '../../../db/destination/dead-letters/queue-counts.ts';
 import type { Database } from '../../../db/pool.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
-import { matchesQueue } from '../../../messages/virtual-hosts.ts';
+import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
+import { matchesQueue, splitKindName } from '../../../messages/virtual-hosts.ts';
 import { readQueueAddresses } from '../queue-addresses.ts';
 import type { StoredProblem } from './select.ts';
 
@@ -30,4 +30,15 @@ export async function readScope(database: Database, kinds: Kinds, patterns?: rea
       return address && { ...problem, kinds: problem.kinds.filter(isOwn) };
     },
   };
+}
+
+/** Returns the names of these kinds with their aliases, and those of the kinds that they have in other virtual hosts. */
+export function namesWanted(
+  asked: readonly string[],
+  kinds: Kinds,
+  virtualHosts: ReadonlyMap<string, string>,
+): string[] {
+  const names = asked.flatMap((name) => namesFor(name, kinds));
+  const all = new Set([...kinds.keys(), ...virtualHosts.keys()]);
+  return [...names, ...[...all].filter((name) => names.includes(splitKindName(name)?.base ?? ''))];
 }

@@ -28,9 +28,11 @@ function queueLinksOf({ queuePages }: Item): object[] {
   return text === '' ? [] : [{ type: 'section', text: { type: 'mrkdwn', text: text.trimEnd(), verbatim: true } }];
 }
 
-/** Builds a block with markup, which contains just our own link and command. */
+/** Builds a block with markup for our link and command. A backtick in the name of a queue would end the code span, and could add markup. */
 function actionsOf({ url, command }: Pick<Item, 'url' | 'command'>): object[] {
-  const parts = [url && `<${escape(url)}|Open the desk>`, command && `\`${command}\``].filter(Boolean);
+  const link = url ? `<${escape(url)}|Open the desk>` : '';
+  const code = command && !command.includes('`') ? `\`${escape(command)}\`` : '';
+  const parts = [link, link.length + code.length < 2_990 && code].filter(Boolean);
   return parts.length === 0
     ? []
     : [{ type: 'section', text: { type: 'mrkdwn', text: parts.join('   '), verbatim: true } }];

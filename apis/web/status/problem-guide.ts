@@ -26,6 +26,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     fields: [
       '`cause_key`, `reason`',
       '`count`, `new`, `by_kind`, `cause`, `causes`, and an `example` with `message_id`, `kind`, `title` and `error`. ' +
+        'Unless the channel has `quotes`, `title` is null and `error` is the cause. ' +
         '`cause` and `example` are null if no dead letter is left. `causes` is always 1',
     ],
   },

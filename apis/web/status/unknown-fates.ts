@@ -1,5 +1,6 @@
 // Reports the letters of other programs that we have sent, and whose next death we could have missed.
 import { counted } from '../../../runtime/progress.ts';
+import { shellWord } from '../../../runtime/shell.ts';
 import { overIf, rule } from './rule.ts';
 
 /** The reason of a send includes its remedy. */
@@ -14,7 +15,7 @@ export const fateUnknown = rule({
       queue,
       count: letters,
       since: since.toISOString(),
-      detail: `${why.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')} ${LISTING}`,
+      detail: `${why.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.')} ${LISTING} --queue ${shellWord(queue)}`,
     })),
   summary: ({ queue, count }) => `The fate of ${counted(count, 'letter')} of queue ${queue} is unknown`,
   absence: (_, { unknownFates }) => overIf(unknownFates),

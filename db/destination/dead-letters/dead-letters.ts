@@ -1,6 +1,7 @@
 import { causeUnder } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
+import { withoutUndefined } from '../../../runtime/options.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -14,8 +15,12 @@ export interface DeadLetterFilter {
   source?: string;
   /** The name of a kind, followed by its aliases. */
   kinds?: readonly string[];
+  /** The names and aliases of several kinds. */
+  any_kind?: readonly string[];
   /** The queue in which another program's letter died. */
   queue?: string;
+  /** A letter must have died in one of these. */
+  queues?: readonly string[] | undefined;
   /** How the letter's last send has ended. */
   fate?: Fate;
   reason?: DeadLetterReason;
@@ -27,11 +32,7 @@ export interface DeadLetterFilter {
   died_before?: string;
 }
 
-export type Condition = DeadLetterFilter & {
-  message_ids?: readonly string[] | null | undefined;
-  /** A letter must have died in one of these. An operation never stores this field. */
-  queues?: readonly string[] | undefined;
-};
+export type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
 
 export const hasTitle = (words: string): string =>
   `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
@@ -41,6 +42,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   source: (value) => `m.source = ${value}`,
   // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
+  any_kind: (value) => `m.kind = any (${value}::text[])`,
   queue: (value) => `m.died_in = ${value}`,
   queues: (value) => `m.died_in = any (${value}::text[])`,
   fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
@@ -96,8 +98,14 @@ export function firstLetters(
 }
 
 /** Converts a stored filter to the API's field names. */
-export function askedFilter({ product: title, kinds: [kind] = [], ...others }: DeadLetterFilter) {
-  return { ...others, ...(kind !== undefined && { kind }), ...(title !== undefined && { title }) };
+export function askedFilter({
+  product: title,
+  kinds: [kind] = [],
+  any_kind: kinds,
+  queues,
+  ...others
+}: DeadLetterFilter) {
+  return { ...others, ...withoutUndefined({ kind, kinds: kinds && [...kinds], queues: queues && [...queues], title }) };
 }
 
 export interface Death {

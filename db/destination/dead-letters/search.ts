@@ -41,6 +41,8 @@ interface Candidate extends LetterPlace {
 
 /** Each value takes at least two bytes, so a smaller body cannot have too many. */
 const MAY_HAVE_TOO_MANY = `octet_length(b.body) > ${2 * MAX_VALUES}`;
+/** Such a body may have no fields, and must then be counted whatever it contains. */
+const MAY_BE_UNREAD = `(${MAY_HAVE_TOO_MANY} or m.reason = 'invalid_message')`;
 
 function statementOf(
   { kinds, wanted, where, readsData }: LetterSearch,
@@ -54,7 +56,7 @@ function statementOf(
     ${readsData ? mayShow(kinds, words) : 'false'} as "hasData"`;
   const withoutWords = `null as error, null as title, $4::text = '' as "hasTitle", true as "hasData"`;
   const values = wordsOf(where);
-  const mayFit = values.length > 0 ? `(${MAY_HAVE_TOO_MANY} or ${mayShow(kinds, values)})` : 'true';
+  const mayFit = values.length > 0 ? `(${MAY_BE_UNREAD} or ${mayShow(kinds, values)})` : 'true';
   return `
     select "messageId", kind, died, title, error, "hasTitle", "hasData", "isLast", "mayMatch", case when "mayMatch" then body end as body
       from (select *, ("hasTitle" or "hasData" or coalesce(error, title) is not null) and may_fit as "mayMatch" from (

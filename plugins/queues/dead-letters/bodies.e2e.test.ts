@@ -3,6 +3,7 @@ import { gzipSync } from 'node:zlib';
 import type { Options } from 'amqplib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { listLetters, showLetter } from '../../../cli/desk/letters.ts';
+import type { FilterOptions } from '../../../cli/desk/selection.ts';
 import { runAction } from '../../../cli/desk/terminal.fixture.ts';
 import { deadLettersOf } from '../../../index.ts';
 import { MAX_UNPACKED_BYTES } from '../../../messages/fields/body.ts';
@@ -140,18 +141,29 @@ test('a list in the terminal shows the start of each body, and says what it coul
   expect(notes).toContain('We could not look into 2 letters');
 });
 
+test('a filter can name several queues or kinds', async () => {
+  const queuesOf = async (options: FilterOptions) =>
+    (await print((terminal) => listLetters(terminal, [], { ...options, limit: 20 }))).match(/ (mail|bank|sensors) /g);
+  for (const options of [{ queue: ['bank', 'sensors'] }, { kind: ['billing.dlq', 'long.dlq'] }])
+    expect(new Set(await queuesOf(options))).toEqual(new Set([' bank ', ' sensors ']));
+  const dryRun = { selection: { filter: { queues: ['bank', 'sensors'] } }, reason: 'test', dry_run: true };
+  expect(await system.post('/v0/dead-letters/discard', dryRun)).toMatchObject({ count: 5 });
+});
+
 test('conditions look into unpacked and decoded bodies, and count those without fields', async () => {
-  expect(await where('body.template=marmalade')).toEqual(['gzip', 3]);
-  expect(await where('body.template:missing')).toEqual(['xml', 3]);
+  expect(await where('body.template=marmalade')).toEqual(['gzip', 4]);
+  expect(await where('body.template:missing')).toEqual(['', 4]);
+  expect(await where('body.template!=jasmine')).toEqual(['gzip', 4]);
+  expect(await where('body~xylophone')).toEqual(['xml', 3]);
   expect(await where('app_id=shop')).toEqual(['xml', 0]);
-  expect(await where('body.degrees>=42', 'sensors')).toEqual(['decoded', 0]);
-  expect(await where("body.template=x'; drop table ingestion.messages; -- %\\\0")).toEqual(['', 3]);
+  expect(await where('body.degrees>=42', 'sensors')).toEqual(['decoded', 1]);
+  expect(await where("body.template=x'; drop table ingestion.messages; -- %\\\0")).toEqual(['', 4]);
 });
 
 test('a field that no letter has is an error, but one that only other letters have is not', async () => {
   expect(await where('body.tempalte:missing')).toContain('The nearest one is "body.template"');
   expect(await where('tenant=initech')).toContain('The nearest one is "header.tenant"');
-  expect(await where('body.degrees=42')).toEqual(['', 3]);
+  expect(await where('body.degrees=42')).toEqual(['', 4]);
 });
 
 test('a hidden value cannot be shown, filtered or explained, even if only a packed body and an error have it', async () => {

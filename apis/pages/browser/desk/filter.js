@@ -43,14 +43,17 @@ const FITS = new Map([
   ['message_id', isMessageId],
 ]);
 
+/** These fields can be repeated. */
+const LISTS = ['where', 'queues', 'kinds'];
+
 /** Parses a filter from a query string, ignoring invalid values. @param {string} search */
 export function filterOfAddress(search) {
   // Links from earlier releases use `product` or `title`. In the desk's URL, `q` searches messages in all states.
   const given = [...new URLSearchParams(search.replace(/([?&])(?:search|title|product)=/, '$1q='))].filter(
     ([name, value]) => FITS.get(name)?.(value),
   );
-  const where = new URLSearchParams(search).getAll('where');
-  return changeFilter({ state: 'dead' }, { ...Object.fromEntries(given), where });
+  const lists = LISTS.map((name) => /** @type {const} */ ([name, new URLSearchParams(search).getAll(name)]));
+  return changeFilter({ state: 'dead' }, { ...Object.fromEntries(given), ...Object.fromEntries(lists) });
 }
 
 /** Returns the URL query for a filter; empty for the default filter. @param {DeskFilter} filter */
@@ -149,6 +152,8 @@ export function createFilter(page, onChange) {
       ['source', of.source && page.text.source(of.source)],
       ['kind', of.kind && text('filter.of-kind', { kind: of.kind })],
       ['queue', of.queue && text('filter.of-queue', { queue: of.queue })],
+      ['kinds', of.kinds && text('filter.of-kind', { kind: of.kinds.join(', ') })],
+      ['queues', of.queues && text('filter.of-queue', { queue: of.queues.join(', ') })],
       ['fate', of.fate && text(`send.${of.fate}`)],
       ['reason', of.reason && text(`reason.${of.reason}`)],
       ['q', of.q && text('filter.containing', { words: of.q })],
@@ -178,7 +183,9 @@ export function createFilter(page, onChange) {
     return html`
       <button type="button" class="tab line small firm" data-state=${state} aria-pressed=${isChosen} @click=${choose}>
         <span>${text(`balance.${state}`)}</span>
-        <span class="tab-count">${sources.length > 0 && filter.queue === undefined ? formats.number(sum) : ''}</span>
+        <span class="tab-count"
+          >${sources.length > 0 && !(filter.queue ?? filter.queues ?? filter.kinds) ? formats.number(sum) : ''}</span
+        >
       </button>
     `;
   }

@@ -29,8 +29,8 @@ export function createExplanation(desk, filter) {
 
   /** The other filters would hide the remaining groups once one is chosen. */
   function scope() {
-    const { queue, cause_key, kind, source, died_from, died_before } = filter.current();
-    return { queue, cause_key, kind, source, died_from, died_before };
+    const { queue, queues, cause_key, kind, kinds, source, died_from, died_before } = filter.current();
+    return { queue, queues, cause_key, kind, kinds, source, died_from, died_before };
   }
 
   const poll = createPoll(desk, {

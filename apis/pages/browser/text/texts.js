@@ -234,8 +234,8 @@ export const texts = {
     'Verifique sua conexão e tente de novo, ou recarregue a página.',
   ],
   'search.unread': [
-    'We could not look into {n} {letter|letters}. Bodies need a login, and some are binary, hidden or too large.',
-    'Não pudemos examinar {n} {mensagem|mensagens}. Os corpos exigem login, e alguns são binários, ocultos ou grandes demais.',
+    'We could not look into {n} {letter|letters}. Bodies need a login, and some are hidden, too large or not JSON.',
+    'Não pudemos examinar {n} {mensagem|mensagens}. Os corpos exigem login, e alguns são ocultos, grandes demais ou não são JSON.',
   ],
   'login.submit': ['Log in', 'Entrar'],
   'login.outside': [
