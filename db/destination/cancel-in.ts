@@ -16,7 +16,8 @@ const IN_OUTBOX =
  * What {@link cancelIn} has found at the time of the call:
  *
  * - `accepted`: the job has not ended, or is already canceled. It can still end before your commit, which `outcome` will show.
- * - `too_late`: the job has ended, so its key stays taken. Or it came straight from RabbitMQ, and its first attempt is running.
+ * - `too_late`: the job has ended, so its key stays taken. Or it came straight from RabbitMQ, and its first attempt is running. Or it is
+ *   another program's letter that we have sent back.
  * - `unknown`: your database has no such job. If a publisher has just sent it, use the publisher's `cancel`.
  */
 export type CancelInResult = 'accepted' | 'too_late' | 'unknown';

@@ -11,4 +11,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   'a20268c0ace21527',
   '5f415fc87e3df0c1',
   'bea7acd59f8dea6b',
+  '07949e28078bbce0',
 ];

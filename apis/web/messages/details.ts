@@ -4,6 +4,7 @@ import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
 import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
+import { isSentLetter } from '../../../db/destination/scheduler/later.ts';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { diedReading, ownAttemptsOf, titleOf } from '../../../messages/content.ts';
@@ -166,7 +167,8 @@ export function registerMessageDetails(
     return onDestination(async () => ({
       ...details,
       ...(found && { job: jobOf(found) }),
-      actions: actionsOf(message, found).filter((action) => action !== 'run' || !openSendOf(message, known.sends)),
+      // A letter that we have sent back only waits for the end of its watch.
+      actions: known.sends && (await isSentLetter(pool, known.messageId)) ? [] : actionsOf(message, found),
       ...(await readShownWait(services, message, () => guard.isViewer(request))),
       ...(received && message && { received: (await readContent(sizedOf(message))).received }),
       ...(content && (await readJobContents(pool, kinds, message))),

@@ -69,7 +69,7 @@ const response = {
   200: WaitingChange,
   ...errorAnswers({
     404: 'There is no such message.',
-    409: 'The message is running and its kind has no timeout, or it no longer waits, is in another wait, or brings a row of a table.',
+    409: 'The message is running and its kind has no timeout, or it no longer waits, is in another wait, is a letter that we have sent back, or brings a row of a table.',
   }),
 };
 const cancelSchema = {
@@ -198,6 +198,12 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
         409,
         'MESSAGE_OF_TABLE',
         'This message brings a row of a table, and canceling it would also discard all later changes. Change or delete the row at its source.',
+      );
+    if (result === 'sent')
+      throw new ApiError(
+        409,
+        'LETTER_SENT',
+        `Letter ${id} has already been sent back to its queue, so it can no longer be canceled. If it dies again, you can cancel its next retry or discard it.`,
       );
     if (result === 'too_late')
       throw new ApiError(

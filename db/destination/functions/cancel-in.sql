@@ -16,7 +16,8 @@ begin
   select * into m from ingestion.messages where message_id = id;
   if m.version is not null then return 'table_row'; end if;
   if m.kind <> all (kinds) then return 'other_kind'; end if;
-  result := case when m.state = 'waiting' or m.reason = 'canceled' then 'accepted'
+  result := case when ingestion.is_sent_letter(m) then 'too_late'
+                 when m.state = 'waiting' or m.reason = 'canceled' then 'accepted'
                  when m.state is not null then 'too_late'
                  when ingestion.is_uncommitted(id) then 'accepted'
                  -- A first attempt from the broker has no row that could be discarded.
@@ -52,6 +53,7 @@ begin
   if m.state is distinct from 'waiting' or m.version is not null or strpos(current_setting('ingestion.settling', true), id::text) > 0 then
     return;
   end if;
+  if ingestion.is_sent_letter(m) then return; end if;
   select * into e from ingestion.line where message_id = id;
   may_run := m.due_at < clock_timestamp() + interval '5 s';
   has_started := ((e.job_cycle, e.job_attempt) = (m.cycle, m.attempt)) is true or exists (

@@ -1,6 +1,17 @@
 -- Cancels and expedites waiting messages. Call these functions outside a transaction, so that a stalled client cannot keep the
 -- lock of a lane. `of_issued` is when a publisher was called, in microseconds since 1970 by its own clock. It is null for operators.
 
+-- Whether a message is another program's letter that we have sent back in its current cycle. It still waits while we watch it, but a cancel
+-- could not stop it. The sender locks the message to record a send before it publishes, so the answer holds while the caller has that lock.
+-- The sends of releases up to 1.7.0 are only in `sent_letters`.
+create or replace function ingestion.is_sent_letter(m ingestion.messages) returns boolean language plpgsql as $$
+begin
+  if m.state not in ('waiting', 'stored') or m.cycle = 0 then return false; end if;
+  return exists (select from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return')
+      or exists (select from ingestion.sent_letters where message_id = m.message_id and cycle = m.cycle);
+end
+$$;
+
 -- Returns 'canceled', 'too_late' or 'unknown'. The caller has recorded the attempt at `seen_cycle` and `seen_attempt`.
 create or replace function ingestion.cancel_message(
   id uuid, seen_cycle integer, seen_attempt integer, actor text, of_issued bigint, new_title text, cause uuid
@@ -15,7 +26,9 @@ declare
 begin
   if result is not null then return result; end if;
   select * into m from ingestion.messages where message_id = id for update;
-  if m.state = 'waiting' and m.lane is not null then
+  if ingestion.is_sent_letter(m) then
+    may_run := true;
+  elsif m.state = 'waiting' and m.lane is not null then
     -- A consumer reads a message only after it has the lease, and none is granted until this transaction has ended. After a lease has
     -- expired, its handler may still be running.
     l := ingestion.lock_any_lane(m.lane);
@@ -54,7 +67,7 @@ begin
   select * into m from ingestion.messages
    where message_id = id and state = 'waiting' and version is null
      and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id) for update;
-  if not found then return false; end if;
+  if not found or ingestion.is_sent_letter(m) then return false; end if;
   perform ingestion.mark_canceled(m, actor, error_text, cause, coalesce(m.title, m.kind), true);
   return true;
 end

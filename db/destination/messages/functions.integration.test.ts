@@ -30,6 +30,8 @@ const sql =
 const IN_FUTURE = `update messages set due_at = due_at + '100 years' where message_id = $1`;
 const RUNNING = `insert into line (message_id, lane, group_key, lease, until, job_lease, job_cycle, job_attempt)
                  values ($1, 'old', 'old', 1, 'infinity', 1, 2, 3)`;
+const SENDING = `insert into letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
+                 values ($1, 2, 3, 'redrive', 'sending', 'old', 'billing', 'billing.dlq')`;
 const WITH_OWN_KEY = `update messages set debounce = json_build_object('key', message_id, 'wait', 86400000) where message_id = $1`;
 const SEND = `select send_in('new', json_build_array(json_build_object('id', $1::uuid, 'body', encode('new', 'base64')))::text, 1)`;
 const RUN_NOW = sql(`select run_message_now($1, 2, 3, 'ann', null, 'new')`);
@@ -68,6 +70,12 @@ const replaceAt = (issued: number) =>
 const CASES: Record<string, Case> = {
   'mark_canceled 1, for a waiting message': { run: cancelAt(3), changes: { waiting: CANCELED } },
   'mark_canceled 1, too late': { run: cancelAt(3), setUp: RUNNING, changes: {} },
+  'mark_canceled 1, not for a letter that is being published': {
+    run: sql(SENDING, `select abort_job($1, 'ann', 'canceled by ann', '${NEW}')`),
+    setUp: RUNNING,
+    given: JOB,
+    changes: {},
+  },
   'mark_canceled 1, after a timeout': {
     run: cancelAt(4),
     given: { attempt: 4 },

@@ -58,18 +58,23 @@ export async function cancelMessage(
   }
 }
 
+/** Whether a message is another program's letter that we have sent back, so that it can no longer be canceled. */
+export const isSentLetter = (pool: Pool, messageId: string): Promise<boolean> =>
+  hasRow(pool, 'select from ingestion.messages m where message_id = $1 and ingestion.is_sent_letter(m)', [messageId]);
+
 /** Like `cancelMessage`, but also cancels a job that runs under a lease. Only operators may do that. */
 export async function cancelOrAbort(
   messageId: string,
   actor: string,
   context: LaterContext,
-): ReturnType<typeof cancelMessage> {
+): Promise<CancelOutcome | 'sent'> {
   const { pool } = context;
   // A job that has just started can only be aborted after its first report.
   const deadline = performance.now() + 3 * REPORT_INTERVAL;
   for (;;) {
     const outcome = await cancelMessage(messageId, actor, context);
     if (outcome !== 'too_late') return outcome;
+    if (await isSentLetter(pool, messageId)) return 'sent';
     const values = [messageId, actor, ABORTED_BY + actor, CAUSE];
     const isAborted = await outcomeOf<boolean>(pool, 'ingestion.abort_job($1, $2, $3, $4)', values);
     const message = (await readMessages(pool, [messageId])).get(messageId);
