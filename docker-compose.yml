@@ -97,6 +97,7 @@ x-source-environment: &source-environment
   REDIS_URL: redis://:${SERVERS_PASSWORD}@redis:6379
   SIMULATED_FAILURES: ${SIMULATED_FAILURES:-}
   SOURCE_API_TOKEN: ${SOURCE_API_TOKEN:-}
+  SOURCE_API_OPEN: ${SOURCE_API_OPEN:-}
   PUBLISH: ${PUBLISH:-}
   PUBLISH_PAGE_SIZE: ${PUBLISH_PAGE_SIZE:-}
   PUBLISH_OUTAGE_LIMIT: ${PUBLISH_OUTAGE_LIMIT:-}
@@ -294,6 +295,8 @@ services:
       SOURCE_API_URLS: system_1=http://api-system-1:8001,system_2=http://api-system-2:8002${SOURCE_API_URLS:+,}${SOURCE_API_URLS:-}
       SOURCE_API_TOKEN: ${SOURCE_API_TOKEN:-}
       VERIFY_INTERVAL: ${VERIFY_INTERVAL:-}
+      # For Prometheus, which has no login. This port is not published.
+      WEB_METRICS_PORT: '8004'
       INTAKE_PORT: ${INTAKE_PORT:-}
       INTAKE_HOST: ${INTAKE_HOST:-}
       TRUSTED_PROXIES: ${TRUSTED_PROXIES:-}

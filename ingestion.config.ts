@@ -6,7 +6,8 @@ import { purchase } from './demo/kinds/purchase/kind.ts';
 export default defineConfig({
   kinds: [{ ...order, sample: 'make sample' }, newOrder, purchase],
   sources: { system_1: { port: 8001 }, system_2: { port: 8002 } },
-  settings: { SIMULATED_FAILURES: 'on' },
+  // The demonstration has only made-up data, so anyone who reaches its ports may use it.
+  settings: { SIMULATED_FAILURES: 'on', DESK_READING: 'anyone', SOURCE_API_OPEN: 'on' },
   programs: {
     payment_provider: {
       main: 'demo/payment-provider/main.ts',

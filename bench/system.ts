@@ -112,7 +112,7 @@ export async function openSystem(services: Services, settings: Record<string, st
   const shared = {
     ...{ ...withoutSettings(process.env), [DATA_FOLDER_VARIABLE]: folder, LOG_FORMAT: 'json' },
     ...{ RABBITMQ_URL: urls.rabbitmq, RABBITMQ_MANAGEMENT_URL: rabbitmq.managementUrl, REDIS_URL: urls.redis },
-    ...{ DESTINATION_DATABASE_URL: endput, ATTEMPT_LOG_URL: attemptLog, ...settings },
+    ...{ DESTINATION_DATABASE_URL: endput, ATTEMPT_LOG_URL: attemptLog, DESK_READING: 'anyone', ...settings },
   };
   const inRun = ({ env, ...program }: Program): Program => ({
     ...program,

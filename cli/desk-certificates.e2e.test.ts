@@ -59,7 +59,7 @@ describe.skipIf(!hasOpenssl)(`a broker that requires client certificates${UNLESS
     await eventually(() => expect(service.counts()).toEqual({ flaky: 2 }));
     const overview = await running.overview();
     expect(overview).not.toContain('management API');
-    expect(tellsSecret(plan + overview + running.lastLines().replace(/#token=\S+/, ''))).toBe(false);
+    expect(tellsSecret(plan + overview + running.lastLines())).toBe(false);
   });
 
   test('a desk without a certificate says how to add one', async () => {

@@ -10,10 +10,12 @@ import type { Kinds } from '../messages/message-kind.ts';
 import { adaptKinds } from '../plugins/preset/adapt.ts';
 import { canEnterHome, findUnmatched, matchesNothing, requireOwnOrigin } from '../plugins/preset/desk.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
+import { deskFolder } from '../runtime/data-folder.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
 import { runProcess } from '../runtime/lifecycle.ts';
 import { definitionOf, needsOwnQueues } from './desk-config.ts';
 import type { DeskFlags } from './desk-flags.ts';
+import { describeLogin } from './desk-login.ts';
 import { settingsIn } from './desk-settings.ts';
 import { plain } from './desk/text.ts';
 import { print } from './output.ts';
@@ -74,11 +76,7 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
     async open(host) {
       running = await consumer.open({ ...host, isEmbedded: true });
       const { url: address, loginUrl } = await web.open(host);
-      print(
-        loginUrl
-          ? `Anyone who opens this link is an operator until the desk stops: ${loginUrl}`
-          : `The desk is at ${address}/`,
-      );
+      print(loginUrl ? await describeLogin(loginUrl, deskFolder(env), host) : `The desk is at ${address}/`);
     },
   });
 }

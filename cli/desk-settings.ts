@@ -1,7 +1,7 @@
 // The settings of `desk`. The plan needs them without loading the whole library.
 import { resolvePrefixed } from '../config/settings.ts';
 
-export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.', DESK_READING: 'private' } as const;
+export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.' } as const;
 
 export function settingsIn(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const given = Object.entries(resolvePrefixed(env)).filter(([, text]) => text);

@@ -16,7 +16,10 @@ export const deskUser = new Command('desk-user')
   });
 
 /** Hidden command that `start` runs to print login instructions. */
-export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
-  const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
-  await printFirstLogin(options.token ? await findDestination() : resolvePrefixed(process.env), options);
-});
+export const firstLogin = new Command('first-login')
+  .option('--token')
+  .option('--no-password')
+  .action(async (options: { token?: boolean; password: boolean }) => {
+    const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
+    await printFirstLogin(options.token ? await findDestination() : resolvePrefixed(process.env), options);
+  });

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { conditionOfSelection } from '../db/destination/dead-letters/selection.ts';
 import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../index.ts';
+import { freePort } from '../local/services/ports.ts';
 import { DESK_KIND } from '../messages/virtual-hosts.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
@@ -91,9 +92,14 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   );
 
   const args = ['--take', '*.dlq', '--retry', '50ms,1h', '--hide', 'tenant'];
-  const running = await startDesk(env, args);
+  const metricsPort = await freePort();
+  const running = await startDesk({ ...env, WEB_METRICS_PORT: String(metricsPort) }, args);
   const get = (path: string, headers = {}) => fetch(running.url + path, { headers });
-  expect((await get('/v0/dead-letters')).status).toBe(401);
+  for (const path of ['/v0/dead-letters', '/metrics', '/docs/json']) expect((await get(path)).status).toBe(401);
+  expect(running.lastLines()).not.toContain('#token=');
+  expect(await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text()).toMatch(
+    /consumer_[^]+storefront_|storefront_[^]+consumer_/,
+  );
   expect(await (await get('/metrics', running.headers)).text()).toContain('consumer_');
 
   await channel.deleteQueue('gone.dlq');

@@ -1,9 +1,11 @@
 // Runs the command `desk` beside the queues of other programs.
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from 'amqplib';
-import { expect, onTestFinished } from 'vitest';
+import { expect, inject, onTestFinished } from 'vitest';
 import { nodeProgram, startServer } from '../local/services/node-program.ts';
 import { closeQuietly } from '../rabbitmq/connection.ts';
 import { createEndput } from '../test/harness/databases.ts';
@@ -91,11 +93,16 @@ export async function runCommand(name: string, settings: NodeJS.ProcessEnv, ...a
 export const desk = (settings: NodeJS.ProcessEnv, ...args: string[]) => runCommand('desk', settings, ...args);
 
 export async function startDesk(settings: NodeJS.ProcessEnv, args: string[]) {
-  const env = { ...withoutSettings(process.env), ...settings };
+  const folder = settings.DESK_SECRETS_FOLDER ?? join(inject('services').folder, 'desk');
+  const env = { ...withoutSettings(process.env), ...settings, DESK_SECRETS_FOLDER: folder };
   const server = await startServer({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env });
   onTestFinished(() => server.kill());
   await server.ready();
-  const [, token] = /#token=(\S+)/.exec(server.lastLines()) ?? [];
+  // The process can be ready before it has written the link.
+  if (!settings.DESK_OPERATOR_PASSWORD)
+    await eventually(() => expect(server.lastLines()).toContain('login link is in'));
+  const link = settings.DESK_OPERATOR_PASSWORD ? '' : await readFile(join(folder, `login-link-${server.port}`), 'utf8');
+  const [, token] = /#token=(\S+)/.exec(link) ?? [];
   const headers = { authorization: `Bearer ${String(token)}` };
   return {
     ...server,

@@ -7,7 +7,7 @@ import { type AnyKind, type Kinds, KindsByName, kindsOf, type ProjectKeepOptions
 import { checkRuns } from '../messages/runs.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { EVENTS, type Listener } from '../messages/listener.ts';
-import { pluginsOf } from '../messages/plugin.ts';
+import { ordinaryRouteOf, pluginsOf } from '../messages/plugin.ts';
 import { faultsOfKeep } from '../messages/retention.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { StartServices } from '../messages/services.ts';
@@ -220,9 +220,13 @@ function faultsOfKinds(kinds: unknown): string[] {
   const given = kinds as AnyKind[];
   for (const kind of given)
     for (const fault of [...faultsOfSink(kind), ...faultsOfHidden(kind)]) faults.push(`kind "${kind.name}": ${fault}`);
-  for (const { name, http } of given)
-    if (![undefined, 'sender'].includes(http?.role))
-      faults.push(`kind "${name}": http.role must be 'sender'. Leave it out to accept messages from anyone`);
+  for (const kind of given) {
+    const route = ordinaryRouteOf(kind);
+    if (route && route.role !== 'sender' && route.role !== 'anyone')
+      faults.push(
+        `kind "${kind.name}": http.role must say who may send to ${route.path}. Add role: 'sender' to require a token, or role: 'anyone' to accept every request`,
+      );
+  }
   const paths = given.flatMap(({ http }) => http?.path ?? []);
   const repeated = paths.find((path, n) => paths.indexOf(path) !== n);
   if (repeated !== undefined) faults.push(`kinds: two of them have the path ${repeated}, but each needs its own`);

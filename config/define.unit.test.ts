@@ -14,7 +14,7 @@ const kind = (name: string, path?: string) =>
     handle: ({ text }) => ({ text }),
     table: 'texts',
     columns: ['text'],
-    ...(path !== undefined && { http: { path, answer: 'Thank you' } }),
+    ...(path !== undefined && { http: { path, role: 'anyone', answer: 'Thank you' } }),
   });
 
 /** The mistakes in a config, which may have any form, as in a program in JavaScript. */
@@ -156,3 +156,13 @@ test('tables named order and ticket can be copied without a name', () => {
   const { kinds } = defineConfig({ sources: { app: { url: 'postgres://app', tables } } });
   expect([...kinds.keys()]).toEqual(['public.order', 'public.ticket', '__']);
 });
+
+test.each([undefined, 'viewer', null])(
+  'a route with the role %s is refused, with both lines to choose from',
+  (role) => {
+    const note = { ...kind('note'), http: { path: '/notes', role } };
+    expect(faultsOf({ kinds: [note] })).toEqual([
+      expect.stringMatching(/kind "note": .* \/notes\. Add role: 'sender' .* role: 'anyone'/),
+    ]);
+  },
+);

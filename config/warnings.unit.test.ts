@@ -30,7 +30,10 @@ test('the demonstration has no warnings', () => {
 });
 
 test('misspelled options of a kind are named with a suggestion, even if the kind is given another handler', () => {
-  const kind = note({ retry: { attempts: 1 }, http: { path: '/notes', answer: 'Thanks', compleet: () => ({}) } });
+  const kind = note({
+    retry: { attempts: 1 },
+    http: { path: '/notes', role: 'anyone', answer: 'Thanks', compleet: () => ({}) },
+  });
   expect(warningsOf({ kinds: [{ ...kind, handle: () => ({}) }] })).toEqual([
     'kind "note": retry is not an option, so it is ignored. Did you mean retries?',
     'kind "note": http.compleet is not an option, so it is ignored. Did you mean complete?',
@@ -70,7 +73,7 @@ test('a check that incoming messages skip is reported', () => {
   expect(of({ check, from: { queue: 'notes' } })).toEqual([
     expect.stringContaining('check is not called for the messages of from'),
   ]);
-  expect([...of({ http }), ...of({ check, http: { path: '/notes' } })]).toEqual([]);
+  expect([...of({ http }), ...of({ check, http: { path: '/notes', role: 'anyone' } })]).toEqual([]);
 });
 
 class ForeignSchema {

@@ -12,7 +12,7 @@ export const NOWHERE = {
   ...{ RABBITMQ_URL: 'amqp://127.0.0.1:1', RABBITMQ_MANAGEMENT_URL: 'http://127.0.0.1:1' },
   ...{ DESTINATION_DATABASE_URL: 'postgres://127.0.0.1:1/a', ATTEMPT_LOG_URL: 'postgres://127.0.0.1:1/b' },
   ...{ SOURCE_DATABASE_URL: 'postgres://127.0.0.1:1/c', REDIS_URL: 'redis://127.0.0.1:1' },
-  ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_READING: 'anyone' },
+  ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', DESK_SIGNING_SECRET: SIGNING_SECRET },
 };
 
 /** Returns the findings that are not `ok`, optionally for one subject only. */

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { environmentOf } from '../config/define.ts';
 import { defineConfig, defineKind, Type } from '../index.ts';
 import { checkDefaults } from './defaults.ts';
 import { createReport, type Finding } from './finding.ts';
@@ -10,20 +9,16 @@ const kinds = [kindOf('mail'), kindOf('audit', { keep: 'forever' })];
 function warningsAbout(options: object): string[] {
   const config = defineConfig({ kinds, ...options });
   const findings: Finding[] = [];
-  checkDefaults(createReport('config', findings), environmentOf(config, {}), config.kinds);
+  checkDefaults(createReport('config', findings), config.kinds);
   return findings.map(({ status, message }) => `${status}: ${message}`);
 }
 
-test.each([{}, { keep: { data: '7d' } }])('doctor warns if retention and access were not chosen: %j', (options) => {
+test.each([{}, { keep: { data: '7d' } }])('doctor warns if retention was not chosen: %j', (options) => {
   expect(warningsAbout(options)).toEqual([
     expect.stringContaining('warning: the finished messages of mail are never deleted'),
-    expect.stringMatching(/^warning: .* set DESK_READING/),
   ]);
 });
 
-test.each([
-  { keep: { stored: '30d' }, settings: { DESK_READING: 'private' } },
-  { keep: 'forever', settings: { DESK_READING: 'anyone' } },
-])('doctor accepts any choice: %j', (options) => {
+test.each([{ keep: { stored: '30d' } }, { keep: 'forever' }])('doctor accepts any choice: %j', (options) => {
   expect(warningsAbout(options)).toEqual([]);
 });

@@ -220,7 +220,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
     run: async (report) => (await import('./collector.ts')).checkCollector(report, env, collector),
   };
   const desk: Check = { subject: 'desk', run: (report) => checkDesk(report, web) };
-  const defaults: Check = { subject: 'config', run: (report) => checkDefaults(report, given, kinds) };
+  const defaults: Check = { subject: 'config', run: (report) => checkDefaults(report, kinds) };
   const notifications: Check = {
     subject: 'notifications',
     run: (report) => checkChannelSettings(report, notify, web.deskUrl),
@@ -243,10 +243,13 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url, ...login }) =>
     running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url], { ...login, token: sourceToken }),
   );
-  const exposure = Object.keys(sources).length > 0 ? exposureOfSource(web.http.host, sourceToken) : undefined;
+  const exposure =
+    Object.keys(sources).length > 0
+      ? exposureOfSource(web.http.host, sourceToken, env.SOURCE_API_OPEN === 'on')
+      : undefined;
   const exposed = (exposure ? [exposure] : []).map((warning): Check => ({
     subject: 'sources',
-    run: (report) => report.warning('access', warning),
+    run: (report) => report.warning('access', `a source does not start with these settings. ${warning}`),
   }));
 
   // In production, each process gets only the settings it needs, so check only the servers that are configured.

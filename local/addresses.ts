@@ -1,20 +1,25 @@
+import { join } from 'node:path';
 import type { Config } from '../config/define.ts';
 import { sampleOf } from '../messages/sample.ts';
+import { ADDRESS_FILE, dataFolder } from '../runtime/data-folder.ts';
 import { withoutPassword } from '../runtime/url-login.ts';
 import { inColumns } from '../runtime/logger.ts';
 import { BY_MAKE, commandLine } from './command-line.ts';
 import { isWeb, numbered, type Running } from './layout.ts';
 import { USER } from './service.ts';
 
-/** Returns a row for each address: title, URL and note. */
-export function addressesOf(running: readonly Running[], password: string, desk: string): string[][] {
+/** The arguments of the command `first-login`. Only a terminal may show a password, because other output often goes to a log. */
+export const firstLoginFlags = (isTerminal: boolean): string[] => ['--token', ...(isTerminal ? [] : ['--no-password'])];
+
+/** Returns a row for each address: title, URL and note. Without `password`, the rows only say where to find it. */
+export function addressesOf(running: readonly Running[], password: string | undefined, desk: string): string[][] {
   return running.flatMap(({ service, url, copy = 1, isOwn }) => {
     const { path = '', note = '', noteIfOwn, asksForLogin, settings = [], links = [] } = service;
     const title = service.shownAs ?? service.title;
     // The URL of a user-provided server may contain a password, so redact it.
     if (isOwn) return [[title, withoutPassword(url), noteIfOwn ?? `your ${settings[0] ?? ''}`]];
-    const login = asksForLogin ? `user ${USER}, password ${password}` : note;
-    const address = [numbered(title, copy), url + path, login];
+    const login = asksForLogin ? `user ${USER}, password ${password ?? 'from SERVERS_PASSWORD, see .env'}` : note;
+    const address = [numbered(title, copy), (password === undefined ? withoutPassword(url) : url) + path, login];
     if (copy > 1) return [address];
     const pages = isWeb(service) ? [...links, ['dead-letter desk', '/desk', desk] as const] : links;
     return [address, ...pages.map(([name, page, about]) => [name, url + page, about])];
@@ -58,5 +63,7 @@ export function nextStep(
     return 'Next, in another terminal: make sample inserts orders into both sources and publishes them.\n';
   const { url = '' } = running.find(({ service }) => isWeb(service)) ?? {};
   const sample = sampleOf(kinds)?.replaceAll('{origin}', url);
-  return sample === undefined ? '' : `Next, send a message from another terminal:\n\n  ${sample}\n\n`;
+  if (sample === undefined) return '';
+  const loadToken = sample.includes('$INGESTION_TOKEN') ? `  . '${join(dataFolder(env), ADDRESS_FILE)}'\n` : '';
+  return `Next, send a message from another terminal:\n\n${loadToken}  ${sample}\n\n`;
 }

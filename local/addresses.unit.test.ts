@@ -114,7 +114,7 @@ const reading = defineKind({
   title: ({ sensor }) => sensor,
   handle: (data) => data,
   ...{ table: 'readings', columns: ['sensor', 'value'] },
-  http: { path: '/readings', answer: 'Thank you' },
+  http: { path: '/readings', role: 'anyone', answer: 'Thank you' },
 });
 
 test('a project without sources has no source databases, no Redis and no shop, and its first step is a request', () => {
@@ -165,4 +165,16 @@ test('further sources and programs get their own servers, settings and files', (
   expect(envOf('warehouse')).toMatchObject({ SYSTEM: 'warehouse', SOURCE_DATABASE_URL: url });
   expect(envOf('mail_server')).toMatchObject({ MAIL_PORT: '7002', MAILS: '/data/mails.txt' });
   expect(settingsOf(running)).toMatchObject({ SOURCE_DATABASE_URL_WAREHOUSE: url });
+});
+
+test('the hint for a kind that needs a token says where to get it', () => {
+  const kind = defineKind({
+    name: 'a',
+    data: Type.Object({}),
+    http: { path: '/a', role: 'sender' },
+    handle: () => undefined,
+  });
+  expect(nextStep({ LOCAL_DIR: '/data' }, defineConfig({ kinds: [kind] }), [])).toMatch(
+    /\. '\/data\/running\.env'\n +curl .*\$INGESTION_TOKEN/,
+  );
 });

@@ -75,9 +75,9 @@ test('the whole system starts, refuses a second start, processes the sample, and
   expect(consumers).toHaveLength(2);
   for (const url of consumers) expect((await fetch(url)).status).toBe(200);
 
-  // The first password is shown with the addresses, and does not appear in any log.
-  const [, desk = '', password = ''] =
-    /(http:\S+)\/desk +user operator, password (\S+) \(shown only once\)/.exec(launcher.output()) ?? [];
+  // The output is not a terminal, so it names the file with the first password. No log has that password.
+  const [, desk = '', file = ''] = /(http:\S+)\/desk +user operator, password: in (\S+)/.exec(launcher.output()) ?? [];
+  const password = (await readFile(file, 'utf8')).trim();
   const login = await fetch(`${desk}/v0/login`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -89,7 +89,8 @@ test('the whole system starts, refuses a second start, processes the sample, and
   );
   expect(logs.length).toBeGreaterThan(5);
   expect(logs.filter((text) => text.includes(password))).toEqual([]);
-  expect(launcher.output().split(password)).toHaveLength(2);
+  for (const secret of [password, new URL(running.RABBITMQ_URL ?? '').password])
+    expect(launcher.output()).not.toContain(secret);
 
   // Default passwords do not work, and the user of our processes cannot run programs on the servers.
   const guest = { authorization: `Basic ${Buffer.from('guest:guest').toString('base64')}` };

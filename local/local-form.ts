@@ -9,7 +9,7 @@ import { IS_LIGHT } from '../runtime/edition.ts';
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
 import { STRICT_VARIABLE } from '../runtime/options.ts';
 import { overriding, withBothNames } from '../runtime/released-names.ts';
-import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
+import { addressesOf, addressTable, deskNote, firstLoginFlags, readyText, nextStep } from './addresses.ts';
 import { readBrokerHistory } from './broker-history.ts';
 import { commandLine } from './command-line.ts';
 import { explainFailure } from './failure.ts';
@@ -168,13 +168,13 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
       screen.say('The processes have restarted.');
       return;
     }
-    const firstLogin = [...(await nodeProgram('first-login')), '--token'];
+    const firstLogin = [...(await nodeProgram('first-login')), ...firstLoginFlags(screen.isTerminal)];
     const withDestination = pinSettings(withBothNames(overriding(shared, settingsOf(system.running))));
     const login = await outputOf(process.execPath, firstLogin, { cwd: ROOT, env: withDestination, timeout: 30_000 });
     signal.throwIfAborted();
     apiToken = apiTokenIn(login, screen.say);
     const saved = writeRunning(system.running, settings, project, apiToken);
-    const table = addressesOf(system.running, password, deskNote(env, login));
+    const table = addressesOf(system.running, screen.isTerminal ? password : undefined, deskNote(env, login));
     if (inspector) table.push(['debugger', inspector, 'attach your editor, or open chrome://inspect']);
     onReady({ settings: saved, screen, stop: signal });
     if (shown === undefined)

@@ -99,6 +99,7 @@ const ignoredOf = (assigned: string[]): Record<Form, [reason: string, ...names: 
   docker: [
     ['docker-compose.yml sets it for every container', ...assigned, 'DESTINATION_DATABASE_URL', 'ATTEMPT_LOG_URL'],
     ['processes listen inside their containers, and Docker publishes their ports on 127.0.0.1', 'HTTP_HOST'],
+    ['the Compose file sets the port that Prometheus scrapes', 'WEB_METRICS_PORT'],
     ['the attempt log is in MongoDB; use MONGO_PORT', 'ATTEMPT_LOG_PORT'],
     ['the ports of consumers are not published, because several may run', 'CONSUMER_PORT'],
     ['use COMPOSE_PROFILES=kafka, which runs Kafka and the relay that publishes to it', 'KAFKA_URL'],

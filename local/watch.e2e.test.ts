@@ -20,7 +20,7 @@ export default defineConfig({ broker: false, kinds });
 `;
 const kindsNamed = (...names: string[]) => `import { defineKind, Type } from 'order-ingestion';
 export const kinds = ${JSON.stringify(names)}.map((name) => defineKind({
-  name, data: Type.Object({ n: Type.Integer() }), handle: (data) => data, http: { path: '/' + name, answer: 'Thanks' },
+  name, data: Type.Object({ n: Type.Integer() }), handle: (data) => data, http: { path: '/' + name, role: 'anyone', answer: 'Thanks' },
   table: name, columns: ['n'], schema: new URL(name + '.sql', import.meta.url),
 }));
 `;

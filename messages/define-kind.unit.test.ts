@@ -25,7 +25,7 @@ const payment = defineKind({
   data: Payment,
   title: ({ cents, at }) => `${cents + 1n} in ${at.getUTCFullYear()}`,
   handle,
-  http: { path: '/payments' },
+  http: { path: '/payments', role: 'anyone' },
 });
 const sent = { cents: '5', at: '2026-01-31' };
 
@@ -73,7 +73,7 @@ describe('a Standard Schema', () => {
 
   test('gets a sample command only if it accepts the example', () => {
     const sample = (data: z.ZodType) =>
-      sampleOf(kindsOf(defineKind({ name: 'a', data, handle, http: { path: '/a' } })));
+      sampleOf(kindsOf(defineKind({ name: 'a', data, handle, http: { path: '/a', role: 'anyone' } })));
     expect(sample(z.object({ to: z.email() }))).toContain('{"to":"ana@example.com"}');
     expect(sample(z.object({ to: z.string().refine((to) => to === 'ada') }))).toBeUndefined();
   });
@@ -104,7 +104,7 @@ describe('Type.Unsafe', () => {
   test.each(['$defs', 'definitions'])('resolves references to itself and to its %s', (place) => {
     const properties = { name: { $ref: `#/${place}/name` }, parent: { $ref: '#' } };
     const data = Type.Unsafe<Folder>({ ...object, properties, [place]: { name: { type: 'string' } } });
-    const kind = defineKind({ name: 'a', data, handle, http: { path: '/a' } });
+    const kind = defineKind({ name: 'a', data, handle, http: { path: '/a', role: 'anyone' } });
     const folder = { name: 'a', parent: { name: 'b' } };
     expect(read(kind, folder)).toEqual(folder);
     expect(() => read(kind, { name: 'a', parent: { name: 1 } })).toThrow('data.parent.name must be string');

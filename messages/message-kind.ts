@@ -204,11 +204,10 @@ export interface HttpRoute {
   /** @internal `data` only documents the body, because the kind also accepts data that it has to complete or convert. */
   isValidatedByKind?: true;
   /**
-   * With `'sender'`, a request needs the token of a sender or an operator. Others get 401 or 403.
-   *
-   * @defaultValue Anyone who can reach the route can send.
+   * Says who may send. With `'sender'`, a request needs the token of a sender or an operator, and others get 401 or 403. With `'anyone'`,
+   * everyone who can reach the route can send. There is no default, so `defineConfig` refuses a route without it, unless that is a webhook.
    */
-  role?: 'sender';
+  role?: 'sender' | 'anyone';
   /**
    * The text in the response to an accepted request.
    *

@@ -70,7 +70,7 @@ test.each([
 });
 
 test('a retention is refused if it is too short to recognize duplicates', () => {
-  const kinds = kindsWith({ stored: '1h' }, kindOf('mail', { http: { path: '/mails' } }));
+  const kinds = kindsWith({ stored: '1h' }, kindOf('mail', { http: { path: '/mails', role: 'anyone' } }));
   expect(() => checkRetention(kinds, {}, 'web')).toThrow('keep.stored is 1h, but IDEMPOTENCY_KEY_TTL is 24h');
   checkRetention(kinds, { IDEMPOTENCY_KEY_TTL: '1h' }, 'consumer');
 

@@ -19,7 +19,7 @@ function requestTo(kind: AnyKind): string | undefined {
   const example = exampleOf(data);
   if (example === undefined || (isValidatedByKind && !accepts(kind, example))) return undefined;
   const body = JSON.stringify(example).replaceAll("'", String.raw`'\''`);
-  const token = role ? ' -H "authorization: Bearer $INGESTION_TOKEN"' : '';
+  const token = role === 'anyone' ? '' : ' -H "authorization: Bearer $INGESTION_TOKEN"';
   return `curl {origin}${path}${token} -H 'content-type: application/json' -d '${body}'`;
 }
 

@@ -21,7 +21,7 @@ scrape_configs:
     dns_sd_configs:
       - names: [storefront]
         type: A
-        port: 8000
+        port: 8004
         refresh_interval: 10s
 
   - job_name: consumer

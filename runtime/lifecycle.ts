@@ -126,13 +126,20 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open, 
   }
 }
 
-/** Starts a health and metrics server for processes that have no API. Rejects if `listen` fails, for example with EADDRINUSE. */
+/** Returns the metrics of another service in the same process, as text. */
+export type MoreMetrics = () => Promise<string> | undefined;
+
+export const metricsText = async (registry: Registry, more?: MoreMetrics): Promise<string> =>
+  (await registry.metrics()) + ((await more?.()) ?? '');
+
+/** Starts a server for health and metrics, which needs no login. Rejects if `listen` fails, for example with EADDRINUSE. */
 export async function startHealthServer(options: {
   host: string;
   port: number;
   /** The result of `listOrigins`. */
   allowedOrigins: readonly string[];
   registry: Registry;
+  moreMetrics?: MoreMetrics;
   /** Returns undefined if the process is ready. Otherwise, returns the reason. */
   notReady: () => string | undefined;
 }): Promise<Address & { close: () => Promise<void> }> {
@@ -152,8 +159,7 @@ export async function startHealthServer(options: {
         return reason === undefined ? json(200, { status: 'ready' }) : json(503, { status: 'not ready', reason });
       }
       case '/metrics':
-        return void options.registry
-          .metrics()
+        return void metricsText(options.registry, options.moreMetrics)
           .then((text) => answer(200, options.registry.contentType, text))
           .catch((error: unknown) => json(500, { message: String(error) }));
       default:

@@ -64,7 +64,7 @@ test.each([true, false])(
       name: 'deposit',
       data: Type.Object({ amount: Type.Integer() }),
       retries: broker ? { delays: ['1h'] } : { backoff: { first: '1h', max: '1d' } },
-      http: { path: '/deposits', answer: 'Thank you' },
+      http: { path: '/deposits', role: 'anyone', answer: 'Thank you' },
       handle: ({ amount }, { services }) => {
         if (amount < 0) throw new InvalidMessageError('the amount is negative');
         if (amount === 0) throw new RetryLater('1h', 'the bank is closed');

@@ -80,6 +80,20 @@ function registerList(app: FastifyInstance, { title }: ApiDescription): void {
   });
 }
 
+declare const localStorage: { getItem(key: string): string | null };
+
+/** Lets Swagger UI load the OpenAPI document with the dashboard's token. It runs in the browser, so it cannot use anything of this module. */
+function withDeskToken<Request extends Record<string, unknown>>(request: Request): Request {
+  if (!request.loadSpec) return request;
+  try {
+    const token = localStorage.getItem(`${new URL('..', String(request.url)).pathname.slice(1)}desk-token`);
+    if (token) Object.assign(request.headers as object, { 'x-desk-token': token });
+  } catch {
+    // Local storage is disabled, so the request has no token.
+  }
+  return request;
+}
+
 async function registerUi(app: FastifyInstance): Promise<void> {
   app.addHook('onSend', (request, _reply, payload, done) => {
     done(null, typeof payload === 'string' ? withRelativeUrls(payload, request) : payload);
@@ -88,7 +102,12 @@ async function registerUi(app: FastifyInstance): Promise<void> {
     routePrefix: '/docs',
     transformSpecificationClone: false,
     transformSpecification: (document, request) => ({ ...document, ...serversOf(request) }),
-    uiConfig: { docExpansion: 'list', displayRequestDuration: true, defaultModelsExpandDepth: -1 },
+    uiConfig: {
+      docExpansion: 'list',
+      displayRequestDuration: true,
+      defaultModelsExpandDepth: -1,
+      requestInterceptor: withDeskToken,
+    },
     // Only Swagger UI needs inline styles.
     staticCSP: "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; frame-ancestors 'self'",
   });

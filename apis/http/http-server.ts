@@ -14,6 +14,7 @@ import Type from 'typebox';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import { createOriginCheck } from '../../runtime/allowed-origins.ts';
 import { answerAndClose, answerClientError } from '../../runtime/client-errors.ts';
+import { metricsText, type MoreMetrics } from '../../runtime/lifecycle.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { registerBasePath, withoutBase } from './base-path.ts';
@@ -30,9 +31,6 @@ declare module 'fastify' {
     bodyPause?: number;
   }
 }
-
-/** Returns the metrics of another service in the same process, as text. */
-export type MoreMetrics = () => Promise<string> | undefined;
 
 /** Builds the server that all APIs share: request validation, uniform errors, `/health`, `/metrics` and `/docs`. */
 export async function createHttpServer(options: {
@@ -233,6 +231,6 @@ export function registerMetrics(app: FastifyInstance, registry: Registry, more?:
     response: { 200: { description: 'Prometheus text format.', content: { 'text/plain': { schema: Type.String() } } } },
   };
   app.get('/metrics', { schema }, async (_request, reply) =>
-    reply.header('content-type', registry.contentType).send((await registry.metrics()) + ((await more?.()) ?? '')),
+    reply.header('content-type', registry.contentType).send(await metricsText(registry, more)),
   );
 }

@@ -59,6 +59,10 @@ export function sourceService(
       ...sourceSettings,
     },
     env,
+    [
+      ({ HTTP_HOST, SOURCE_API_TOKEN, SOURCE_API_OPEN }) =>
+        exposureOfSource(HTTP_HOST, SOURCE_API_TOKEN, SOURCE_API_OPEN === 'on'),
+    ],
   );
   const rabbitmq = brokerOf(configuration);
   checkForBroker(kinds, rabbitmq);
@@ -113,8 +117,6 @@ export function sourceService(
     const tasks = createTasks(logger);
     closers.push('the preparation of the database and the start of automatic runs', tasks.stop);
     await app.listen({ host: HTTP_HOST, port: HTTP_PORT });
-    const exposure = exposureOfSource(HTTP_HOST, token);
-    if (exposure) logger.warn(exposure);
     const publish = async (): Promise<void> => {
       const stop = tasks.signal;
       host.onState('the source database is not ready');

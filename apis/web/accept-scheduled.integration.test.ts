@@ -12,9 +12,15 @@ import type { Services } from './services.ts';
 const { pool } = await openEndput();
 const common = { data: Type.Object({ id: Type.String() }), handle: () => undefined };
 const kinds = kindsOf(
-  defineKind({ ...common, name: 'mail', http: { path: '/mail' } }),
-  defineKind({ ...common, name: 'ping', http: { path: '/ping' }, keep: { stored: '1d' } }),
-  defineKind({ ...common, name: 'authenticator', http: { path: '/door' }, group: ({ id }) => id, ordered: true }),
+  defineKind({ ...common, name: 'mail', http: { path: '/mail', role: 'anyone' } }),
+  defineKind({ ...common, name: 'ping', http: { path: '/ping', role: 'anyone' }, keep: { stored: '1d' } }),
+  defineKind({
+    ...common,
+    name: 'authenticator',
+    http: { path: '/door', role: 'anyone' },
+    group: ({ id }) => id,
+    ordered: true,
+  }),
 );
 
 async function openIntake() {

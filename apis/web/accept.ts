@@ -213,6 +213,7 @@ function registerRoute(
   { guard, userSessions, messagePath, kinds, logger }: Services & { messagePath: string },
 ): void {
   const { answer = DEFAULT_ANSWER } = http;
+  const needsToken = http.role !== 'anyone';
   const round = (data: unknown) => (kind.schemaChecker ? roundFractions({ data }, kind.schemaChecker) : data);
   const [place, parameters] = [`in the query of POST ${http.path}`, Object.keys(Later.properties)];
   const checkQuery = warnOfIgnored(parameters, (warning) => logger.warn(`${place}, ${warning}`), invalidRequest);
@@ -221,7 +222,7 @@ function registerRoute(
     // The response is a short JSON text. Helmet's headers are meant for pages, and would take a tenth of the request's time.
     helmet: false as const,
     compress: false as const,
-    ...(http.role && { onRequest: guard.requireRole('sender') }),
+    ...(needsToken && { onRequest: guard.requireRole('sender') }),
     validatorCompiler: validatorOf(http, round),
     schema: {
       tags: ['messages'],
@@ -232,7 +233,7 @@ function registerRoute(
       response: {
         202: Accepted,
         ...errorAnswers({
-          401: http.role ? 'The token of a sender is missing or not valid.' : 'The token is not valid.',
+          401: needsToken ? 'The token of a sender is missing or not valid.' : 'The token is not valid.',
           409: 'This `Idempotency-Key` was used with another body or time.',
         }),
       },

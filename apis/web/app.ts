@@ -2,7 +2,8 @@ import type { Registry } from 'prom-client';
 import { hasBroker, isOnlyForeign, type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
 import { pluginSourceOf, pluginsOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
-import { createHttpServer, type MoreMetrics } from '../http/http-server.ts';
+import type { MoreMetrics } from '../../runtime/lifecycle.ts';
+import { createHttpServer } from '../http/http-server.ts';
 import { registerIntake } from './accept.ts';
 import { registerBalance } from './balance/balance.ts';
 import { registerUnaccounted } from './balance/unaccounted.ts';
@@ -83,10 +84,13 @@ export async function createApp(
     if (method === 'POST') await services.locate?.();
     if (method === 'GET' && SHOWS_CONTENT.test(routeOptions.url ?? '')) await services.learnHidden?.();
   });
+  const isPrivate = login.reading === 'private';
+  const pages = await pagesOf(kinds, services.sourceApis, isPrivate);
   // Must come first, because compression only applies to routes registered afterward.
-  await registerPages(app, withLoginNoted(await pagesOf(kinds, services.sourceApis), login, services.isMounted));
+  await registerPages(app, withLoginNoted(pages, login, services.isMounted));
   const { guard, signUp } = await registerLogin(app, services);
-  await registerFeedSocket(app, services, login.reading === 'private' ? guard : undefined);
+  await registerFeedSocket(app, services, isPrivate ? guard : undefined);
+  app.get('/v0/sample', { schema: { hide: true } }, () => ({ command: sampleOf(kinds) }));
   const desk = { ...services, guard };
   const accept = registerIntake(app, desk, parts.find(({ messagePath }) => messagePath)?.messagePath);
   const query: RouteContext['query'] = (work) => onDestination(() => userSessions.use(work));
@@ -117,7 +121,12 @@ export async function createApp(
   return app;
 }
 
-export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] = []): Promise<Pages> {
+/** Anyone can load the pages. So if `isPrivate`, they lack the sample command, which names a kind, and get it from `/v0/sample` after the login. */
+export async function pagesOf(
+  kinds: Kinds,
+  sourceApis: Services['sourceApis'] = [],
+  isPrivate = false,
+): Promise<Pages> {
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
   // A source that only SOURCE_API_URLS names belongs to another config, and may have tables.
   const hasTables = pluginSourceOf(kinds) !== undefined || (kinds.ofTables ?? sourceApis).length > 0;
@@ -130,7 +139,8 @@ export async function pagesOf(kinds: Kinds, sourceApis: Services['sourceApis'] =
     jobs: hasJobs,
   };
   const lacks = (['broker', 'jobs', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
-  return webPages(sampleOf(kinds), additions, lacks, namesOfForeign(kinds).length > 0);
+  const sample = sampleOf(kinds);
+  return webPages(isPrivate && sample !== undefined ? '' : sample, additions, lacks, namesOfForeign(kinds).length > 0);
 }
 
 /** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy, a host or a link handles logins. */

@@ -36,6 +36,10 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
         INTAKE_PORT && INTAKE_PORT === WEB_HTTP_PORT
           ? `INTAKE_PORT is ${INTAKE_PORT}, which is the main port of the web process. Choose another one`
           : undefined,
+      ({ WEB_METRICS_PORT, WEB_HTTP_PORT, INTAKE_PORT }) =>
+        WEB_METRICS_PORT && [WEB_HTTP_PORT, INTAKE_PORT].includes(WEB_METRICS_PORT)
+          ? `WEB_METRICS_PORT is ${WEB_METRICS_PORT}, which the web process already uses. Choose another one`
+          : undefined,
     ],
   );
   return {
@@ -43,6 +47,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     LOG_FORMAT: settings.LOG_FORMAT,
     stopTimeout: parseDuration(settings.STOP_TIMEOUT),
     http: { host: settings.HTTP_HOST, port: settings.WEB_HTTP_PORT },
+    metricsPort: settings.WEB_METRICS_PORT,
     intake:
       settings.INTAKE_PORT === undefined
         ? undefined

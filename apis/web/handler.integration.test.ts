@@ -15,7 +15,7 @@ import { createEndput, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 
 const note = defineKind({
-  ...{ name: 'note', data: Type.Object({ id: Type.Unknown() }), http: { path: '/notes' } },
+  ...{ name: 'note', data: Type.Object({ id: Type.Unknown() }), http: { path: '/notes', role: 'anyone' } },
   handle: () => undefined,
 });
 const config = defineConfig({ kinds: [note], broker: false });

@@ -14,7 +14,7 @@ import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, installedBroker } from '../../test/harness/vhosts.ts';
 
 const note = defineKind({
-  ...{ name: 'note', data: Type.Object({ text: Type.String() }), http: { path: '/notes' } },
+  ...{ name: 'note', data: Type.Object({ text: Type.String() }), http: { path: '/notes', role: 'anyone' } },
   handle: () => undefined,
 });
 const config = defineConfig({ kinds: [note] });

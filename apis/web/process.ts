@@ -34,6 +34,7 @@ import {
   keepHeapSmall,
   runProcess,
   type Service,
+  startHealthServer,
 } from '../../runtime/lifecycle.ts';
 import type { ConsumerHandle } from '../../runtime/embedded.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
@@ -193,6 +194,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await inTime(tickets.close(), stopTimeout / 4);
       await transport.close?.();
     });
+    const moreMetrics = () => config.consumer?.()?.metrics();
+    const whyNotReady = () => notReady ?? config.consumer?.()?.notReady();
     const app = await createApp({
       ...services,
       health,
@@ -205,12 +208,12 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       record: transport.record,
       tickets,
       registry,
-      moreMetrics: () => config.consumer?.()?.metrics(),
+      moreMetrics,
       tracing,
       passwords,
       login: { ...login, signingSecret },
       ...(mount && { isMounted: true }),
-      notReady: () => notReady ?? config.consumer?.()?.notReady(),
+      notReady: whyNotReady,
     });
     const intake = createIntakeServer(app, () => notReady === undefined);
     closers.push('the HTTP server', async () => {
@@ -296,8 +299,14 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       });
       closers.push('notifications', () => notifier.stop(stopTimeout / 8));
     }
-    await (mount ? app.ready() : app.listen(configuration.http));
-    const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);
+    const { http, metricsPort, allowedOrigins } = configuration;
+    if (metricsPort !== undefined) {
+      const served = { registry, moreMetrics, notReady: whyNotReady };
+      const { close } = await startHealthServer({ host: http.host, port: metricsPort, allowedOrigins, ...served });
+      closers.push('the port for metrics', close);
+    }
+    await (mount ? app.ready() : app.listen(http));
+    const exposure = mount ? undefined : exposureOfWeb(http.host, login.reading);
     if (exposure) logger.warn(exposure);
     mount?.serve(app);
     const own = mount ? { url: '', port: 0 } : addressOf(app.server);

@@ -13,7 +13,7 @@ const wordsIn = (text: string) => [...new Set(text.match(WORDS))].sort();
 const mail = defineKind({
   name: 'mail',
   data: Type.Object({ to: Type.String() }),
-  http: { path: '/mails', answer: 'Accepted.' },
+  http: { path: '/mails', role: 'anyone', answer: 'Accepted.' },
   handle: () => undefined,
 });
 const app = await webApp(kindsOf(mail));

@@ -4,7 +4,7 @@ import { type ConfirmChannel, connect } from 'amqplib';
 import pg from 'pg';
 import { reasonOf } from '../../runtime/errors.ts';
 import { callManagement } from '../../test/harness/management.ts';
-import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
+import { OPEN_DESK, OPERATOR } from '../../test/harness/secret.ts';
 import { inWords, listOf, say } from '../figures.ts';
 import { cpuBetween, cpuOf, readPeakMegabytes, sum } from '../machine.ts';
 import { medianBy, perSecond } from '../result.ts';
@@ -15,7 +15,6 @@ import { LABELS } from './labels.ts';
 
 export const PROGRAMS = 'bench/dead-letters/programs.ts';
 const PREFETCH = 1_000;
-const SETTINGS = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
 export const IN_STATE = `select sum(messages)::int as n from (table ingestion.totals union all table ingestion.totals_changes) t where state = $1`;
 
 /** One round of one contender, in an empty system. */
@@ -157,7 +156,7 @@ const MOVERS: Partial<Record<Contender, (turn: Turn) => Promise<void>>> = {
 
 /** Runs `work` in an empty system, whose queue `billing` dead-letters to `billing.dlq`. */
 export async function withQueues<T>(services: Services, work: (system: System, channel: ConfirmChannel) => Promise<T>) {
-  const system = await openSystem(services, SETTINGS);
+  const system = await openSystem(services, OPEN_DESK);
   try {
     // An error also rejects the next call. Without a listener, it would end the whole run.
     const connection = (await connect(system.urls.rabbitmq, { noDelay: true })).on('error', () => undefined);

@@ -5,6 +5,7 @@ import { callManagement } from '../../test/harness/management.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { allowVhost } from '../../test/harness/secret.ts';
 import { withChannel } from '../../test/harness/vhosts.ts';
+import { OPEN_DESK } from '../../test/harness/secret.ts';
 import { keepResult } from '../figures.ts';
 import { describeSurroundings, readCpu, readPeakMegabytes } from '../machine.ts';
 import { openSystem, type Services, withServices } from '../system.ts';
@@ -41,7 +42,8 @@ async function measure(services: Services, size: number): Promise<number[]> {
   const { endput } = system.urls;
   const alone = await measureCpu(services.all);
   const args = ['--vhost', 'team-*', '--take', 'billing.dlq', '--retry', '10s'];
-  const env = { ATTEMPT_LOG_URL: endput, DESK_READING: 'anyone' };
+  // With a login link instead of a password, a desk would ignore DESK_READING.
+  const env = { ATTEMPT_LOG_URL: endput, ...OPEN_DESK };
   const desk = await system.start({ name: 'desk', main: 'desk', args, portName: 'WEB_HTTP_PORT', env });
   const count = async (text: string, values?: unknown[]) =>
     (await queryOnce<{ n: number }>(endput, text, values))[0]?.n;

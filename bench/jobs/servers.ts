@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
+import { OPEN_DESK } from '../../test/harness/secret.ts';
 import type { TableResult } from '../figures.ts';
 import type { Stage } from '../peers/stage.ts';
 import { readVersions } from '../system.ts';
@@ -12,7 +12,7 @@ export async function openServers(stage: Stage) {
   const env = {
     ...{ RABBITMQ_URL: broker.url, RABBITMQ_MANAGEMENT_URL: broker.managementUrl },
     ...{ DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url, WEB_HTTP_PORT: '0' },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
   };
   const versions = await readVersions(database.url, broker.url);
   return { stage, broker, database, versions, options: { env, logger: pino({ level: 'error' }) } };

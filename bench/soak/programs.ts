@@ -35,7 +35,7 @@ const failing = (name: string) => ({
 const config = defineConfig({
   kinds: [
     defineKind(failing('plain')),
-    defineKind({ ...failing('request'), http: { path: '/requests' } }),
+    defineKind({ ...failing('request'), http: { path: '/requests', role: 'anyone' } }),
     defineKind({ ...failing('ordered'), group: ({ n }) => n % GROUPS, ordered: true }),
     followUp,
   ],

@@ -96,6 +96,7 @@ storefront:
     ingress: { host: '', className: '', annotations: {}, tlsSecret: '' } # as above, for example with the host hooks.example
 
 # Source APIs, by their names in ingestion.config.ts. A second replica (`replicas: 2`) only takes over if the first one fails.
+# They need SOURCE_API_TOKEN in the common `settings`, from which the web process gets it, too.
 #
 #   sources:
 #     system_1:

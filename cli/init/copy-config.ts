@@ -80,8 +80,6 @@ ${lines.map((line) => `        ${line}\n`).join('')}      },
     },
   },
   keep: { stored: '30d', discarded: '90d' },
-  // Nothing can be read without a login.
-  settings: { DESK_READING: 'private' },
 });
 `;
 }

@@ -15,7 +15,7 @@ test('the config has a pattern for each schema with a usable table, and leaves o
   ]);
   const copy = "{ kind: copyOf({ create: true, record: 'failures' }), deletes: 'follow' },";
   const lines = configOf('app', tables).split('\n');
-  expect(lines.slice(9, -8).map((line) => line.trim())).toEqual([
+  expect(lines.slice(9, -6).map((line) => line.trim())).toEqual([
     `'"Ana\\'s.shop".*': ${copy}`,
     `'public.*': ${copy}`,
     expect.stringContaining('// public.a_b would get the same kind as public."a b"'),

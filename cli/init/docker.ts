@@ -8,6 +8,7 @@ import { serversPassword } from '../../local/settings.ts';
 import { hasBroker } from '../../messages/message-kind.ts';
 import { RELEASED_NAMES } from '../../runtime/released-names.ts';
 import { isError } from '../../runtime/errors.ts';
+import { saveSourceToken } from './dot-env.ts';
 
 const IMAGE = `order-ingestion:${manifest.version}`;
 
@@ -145,7 +146,7 @@ const postgres = ({ name: service, database, variable }: Database, port = 0): st
 function variablesOf(config: string, destinationUrl: string): string {
   const names = [...config.matchAll(/process\.env(?:\.|\[['"])([A-Za-z_]\w*)/g)].map(([, name = '']) => name);
   const alreadySet =
-    /^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|NODE_ENV)$/;
+    /^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|WEB_METRICS_PORT|NODE_ENV)$/;
   const lines = [...new Set(names)]
     .filter((name) => !alreadySet.test(name))
     .map((name) => `\n    ${name}:${name === RELEASED_NAMES.DESTINATION_DATABASE_URL ? ` ${destinationUrl}` : ''}`);
@@ -169,7 +170,9 @@ x-process: &process
   environment: &environment${broker?.environment ?? ''}
     DESTINATION_DATABASE_URL: ${urlOf(destination)}
     # Every attempt is recorded in the same database, in a schema of its own.
-    ATTEMPT_LOG_URL: ${urlOf(destination)}${sources.environment}${variables}
+    ATTEMPT_LOG_URL: ${urlOf(destination)}
+    # Prometheus can scrape the web process on this port from another container, without a login.
+    WEB_METRICS_PORT: '8004'${sources.environment}${variables}
   extra_hosts: ['host.docker.internal:host-gateway']
   depends_on:
     ${destination.name}: { condition: service_healthy }${broker?.dependency ?? ''}
@@ -236,6 +239,9 @@ export async function initDocker(folder: string, project: Project): Promise<stri
       if (!(isError(error) && 'code' in error && error.code === 'EEXIST')) throw error;
       lines.push(`  ${file} exists and was left as it is`);
     }
+  // In a container, a source listens on all addresses, and so needs a token.
+  if (Object.keys(project.sources).length > 0)
+    lines.push(...(await saveSourceToken(folder)).map((line) => `  ${line}`));
   serversPassword({}, join(folder, '.env')).savePassword();
   return `${lines.join('\n')}\n${NEXT}`;
 }

@@ -32,7 +32,8 @@ test('the image is built on the one of this version, and every process gets vali
     merge: true,
   }) as { services: Record<string, { command?: string[]; environment: Record<string, string> }> };
   for (const name of ['consumer', 'web']) {
-    const { command, environment = {} } = services[name] ?? {};
+    const { command, environment: { WEB_METRICS_PORT, ...environment } = {} } = services[name] ?? {};
+    expect(WEB_METRICS_PORT).toBe('8004');
     expect(command).toEqual([name]);
     const known = { ...settings.rabbitmqSettings, ...settings.destinationSettings, ...settings.attemptLogSettings };
     expect(readConfiguration(known, environment)).toMatchObject(environment);

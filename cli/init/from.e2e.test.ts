@@ -44,7 +44,6 @@ test('init --from names tables without a key and secrets, and keeps the password
     APP_DATABASE_URL: from,
     SOURCE_API_TOKEN: expect.stringMatching(/^\w{64}$/) as string,
   });
-  expect(config).toContain("DESK_READING: 'private'");
   expect((await stat(join(folder, '.env'))).mode & 0o777).toBe(0o600);
   expect(await read('.gitignore')).toContain('.env');
   expect(await read('package.json')).toBe('{ "name": "app" }');

@@ -34,8 +34,6 @@ export default defineConfig({
   // Runs on PostgreSQL alone. Remove the next line to add RabbitMQ.
   broker: false,
   keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
-  // Nothing can be read without a login.
-  settings: { DESK_READING: 'private' },
 });
 `;
 

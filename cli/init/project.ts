@@ -44,7 +44,8 @@ Start everything on this machine:
 
 Then send a first message from another terminal:
 
-  curl localhost:8000/readings -H 'content-type: application/json' \\
+  . .local/running.env
+  curl localhost:8000/readings -H "authorization: Bearer $INGESTION_TOKEN" -H 'content-type: application/json' \\
     -d '{"sensor": "cellar", "celsius": 11.5, "at": "2026-12-19T18:00:00Z"}'
 `;
 

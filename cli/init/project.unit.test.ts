@@ -39,7 +39,6 @@ test('an empty folder becomes a project, and a second call changes nothing', asy
   expect(JSON.parse(files['package.json'] ?? '')).toEqual({ private: true, type: 'module' });
   expect(files['.gitignore']).toBe('node_modules/\n.local/\n.env\n');
   expect(files['.env']).toMatch(/^SOURCE_API_TOKEN=\w{64}\n$/);
-  expect(files['ingestion.config.ts']).toContain("DESK_READING: 'private'");
   expect(said).toContain('created kinds/reading.ts');
   expect(said).toMatch(/npx order-ingestion start[^]+curl localhost:8000\/readings/);
 

@@ -40,7 +40,7 @@ test('a repeated body is a new request, and replaced messages are in the balance
     name: 'index',
     data,
     handle,
-    http: { path: '/index' },
+    http: { path: '/index', role: 'anyone' },
     debounce: { key: () => 7, wait: '0s' },
   });
   const edit = defineKind({ name: 'edit', data, handle: (job, { send }) => send(index, job) });

@@ -6,5 +6,4 @@ export default defineConfig({
   databaseUrl: process.env.DATABASE_URL,
   broker: false,
   keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
-  settings: { DESK_READING: 'private' },
 });

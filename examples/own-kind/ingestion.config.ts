@@ -3,7 +3,6 @@ import { reading } from './kinds/reading.ts';
 
 export default defineConfig({
   kinds: [reading],
+  // Finished messages are deleted after these times.
   keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
-  // Nothing can be read without a login.
-  settings: { DESK_READING: 'private' },
 });

@@ -14,6 +14,4 @@ export default defineConfig({
     },
   },
   keep: { stored: '30d', discarded: '90d' },
-  // Nothing can be read without a login.
-  settings: { DESK_READING: 'private' },
 });

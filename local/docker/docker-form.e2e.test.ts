@@ -57,13 +57,15 @@ test('everything is built and started, the logs are shown, and Ctrl-C removes th
   await untilItSays(launcher, 'a line of the API');
   expect(launcher.output()).toMatch(/API system_1 +http:\/\/127\.0\.0\.1:\d+\/docs/);
   expect(launcher.output()).toMatch(
-    new RegExp(`Postgres db1 +postgres://ingestion:${PASSWORD}@127\\.0\\.0\\.1:\\d+/db_postgres_1`),
+    new RegExp(`Postgres db1 +postgres://ingestion:\\*{3}@127\\.0\\.0\\.1:\\d+/db_postgres_1`),
   );
   expect(launcher.output()).not.toContain('Mongo Express');
   expect(launcher.output()).toContain('Docker has 1.9 GiB of memory');
   expect(launcher.output()).toMatch(
-    /dead-letter desk +http:\/\/127\.0\.0\.1:\d+\/desk +user operator, password first-password \(shown only once\)/,
+    /dead-letter desk +http:\/\/127\.0\.0\.1:\d+\/desk +user operator, password: docker compose exec storefront cat /,
   );
+  // The output is not a terminal.
+  expect(launcher.output()).not.toContain(PASSWORD);
   // Nothing listens on the ports, because the containers are fake.
   await untilItSays(launcher, 'cannot be reached from here');
   await untilItSays(launcher, 'The attempt log has been copied.');

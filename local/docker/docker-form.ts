@@ -7,7 +7,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { overriding, withBothNames } from '../../runtime/released-names.ts';
-import { addressesOf, deskNote, readyText, nextStep } from '../addresses.ts';
+import { addressesOf, deskNote, firstLoginFlags, readyText, nextStep } from '../addresses.ts';
 import { commandLine } from '../command-line.ts';
 import { chooseNames, isWeb, numbered } from '../layout.ts';
 import { apiTokenIn, type Launch, writeRunning } from '../running.ts';
@@ -69,11 +69,20 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     // List the containers again to see which ports Docker picked from any published ranges.
     const now = (await compose.listContainers({ env, signal: stop })).filter(compose.isRunning);
     const running = compose.publishedBy(now, config, password);
-    const asking = ['compose', 'exec', '-T', names.web, 'order-ingestion', 'first-login', '--token'];
+    const asking = [
+      'compose',
+      'exec',
+      '-T',
+      names.web,
+      'order-ingestion',
+      'first-login',
+      ...firstLoginFlags(screen.isTerminal),
+    ];
     const { stdout: login } = await runDocker(asking, { env, signal: stop });
     stop.throwIfAborted();
     const saved = writeRunning(running, settings, config, apiTokenIn(login, screen.say));
-    const addresses = addressesOf(running, password, deskNote(env, login, `docker compose exec ${names.web} cat`));
+    const desk = deskNote(env, login, `docker compose exec ${names.web} cat`);
+    const addresses = addressesOf(running, screen.isTerminal ? password : undefined, desk);
     const consumers = now.filter(({ Service }) => Service === 'consumer').length;
     const what = consumers === 1 ? 'consumer' : `${consumers} consumers`;
     if (consumers > 0) addresses.push([what, 'not published', 'docker compose ps lists them']);

@@ -89,7 +89,8 @@ else if (called.startsWith('compose ps')) {
   if (trouble === 'unhealthy') fail('dependency failed to start: container fake-db1-1 is unhealthy');
 } else if (called.startsWith('compose exec -T storefront order-ingestion first-login')) {
   if (trouble === 'no exec') fail('service "storefront" is not running');
-  else if (is('shown')) say('{"user":"operator","file":"/var/lib/order-ingestion/desk/operator-password"}');
+  else if (is('shown') || called.includes('--no-password'))
+    say('{"user":"operator","file":"/var/lib/order-ingestion/desk/operator-password"}');
   else say('{"user":"operator","password":"first-password"}');
   set('shown');
 } else if (called.startsWith('logs')) say('the last words of db1');

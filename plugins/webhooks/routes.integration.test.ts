@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createDestination, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { recordingLogger } from '../../test/harness/recording-logger.ts';
-import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
+import { OPEN_DESK } from '../../test/harness/secret.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { createVhost, installedBroker } from '../../test/harness/vhosts.ts';
 import { fromGithub, fromStripe, SECRET, type Signed } from './senders.fixture.ts';
@@ -42,7 +42,7 @@ const config = defineConfig({
       },
       handle,
     }),
-    defineKind({ name: 'note', data: Type.Object({}), http: { path: '/notes' }, handle }),
+    defineKind({ name: 'note', data: Type.Object({}), http: { path: '/notes', role: 'anyone' }, handle }),
   ],
   settings: { WEB_HTTP_PORT: 0, INTAKE_PORT: 0, SWEEP_INTERVAL: '500ms' },
 });
@@ -55,7 +55,7 @@ let web: Awaited<ReturnType<typeof startWeb>>;
 
 const envOf = () => ({
   ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
-  ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, STOP_TIMEOUT: '60s' },
+  ...{ ...OPEN_DESK, STOP_TIMEOUT: '60s' },
 });
 beforeAll(async () => {
   [database, vhost] = await Promise.all([createDestination(), createVhost(installedBroker())]);

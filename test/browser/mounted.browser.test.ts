@@ -8,7 +8,12 @@ import { createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { describeInChromium } from './in-chromium.ts';
 
-const note = defineKind({ name: 'note', data: Type.Object({}), http: { path: '/notes' }, handle: () => undefined });
+const note = defineKind({
+  name: 'note',
+  data: Type.Object({}),
+  http: { path: '/notes', role: 'anyone' },
+  handle: () => undefined,
+});
 const config = defineConfig({ kinds: [note], broker: false });
 
 /** Starts an application that mounts the dashboard, and whose own WebSocket server greets each client. */

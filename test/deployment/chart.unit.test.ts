@@ -50,7 +50,7 @@ const READ: Record<string, TProperties> = {
   'migrate-source': pick('SOURCE_DATABASE_URL'),
 };
 /** Settings that the chart determines itself. */
-const OWN = /(^|_)HTTP_PORT$|^(INTAKE_(PORT|HOST)|SYSTEM|MIGRATE|STOP_TIMEOUT|DESK_SECRETS_FOLDER)$/;
+const OWN = /(^|_)HTTP_PORT$|^(WEB_METRICS_PORT|INTAKE_(PORT|HOST)|SYSTEM|MIGRATE|STOP_TIMEOUT|DESK_SECRETS_FOLDER)$/;
 
 /**
  * What values.schema.json says about a setting. Secrets and URLs can also come from a Secret. They have no pattern, because Helm
@@ -166,6 +166,7 @@ async function renderChart(chart: string, values: object, ...options: string[]):
 const EVERYTHING = {
   'settings.REDIS_URL': 'redis://redis:6379',
   'settings.SIMULATED_FAILURES': true,
+  'settings.SOURCE_API_TOKEN': { secret: 'sources', key: 'token' },
   'sources.system_1': {
     settings: { SOURCE_DATABASE_URL: { secret: 'system-1', key: 'uri' }, SIMULATED_FAILURES: false },
   },
@@ -205,7 +206,9 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
       expect(others, name).toEqual(name === 'orders-source-system-2' ? ['LARGE'] : []);
       const configuration: Record<string, unknown> = readConfiguration(settings, environment);
       const port = Object.keys(settings).find((setting) => /(^|_)HTTP_PORT$/.test(setting)) ?? '';
-      expect(container.ports).toEqual([{ name: 'http', containerPort: configuration[port] }]);
+      const ofMetrics =
+        name === 'orders-storefront' ? [{ name: 'metrics', containerPort: configuration.WEB_METRICS_PORT }] : [];
+      expect(container.ports).toEqual([{ name: 'http', containerPort: configuration[port] }, ...ofMetrics]);
       // The storefront has to reach a source that has a stopped table.
       expect(container.readinessProbe?.httpGet.path).toBe(
         `/health/ready${name.includes('source') ? '?partly=true' : ''}`,
@@ -262,6 +265,17 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     expect(refusalOf('orders-storefront', { host: 'other.example' })).toMatchObject({ code: 'HOST_REFUSED' });
   });
 
+  test('Prometheus scrapes the web process on a port that its Service lacks', async () => {
+    const manifests = await render({ 'monitoring.enabled': true });
+    const skipsWeb = expect.arrayContaining([
+      expect.objectContaining({ regex: 'storefront', action: 'drop' }),
+    ]) as object;
+    expect(named(manifests, 'PodMonitor').get('orders')?.spec).toMatchObject({
+      podMetricsEndpoints: [{ port: 'http', relabelings: skipsWeb }, { port: 'metrics' }],
+    });
+    expect(named(manifests, 'Service').get('orders-storefront')?.spec.ports).toMatchObject([{ name: 'http' }]);
+  });
+
   test('webhooks can have a separate port and Ingress', async () => {
     const manifests = await render({ 'web.intake': { enabled: true, ingress: { host: 'hooks.example' } } });
     const container = named(manifests, 'Deployment').get('orders-storefront')?.spec.template.spec
@@ -274,7 +288,7 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
       targetPort: 'intake',
     });
     expect(named(manifests, 'NetworkPolicy').get('orders')?.spec).toMatchObject({
-      ingress: [{ ports: [{ port: 'http' }, { port: 'intake' }] }],
+      ingress: [{ ports: [{ port: 'http' }, { port: 'metrics' }, { port: 'intake' }] }],
     });
     const backend = { service: { name: 'orders-storefront', port: { name: 'intake' } } };
     expect(named(manifests, 'Ingress').get('orders-intake')?.spec).toMatchObject({
@@ -284,7 +298,7 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
 
   test('a source of attached tables gets no database of its own, and nothing migrates the one of the application', async () => {
     const billing = { attached: true, env: { BILLING_DATABASE_URL: { secret: 'billing', key: 'uri' } } };
-    const manifests = await render({ 'sources.billing': billing });
+    const manifests = await render({ 'sources.billing': billing, 'settings.SOURCE_API_OPEN': true });
     const containers = manifests.flatMap(({ kind, spec }) =>
       ['Deployment', 'Job'].includes(kind) ? spec.template.spec.containers : [],
     );
@@ -495,6 +509,8 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     [{ 'settings.RABBITMQ_URL': 5 }, 'got number, want string or object'],
     [{ 'settings.ENDPUT_DATABASE_URL': 'postgres://db/other' }, 'have different values'],
     [{ 'image.tag': '' }, 'image.tag is missing'],
+    [{ 'sources.shop': { attached: true } }, 'source-shop has no SOURCE_API_TOKEN'],
+    [{ 'sources.shop': { attached: true }, 'settings.SOURCE_API_OPEN': false }, 'source-shop has no SOURCE_API_TOKEN'],
     [{ 'sources.shop': {} }, 'source-shop has no SOURCE_DATABASE_URL, REDIS_URL in its settings'],
     [{ 'consumer.settings.PUBLISH': 'continuously' }, 'consumer does not read PUBLISH'],
     [{ 'env.QUEUE_MEMBERS': 1 }, 'consumer already gets QUEUE_MEMBERS as a setting'],

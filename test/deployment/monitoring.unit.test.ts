@@ -210,7 +210,7 @@ describe('Prometheus', () => {
     );
     // Resolved by name, because several copies may run.
     for (const [job, port] of [
-      ['storefront', 'WEB_HTTP_PORT'],
+      ['storefront', 'WEB_METRICS_PORT'],
       ['consumer', 'CONSUMER_HTTP_PORT'],
       ['kafka-relay', 'KAFKA_RELAY_HTTP_PORT'],
     ] as const) {
@@ -219,7 +219,8 @@ describe('Prometheus', () => {
       expect(more).toEqual([]);
       expect(copies?.names).toEqual([job]);
       expect(compose.services).toHaveProperty(job);
-      expect(read('Dockerfile')).toMatch(new RegExp(`\\b${port}(=|: )${copies?.port ?? ''}\\b`));
+      const ofImage = new RegExp(`\\b${port}=(\\d+)`).exec(read('Dockerfile'))?.[1];
+      expect(Number(compose.services[job]?.environment?.[port] ?? ofImage)).toBe(copies?.port);
     }
   });
 

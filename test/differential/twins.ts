@@ -7,7 +7,7 @@ import { freePorts } from '../../local/services/ports.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { privatePostgres } from '../harness/private-services.ts';
-import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK, PASSWORD } from '../harness/secret.ts';
 import { createVhost, drain, installedBroker, withChannel } from '../harness/vhosts.ts';
 
 /** The application, the source and the administrator are different roles, as the manual recommends. */
@@ -79,7 +79,7 @@ export async function createTwins(note: (line: string) => void, settings: readon
   const env = {
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, RETRY_TRANSPORT: 'ttl' },
+    ...{ ...OPEN_DESK, RETRY_TRANSPORT: 'ttl' },
     ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', SOURCE_API_URLS: `app=http://127.0.0.1:${port}` },
   };
   const consumer = await startConsumer(config(), { env, logger });

@@ -88,7 +88,7 @@ describe('the demonstration', () => {
     await eventually(async () => expect(await log.countDocuments()).toBe(attempts.length));
     expect((await log.indexes()).filter((index) => 'expireAfterSeconds' in index)).toHaveLength(1);
 
-    const [, user = '', password = ''] = /Mongo Express .* user (\w+), password (\w+)/.exec(system.output()) ?? [];
+    const { username: user, password } = new URL(system.settings.RABBITMQ_URL ?? '');
     const headers = { authorization: `Basic ${btoa(`${user}:${password}`)}` };
     const page = await (await fetch(`${at(8081).url}/db/attempt_log/message`, { headers })).text();
     expect(
@@ -148,9 +148,9 @@ describe('a project from init --docker', () => {
   test('builds, and stores a message', async () => {
     const { settings, exited } = await terminal.start('npx order-ingestion start');
     const reading = { sensor: 'cellar', celsius: 11.5, at: '2026-12-19T18:00:00Z' };
-    expect(await call({ url: settings.BALANCE_URL ?? '' }, 'POST', '/readings', reading)).toMatchObject({
-      status: 202,
-    });
+    expect(
+      await call({ url: settings.BALANCE_URL ?? '' }, 'POST', '/readings', reading, settings.INGESTION_TOKEN),
+    ).toMatchObject({ status: 202 });
     const stored = () =>
       queryOnce(settings.DESTINATION_DATABASE_URL ?? '', 'select sensor, celsius::float8 from readings');
     await eventually(async () => expect(await stored()).toEqual([{ sensor: 'cellar', celsius: 11.5 }]));

@@ -69,7 +69,12 @@ test.skipIf(status !== 0).each([{ broker: false }, { broker: true }])(
     onTestFinished(() => system.stop());
     const { rabbitmq, management, endput } = system.urls;
     const env = {
-      ...{ DESTINATION_DATABASE_URL: endput, ATTEMPT_LOG_URL: endput, DESK_SIGNING_SECRET: SIGNING_SECRET },
+      ...{
+        DESTINATION_DATABASE_URL: endput,
+        ATTEMPT_LOG_URL: endput,
+        DESK_SIGNING_SECRET: SIGNING_SECRET,
+        DESK_READING: 'anyone',
+      },
       ...{ HTTP_HOST: '127.0.0.1', LEASE_TIME: '5s', STOP_TIMEOUT: '30s' },
       ...(broker && { RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management }),
     };

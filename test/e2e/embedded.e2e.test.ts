@@ -6,7 +6,7 @@ import { nodeProgram } from '../../local/services/node-program.ts';
 import { createPublisher } from '../../rabbitmq/app-publisher.ts';
 import { createDatabase } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { startTraceCollector } from '../harness/trace-collector.ts';
 
@@ -27,8 +27,7 @@ async function openSystem(program: string) {
       REDIS_URL: urls.redis,
       SYSTEM: system.systemName(0),
       SOURCE_DATABASE_URL: urls.sources[0],
-      DESK_SIGNING_SECRET: SIGNING_SECRET,
-      DESK_OPERATOR_PASSWORD: OPERATOR.password,
+      ...OPEN_DESK,
       STOP_TIMEOUT: '2m',
       ...more,
     };

@@ -7,7 +7,7 @@ import { stripe } from '../../plugins/webhooks/index.ts';
 import { fromStripe, SECRET } from '../../plugins/webhooks/senders.fixture.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { publishByHand, withChannel } from '../harness/vhosts.ts';
 
@@ -29,8 +29,8 @@ test('a declared number takes a long fraction on every way in, and again at a re
   const complete = (given: object) => Promise.resolve({ ...given });
   const config = defineConfig({
     kinds: [
-      defineKind({ name: 'plain', data, handle, http: { path: '/plain' } }),
-      defineKind({ name: 'completed', data: zod, handle, http: { path: '/completed', complete } }),
+      defineKind({ name: 'plain', data, handle, http: { path: '/plain', role: 'anyone' } }),
+      defineKind({ name: 'completed', data: zod, handle, http: { path: '/completed', role: 'anyone', complete } }),
       defineKind({ name: 'hook', data, handle, http: { path: '/hook', webhook: stripe({ secret: SECRET }) } }),
       defineKind({ name: 'queued', data: zod, handle, from: { queue: 'readings' } }),
     ],
@@ -44,9 +44,7 @@ test('a declared number takes a long fraction on every way in, and again at a re
     WEB_HTTP_PORT: '0',
     SOURCE_API_URLS: `none=${management}`,
     RETRY_DELAYS: '50ms',
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_NAME: OPERATOR.name,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    ...OPEN_DESK,
   };
   await withChannel(rabbitmq, (channel) => channel.assertQueue('readings'));
   const options = { env, logger: pino({ level: 'silent' }) };

@@ -8,16 +8,15 @@ import { createWebClient } from '../../cli/desk/client.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';
 import { addOperator, createEndput } from '../harness/databases.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import type { World } from './world.ts';
 
 export async function openDesk({ url, broker, onTestFinished }: World) {
   const database = await addOperator(await createEndput());
   onTestFinished(database.drop);
   const brokerSettings = { RABBITMQ_URL: url, RABBITMQ_MANAGEMENT_URL: broker.managementUrl };
-  const login = { DESK_OPERATOR_NAME: OPERATOR.name, DESK_OPERATOR_PASSWORD: OPERATOR.password };
   const env = {
-    ...{ ...brokerSettings, ...login, DESK_SIGNING_SECRET: SIGNING_SECRET, WEB_HTTP_PORT: '0' },
+    ...{ ...brokerSettings, ...OPEN_DESK, WEB_HTTP_PORT: '0' },
     ...{ DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
   };
   return {
@@ -31,7 +30,7 @@ export async function openDesk({ url, broker, onTestFinished }: World) {
       onTestFinished(() => consumer.stop());
       const web = await startWeb(config, { env, logger: silent });
       onTestFinished(() => web.stop());
-      return { ...createWebClient(login, web.url), stop: () => web.stop().then(() => consumer.stop()) };
+      return { ...createWebClient(OPEN_DESK, web.url), stop: () => web.stop().then(() => consumer.stop()) };
     },
     /** `desk --give-back --yes`. Resolves with the letters that stay. */
     giveBack: () =>

@@ -20,7 +20,7 @@ const reading = defineKind({
   table: 'readings',
   columns: ['sensor', 'celsius'],
   schema: new URL('own-kind.sql', import.meta.url),
-  http: { path: '/readings', answer: 'Thank you' },
+  http: { path: '/readings', role: 'anyone', answer: 'Thank you' },
 });
 
 // The processes of this project. Only a storefront gets this setting.

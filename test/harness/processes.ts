@@ -4,7 +4,7 @@ import { DATA_FOLDER_VARIABLE } from '../../local/services/process.ts';
 import { type Program, startServer } from '../../local/services/node-program.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import './end-with-worker.ts';
-import { OPERATOR, SIGNING_SECRET } from './secret.ts';
+import { OPEN_DESK, OPERATOR } from './secret.ts';
 import { createServiceLog } from './service-logs.ts';
 
 /** A consumer, a source or a storefront, in a process or inside the test worker. */
@@ -22,10 +22,9 @@ export const SERVICE_SETTINGS = { LOG_FORMAT: 'json', RABBITMQ_MANAGEMENT_URL: '
 
 /** The default settings of a storefront. Its operator is `OPERATOR`. */
 export const deskSettings = () => ({
+  ...OPEN_DESK,
   DESK_SECRETS_FOLDER: join(inject('services').folder, 'desk'),
-  DESK_SIGNING_SECRET: SIGNING_SECRET,
   DESK_OPERATOR_NAME: OPERATOR.name,
-  DESK_OPERATOR_PASSWORD: OPERATOR.password,
   DESK_LOGINS_PER_MINUTE: '1000',
 });
 

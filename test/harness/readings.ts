@@ -12,7 +12,7 @@ const reading = defineKind({
   handle: (data) => data,
   table: 'readings',
   columns: ['sensor', 'celsius'],
-  http: { path: '/readings', answer: 'Thank you' },
+  http: { path: '/readings', role: 'anyone', answer: 'Thank you' },
 });
 
 // Runs a consumer, or a storefront with READINGS=storefront.

@@ -8,6 +8,12 @@ export const CHEAP_LOGINS = { scram_iterations: '1' };
 /** The first operator of storefronts under test. */
 export const OPERATOR = { name: 'operator', password: 'Hush-hush@desk/3' };
 export const SIGNING_SECRET = 'Hush-hush: signs the tokens of tests @4/5';
+/** The settings of a web process in a test that is not about access. Anyone can read, and `OPERATOR` can log in. */
+export const OPEN_DESK = {
+  DESK_READING: 'anyone',
+  DESK_SIGNING_SECRET: SIGNING_SECRET,
+  DESK_OPERATOR_PASSWORD: OPERATOR.password,
+};
 const SPELLINGS = [
   ...[PASSWORD, OPERATOR.password, SIGNING_SECRET].flatMap((secret) => [secret, encodeURIComponent(secret)]),
   Buffer.from(`${USER}:${PASSWORD}`).toString('base64'),

@@ -18,11 +18,11 @@ import {
 import { createDestination } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 
 const note = defineKind({
-  ...{ name: 'note', data: v.object({ text: v.string() }), http: { path: '/notes' } },
+  ...{ name: 'note', data: v.object({ text: v.string() }), http: { path: '/notes', role: 'anyone' } },
   handle: () => undefined,
 });
 const charge = defineKind({
@@ -30,7 +30,7 @@ const charge = defineKind({
   data: Type.Object({ euros: Type.Integer() }),
   handle: ({ euros }) => Promise.reject(euros === 1 ? new InvalidMessageError('too little') : new Error('busy')),
   retries: { attempts: 100, delays: ['1s'] },
-  http: { path: '/payments' },
+  http: { path: '/payments', role: 'anyone' },
 });
 const handled = new Map<string, string>();
 const payment = defineKind({
@@ -40,7 +40,7 @@ const payment = defineKind({
   upgrade: ({ euros }) => (typeof euros === 'number' ? { cents: euros * 100 } : undefined),
   title: ({ cents }) => `${cents} cents`,
   handle: ({ cents, currency }, { messageId }) => void handled.set(messageId, `${cents} ${currency}`),
-  http: { path: '/payments' },
+  http: { path: '/payments', role: 'anyone' },
 });
 
 test('a kind is renamed, reordered and given another schema while its messages wait', async () => {
@@ -50,7 +50,7 @@ test('a kind is renamed, reordered and given another schema while its messages w
   const env = {
     ...{ RABBITMQ_URL: urls.rabbitmq, RABBITMQ_MANAGEMENT_URL: urls.management },
     ...{ DESTINATION_DATABASE_URL: urls.endput, ATTEMPT_LOG_URL: urls.attemptLog },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
   };
   const warnings: string[] = [];

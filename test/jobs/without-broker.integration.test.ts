@@ -66,7 +66,7 @@ async function createProject() {
     name: 'note',
     data,
     title: ({ text }) => text,
-    http: { path: '/notes' },
+    http: { path: '/notes', role: 'anyone' },
     handle({ text }) {
       if (refused.has(text)) throw new InvalidMessageError('refused');
       if (flaky.delete(text)) throw new Error('try again');

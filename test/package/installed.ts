@@ -11,7 +11,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import type { SystemUrls } from '../harness/system.ts';
 import { withoutSettings } from '../harness/environment.ts';
 
@@ -83,8 +83,7 @@ export async function installPackage() {
       const env = {
         ...{ RABBITMQ_URL: urls.rabbitmq, RABBITMQ_MANAGEMENT_URL: urls.management, [PORTS[name]]: `${port}` },
         ...{ DESTINATION_DATABASE_URL: urls.endput, ATTEMPT_LOG_URL: urls.attemptLog, RETRY_DELAYS: '200ms' },
-        ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_NAME: OPERATOR.name },
-        DESK_OPERATOR_PASSWORD: OPERATOR.password,
+        ...OPEN_DESK,
       };
       const child = startProcess(command(project, [name], { ...env, ...more }));
       children.push(child);

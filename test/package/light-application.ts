@@ -13,7 +13,7 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
   import pg from 'pg';
   import { pino } from 'pino';
   import config, { double, note } from './ingestion.config.js';
-  const options = { logger: pino({ level: 'warn' }), settings: { WEB_HTTP_PORT: '0', STOP_TIMEOUT: '1m' } };
+  const options = { logger: pino({ level: 'warn' }), settings: { WEB_HTTP_PORT: '0', STOP_TIMEOUT: '1m', DESK_READING: 'anyone' } };
   const consumer = await startConsumer(config, options);
   const web = await startWeb(config, options);
   const pool = new pg.Pool({ connectionString: process.env.DESTINATION_DATABASE_URL });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { tagLight } from '../../build/light.ts';
 import { createDatabase } from '../harness/databases.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createApplication } from './application.ts';
 import { packLightPackage } from './installed.ts';
 import { APPLICATION, FINDINGS } from './light-application.ts';
@@ -19,8 +19,7 @@ test.each([
 ])('with $name, it runs jobs and the dashboard', async ({ install, isGit }) => {
   const { url, drop } = await createDatabase();
   onTestFinished(drop);
-  const login = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
-  const app = await createApplication(APPLICATION, { ...login, DESTINATION_DATABASE_URL: url });
+  const app = await createApplication(APPLICATION, { ...OPEN_DESK, DESTINATION_DATABASE_URL: url });
   await app.run('git init -q clone; cd clone; git config user.name test; git config user.email test@example.com');
   await app.run('cd clone; git checkout -qb trunk; git commit -q --allow-empty -m first');
   const clone = join(app.folder, 'clone');

@@ -10,7 +10,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { createDatabase } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { pgbouncer, startPgbouncer } from '../harness/pgbouncer.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { startTraceCollector } from '../harness/trace-collector.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 import { createApplication, type Files } from './application.ts';
@@ -21,9 +21,8 @@ import { APPLICATION, FINDINGS } from './light-application.ts';
 const LOWEST = Object.entries(LIGHT_DEPENDENCIES).map(([name, range]) => `${name}@${/[\d.]+/.exec(range)?.[0] ?? ''}`);
 const folder = await installLight(LOWEST);
 
-const LOGIN = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password };
 const create = (env: Record<string, string> = {}, files: Files = APPLICATION) =>
-  createApplication(files, { ...LOGIN, ...env }, folder);
+  createApplication(files, { ...OPEN_DESK, ...env }, folder);
 
 async function newDatabase(): Promise<string> {
   const { url, drop } = await createDatabase();

@@ -33,10 +33,12 @@ afterEach(async () => {
 test('examples/own-kind: messages are received over HTTP, stored, and can be edited at the desk', async () => {
   const project = await installed.copyExample('own-kind');
   await installed.start(project, 'consumer', system.urls);
-  const storefront = await installed.start(project, 'storefront', system.urls);
+  const storefront = await installed.start(project, 'storefront', system.urls, { DESK_READING: '' });
+  const { token } = await logIn(storefront);
+  expect(await call(storefront, 'POST', '/readings', {})).toMatchObject({ status: 401 });
   const at = '2026-12-19T18:00:00Z';
   const send = async (celsius: unknown) => {
-    const { status, body } = await call(storefront, 'POST', '/readings', { sensor: 'cellar', celsius, at });
+    const { status, body } = await call(storefront, 'POST', '/readings', { sensor: 'cellar', celsius, at }, token);
     return { status, ...(body as { message_id: string; message: string }) };
   };
   expect(await send('warm')).toMatchObject({ status: 400, message: expect.stringContaining('celsius') as string });
@@ -48,7 +50,6 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
 
   const letter = `/v0/dead-letters/${cold.message_id}`;
   expect(await call(storefront, 'GET', '/v0/totals')).toMatchObject({ status: 401 });
-  const { token } = await logIn(storefront);
   await eventually(async () =>
     expect((await call(storefront, 'GET', letter, undefined, token)).body).toMatchObject({
       ...{ type: 'reading', product: 'cellar', reason: 'invalid_message' },

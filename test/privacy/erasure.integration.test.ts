@@ -28,7 +28,7 @@ import { createDatabase, createDestination, queryOnce } from '../harness/databas
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { recordingLogger } from '../harness/recording-logger.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK, OPERATOR } from '../harness/secret.ts';
 import { runTasks } from '../harness/tasks.ts';
 import { createVhost, installedBroker, withChannel } from '../harness/vhosts.ts';
 
@@ -74,7 +74,7 @@ async function start() {
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: toLog.url },
     ...{ RETRY_TRANSPORT: 'ttl', HANDLER_TIMEOUT: '10m', ATTEMPT_LOG_TTL: '1h', HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
-    ...{ DESK_OPERATOR_PASSWORD: OPERATOR.password, DESK_SIGNING_SECRET: SIGNING_SECRET },
+    ...OPEN_DESK,
   };
   const consumer = await startConsumer(config, { env, logger });
   const sourceApi = await startSource(config, 'app', { env, logger });

@@ -5,7 +5,7 @@ import { WebSocket } from 'ws';
 import { defineConfig, defineKind, startConsumer, startWeb, Type } from '../../index.ts';
 import { createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK, OPERATOR } from '../harness/secret.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
 const EMAIL = 'ana.lima@example.com';
@@ -15,7 +15,7 @@ const mail = defineKind({
   data: Type.Object({ email: Type.String(), template: Type.String() }),
   hide: ['email'],
   title: ({ email, template }) => `${template} for ${email}`,
-  ...{ ordered: true, retries: { attempts: 2, delays: ['10ms'] }, http: { path: '/mails' } },
+  ...{ ordered: true, retries: { attempts: 2, delays: ['10ms'] }, http: { path: '/mails', role: 'anyone' } },
   group: ({ email }) => email,
   handle: (data, { log }) => {
     log.info({ data }, `writing to ${data.email}`);
@@ -33,7 +33,7 @@ test('the API, the feed, the logs and the attempt log never show a hidden field,
   const env = {
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ STOP_TIMEOUT: '60s', WEB_HTTP_PORT: '0' },
   };
   const logger = pino({ level: 'debug' }, { write: (line) => void (shown.log += line) });

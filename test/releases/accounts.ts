@@ -18,7 +18,7 @@ import { createClosers } from '../../runtime/lifecycle.ts';
 import { github } from '../../plugins/webhooks/index.ts';
 import { redisUrl } from '../harness/context.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
 const logger = pino({ level: 'silent' });
@@ -67,7 +67,7 @@ function configOf(sourceUrl: string, onEvent: OnEvent, jobs: readonly AnyKind[])
   const mail = defineKind({
     name: 'mail',
     data: Type.Object({ subject: Type.String() }),
-    http: { path: '/mails' },
+    http: { path: '/mails', role: 'anyone' },
     store: ({ subject }, context) => record(context, `mail ${subject}`),
   });
   const event = defineKind({
@@ -117,8 +117,7 @@ export async function createAccounts(onEvent: OnEvent) {
     HTTP_PORT: '0',
     CONSUMER_HTTP_PORT: '0',
     WEB_HTTP_PORT: '0',
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    ...OPEN_DESK,
     RETRY_TRANSPORT: 'ttl',
     HANDLER_TIMEOUT: '10m',
   };

@@ -3,6 +3,8 @@
  * public types in CONTRIBUTING.md. The notes in upgrading/, which docs/upgrading.md links to, list the uses that need a change.
  */
 export const TYPE_CHANGES: Record<string, string[]> = {
+  // A route has to say who may send.
+  '1.7.0': ['HttpRoute.role now includes "anyone"'],
   '1.6.0': [
     // `defineKind` takes a function. It passes a type parameter whose default is `number`, so types that users name are unchanged.
     'RetryOptions.attempts is now unknown',

@@ -23,7 +23,7 @@ import {
 } from '../../index.ts';
 import { createDatabase, createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
 const logger = pino({ level: 'silent' });
@@ -61,7 +61,7 @@ test('the overview follows kinds and a table through problems, and the metrics a
   });
   const env = {
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RETRY_TRANSPORT: 'ttl', HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
   };

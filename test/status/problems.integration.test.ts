@@ -18,7 +18,7 @@ import {
 } from '../../index.ts';
 import { createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { runTasks } from '../harness/tasks.ts';
 import { startTcpProxy, through } from '../harness/tcp-proxy.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
@@ -63,7 +63,7 @@ async function setUp() {
   const env = {
     ...{ RABBITMQ_URL: broker.url, RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl },
     ...{ DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: database.url, SOURCE_API_URLS: '' },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ RETRY_TRANSPORT: 'ttl', HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
   };
   const web = await startWeb(config, { env, logger });

@@ -17,7 +17,7 @@ import {
 } from '../../index.ts';
 import { createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { runTasks } from '../harness/tasks.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
@@ -36,7 +36,7 @@ async function setUp(ofConsumer: Kinds, ofWeb = ofConsumer) {
   const env = {
     ...{ RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl, SOURCE_API_URLS: '' },
     ...{ DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url, HANDLER_TIMEOUT: '5m' },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ RETRY_TRANSPORT: 'ttl', HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
   };
   const consumer = await startConsumer(defineConfig({ kinds: ofConsumer }), { env, logger });

@@ -9,7 +9,7 @@ import { createDatabase } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { callManagement } from '../harness/management.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { createServiceLog } from '../harness/service-logs.ts';
 import { call } from '../harness/system.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
@@ -34,7 +34,7 @@ async function setUp() {
   const env = {
     ...{ RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: broker.managementUrl, RABBITMQ_HEARTBEAT: '60' },
     ...{ DESTINATION_DATABASE_URL: url, ATTEMPT_LOG_URL: url, DESTINATION_CONNECTIONS: '5' },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, WEB_HTTP_PORT: '0' },
+    ...{ ...OPEN_DESK, WEB_HTTP_PORT: '0' },
     ...{ HANDLER_TIMEOUT: '10m', STORE_TIMEOUT: '10m', LEASE_TIME: '10m' },
   };
   const log = createServiceLog('budget');

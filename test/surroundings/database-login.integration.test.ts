@@ -18,7 +18,7 @@ import { deskSettings } from '../harness/processes.ts';
 import { newDatabase, query } from './surroundings.fixture.ts';
 
 const job = defineKind({
-  ...{ name: 'job', data: Type.Object({}), http: { path: '/jobs' } },
+  ...{ name: 'job', data: Type.Object({}), http: { path: '/jobs', role: 'anyone' } },
   handle: (_, context) => context.query('select 1', []),
   store: (_, { client }) => client.query('select 1'),
 });

@@ -10,7 +10,7 @@ import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { pgbouncer, poolerFor, watchPooler } from '../harness/pgbouncer.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK } from '../harness/secret.ts';
 import { setDefaults } from '../harness/server-settings.ts';
 import { createServiceLog } from '../harness/service-logs.ts';
 import { call } from '../harness/system.ts';
@@ -53,7 +53,7 @@ async function runJobs(url: string): Promise<string[]> {
     }),
   );
   const log = createServiceLog('hosted');
-  const desk = { DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, WEB_HTTP_PORT: '0' };
+  const desk = { ...OPEN_DESK, WEB_HTTP_PORT: '0' };
   const timeouts = { HANDLER_TIMEOUT: '10m', STORE_TIMEOUT: '10m', LEASE_TIME: '10m' };
   const options = { env: { DESTINATION_DATABASE_URL: url, ...desk, ...timeouts }, logger: pino({}, log) };
   const config = defineConfig({ broker: false, kinds });

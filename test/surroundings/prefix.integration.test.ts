@@ -7,7 +7,7 @@ import { createDestination, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { callManagement } from '../harness/management.ts';
-import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK, PASSWORD } from '../harness/secret.ts';
 import { call } from '../harness/system.ts';
 import { createVhost, installedBroker, messagesIn, withChannel } from '../harness/vhosts.ts';
 
@@ -37,7 +37,7 @@ async function setUp() {
   const env = {
     ...{ RABBITMQ_URL: url.toString(), RABBITMQ_MANAGEMENT_URL: new URL(broker.managementUrl).origin },
     ...{ DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ WEB_HTTP_PORT: '0', RABBITMQ_PREFIX: PREFIX },
   };
   return { vhost, env, allow };

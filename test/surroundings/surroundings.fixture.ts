@@ -50,7 +50,7 @@ export async function createProject(given: { destination?: string; source?: stri
     name: 'note',
     data: Type.Object({ text: Type.String() }),
     title: ({ text }) => text,
-    http: { path: '/notes' },
+    http: { path: '/notes', role: 'anyone' },
     store({ text }, { client }) {
       if (refused.has(text)) throw new InvalidMessageError('refused');
       return client.query('insert into notes values ($1)', [text]);

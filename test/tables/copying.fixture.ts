@@ -3,7 +3,7 @@ import { expect, onTestFinished } from 'vitest';
 import { defineConfig, type SourceTable, startConsumer, startSource, startWeb, verify } from '../../index.ts';
 import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
+import { OPEN_DESK, OPERATOR } from '../harness/secret.ts';
 import { createServiceLog } from '../harness/service-logs.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
@@ -23,7 +23,7 @@ export async function startCopying(entry: SourceTable, sql: { source: string; de
   const env = {
     ...{ RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl },
     ...{ DESTINATION_DATABASE_URL: copy.url, ATTEMPT_LOG_URL: copy.url, RETRY_DELAYS: '1s' },
-    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    ...OPEN_DESK,
     ...{ STOP_TIMEOUT: '60s', HTTP_PORT: '0', WEB_HTTP_PORT: '0', CONSUMER_HTTP_PORT: '0' },
   };
   const optionsOf = (name: string, more = {}) => ({

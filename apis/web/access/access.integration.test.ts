@@ -10,9 +10,11 @@ import { TOKEN_ROLES } from '../../../db/destination/access/api-tokens.ts';
 import { addUser, USER_ROLES } from '../../../db/destination/access/users.ts';
 import { inTransaction } from '../../../db/pool.ts';
 import demonstration from '../../../ingestion.config.ts';
+import { deadLettersOf } from '../../../index.ts';
 import { ordersApi } from '../../../plugins/orders/source/api.ts';
 import { kindsOf } from '../../../plugins/preset/adapt.ts';
 import { defineKind } from '../../../plugins/preset/kind.ts';
+import { github } from '../../../plugins/webhooks/index.ts';
 import { sourceApi, webApp } from '../../../test/harness/api-documents.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { SIGNING_SECRET } from '../../../test/harness/secret.ts';
@@ -26,14 +28,14 @@ import { createToken, revokeToken } from './tokens.ts';
 /** What each route requires. `known` is any role; `reading` and `private` need a viewer unless DESK_READING is more liberal. */
 const ROUTES = {
   nothing: [
-    ...['GET /health/live', 'GET /health/ready', 'GET /metrics'],
-    ...['GET /docs', 'GET /docs/json', 'GET /docs/yaml', 'GET /docs/static/*', 'GET /docs/static/index.html'],
+    ...['GET /health/live', 'GET /health/ready'],
+    ...['GET /docs', 'GET /docs/static/*', 'GET /docs/static/index.html'],
     'GET /docs/static/swagger-initializer.js',
     ...['GET /', 'GET /desk', 'GET /kind', 'GET /shop', 'GET /*', 'GET /lit-html/*', 'GET /plugins/orders/*'],
     ...['POST /v0/login', 'POST /open', 'POST /hook', 'GET /hook', 'POST /pedido', 'POST /queue/neworder'],
   ],
   private: [
-    ...['GET /ws', 'GET /ws/frames'],
+    ...['GET /ws', 'GET /ws/frames', 'GET /metrics', 'GET /docs/json', 'GET /docs/yaml', 'GET /v0/sample'],
     ...['GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /pedido', 'POST /v0/sign-up'],
   ],
   reading: [
@@ -123,7 +125,7 @@ const tokenFor = (name: string, role: (typeof TOKEN_ROLES)[number], lifetime = 8
 const common = { data: Type.Object({}), handle: () => undefined };
 const kinds = kindsOf(
   ...demonstration.kinds.values(),
-  defineKind({ ...common, name: 'open', http: { path: '/open' } }),
+  defineKind({ ...common, name: 'open', http: { path: '/open', role: 'anyone' } }),
   defineKind({ ...common, name: 'closed', http: { path: '/closed', role: 'sender' } }),
   defineKind({ ...common, name: 'hook', http: { path: '/hook', webhook: () => ({}) } }),
 );
@@ -191,6 +193,36 @@ test('each route of the web process admits only those that it should, whatever D
     }
   }
   expect(wrong).toEqual([]);
+});
+
+test('by default, no answer names a kind or a queue without a login', async () => {
+  const own = kindsOf(
+    defineKind({ ...common, name: 'payroll', lane: 'payroll', http: { path: '/payroll', role: 'sender' } }),
+    defineKind({ ...common, name: 'payroll-hook', http: { path: '/payroll-hook', webhook: github({ secret: 'a' }) } }),
+    deadLettersOf('payroll.dlq', { name: 'payroll-letters' }),
+  );
+  const login = { ...readWebConfiguration({}).login, signingSecret: SIGNING_SECRET };
+  const notReady = () => 'the queue payroll.dlq is missing';
+  const { app, routes } = await withRoutes(() => webApp(own, { pool, passwords, login, notReady }));
+  for (const route of [...routes, 'GET /unknown', 'DELETE /v0/totals'])
+    for (const accept of ['text/html', 'application/json']) {
+      const [method, pattern = ''] = route.split(' ') as ['GET', string?];
+      const url = pattern.replaceAll(/:\w+|\*/g, randomUUID());
+      const { body, headers } = await app.inject({
+        method,
+        url,
+        headers: { accept },
+        ...(route.startsWith('POST') && { body: {} }),
+      });
+      expect(body + JSON.stringify(headers), route).not.toContain('payroll');
+    }
+  expect((await app.inject('/health/ready')).statusCode).toBe(503);
+  expect((await app.inject('/v0/totals')).body).toContain('DESK_READING=anyone');
+  expect((await app.inject('/metrics')).body).toContain('WEB_METRICS_PORT');
+
+  const viewer = bearer(await tokenFor('curious', 'viewer'));
+  for (const url of ['/health/ready', '/docs/json', '/docs/yaml', '/v0/sample'])
+    expect((await app.inject({ url, ...viewer })).body, url).toContain('payroll');
 });
 
 test('tokens and users of the proxy cannot pose as each other or as local users, and other websites cannot act for them', async () => {

@@ -77,11 +77,12 @@ export async function ensureFirstOperator(
 /**
  * Prints the first operator's login as a JSON line, bypassing the log. A generated password is printed the first time, and later only the
  * path of its file. A password from the settings appears only as `isSet: true`. If the user has changed the password, only the username is
- * printed. With the `token` option, also prints an operator API token, or the reason why there is none.
+ * printed. With the `token` option, also prints an operator API token, or the reason why there is none. With `password: false`,
+ * it prints the path from the start.
  */
-export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<void> {
+export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false, password = true } = {}): Promise<void> {
   const { secretsFolder, operator } = readWebConfiguration(env);
-  const login = operator.password === undefined ? await generatedLogin(secretsFolder) : { isSet: true };
+  const login = operator.password === undefined ? await generatedLogin(secretsFolder, password) : { isSet: true };
   const forCommands =
     token &&
     (await tokenOfStart(env, secretsFolder).then(
@@ -113,10 +114,11 @@ function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
   });
 }
 
-async function generatedLogin(folder: string): Promise<{ password?: string; file?: string }> {
+async function generatedLogin(folder: string, mayShow: boolean): Promise<{ password?: string; file?: string }> {
   const password = await readSecret(folder, SECRET_FILES.operatorPassword);
   if (password === undefined) return {};
-  const isFirst = await writeNew(join(folder, SECRET_FILES.shown), '').then(() => true, passOver('EEXIST'));
+  const isFirst =
+    mayShow && (await writeNew(join(folder, SECRET_FILES.shown), '').then(() => true, passOver('EEXIST')));
   return isFirst ? { password } : { file: join(folder, SECRET_FILES.operatorPassword) };
 }
 

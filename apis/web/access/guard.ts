@@ -23,7 +23,7 @@ export interface LoginOptions {
 export function createGuard(
   authenticators: readonly (Authenticator | undefined)[],
   refusals: Refusals,
-  reading: LoginOptions['reading'],
+  { reading, hasLink = false }: Pick<LoginOptions, 'reading' | 'hasLink'>,
 ) {
   const answers = new WeakMap<FastifyRequest, Promise<Actor | undefined>>();
   const actors = new WeakMap<FastifyRequest, Actor>();
@@ -55,18 +55,20 @@ export function createGuard(
     }
   };
 
-  const requireRole = rememberingAll(
-    (role: Role): onRequestAsyncHookHandler =>
-      async function mustHaveRole(request, reply) {
-        const actor = await identify(request, reply);
-        if (actor === undefined) {
-          void reply.header('www-authenticate', 'Bearer');
-          throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role)));
-        }
-        if (!hasRole(actor, role))
-          throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', roleNeeded(role, actor)), actor.name);
-      },
-  );
+  /** `otherwise` tells an anonymous caller how to do without a login. */
+  const hookFor = (role: Role, otherwise = ''): onRequestAsyncHookHandler =>
+    async function mustHaveRole(request, reply) {
+      const actor = await identify(request, reply);
+      if (actor === undefined) {
+        void reply.header('www-authenticate', 'Bearer');
+        throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role) + otherwise));
+      }
+      if (!hasRole(actor, role))
+        throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', roleNeeded(role, actor)), actor.name);
+    };
+  const requireRole = rememberingAll((role: Role) => hookFor(role));
+  // A dashboard with a login link ignores DESK_READING.
+  const howToOpen = hasLink ? '' : ' To let anyone read without a login, set DESK_READING=anyone.';
 
   const isViewer = async (request: FastifyRequest): Promise<boolean> =>
     hasRole(await askOnce(request).catch(() => undefined), 'viewer');
@@ -74,8 +76,10 @@ export function createGuard(
   return {
     /** Returns a hook that rejects anonymous (401) and unauthorized (403) requests, logging and auditing each rejection. Memoized per role. */
     requireRole,
-    /** The hook for read-only routes. A no-op if `DESK_READING=anyone`, and `requireRole('viewer')` otherwise. */
-    reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),
+    /** The hook for read-only routes. A no-op if `DESK_READING=anyone`, and requires a viewer otherwise. */
+    reading: reading === 'anyone' ? () => Promise.resolve() : hookFor('viewer', howToOpen),
+    /** The hook for `/metrics` with `DESK_READING=private`. */
+    scraping: hookFor('viewer', ' For Prometheus, set WEB_METRICS_PORT=8004, and scrape that port.'),
     /** Whether the caller has read access. Does not fail the request, so the route can send a reduced response instead. */
     mayRead: async (request: FastifyRequest) => reading === 'anyone' || isViewer(request),
     /** Whether the caller is a viewer or operator, regardless of `DESK_READING`. Never rejects. */

@@ -23,17 +23,11 @@ import { type Actor, ROLES, VIAS } from './actor.ts';
 import { registerAudit } from './audit.ts';
 import { createGuard, type Guard, type LoginOptions } from './guard.ts';
 import type { Passwords } from './passwords.ts';
+import { makePrivate } from './private.ts';
 import { createRefusals, type Refusals } from './refusals.ts';
 import { createSessions, type Sessions } from './sessions.ts';
 import { createLoginLimit } from './login-limit.ts';
 import { createTokenAuthenticator } from './tokens.ts';
-
-declare module 'fastify' {
-  interface FastifyContextConfig {
-    /** Exempts the route from requiring the viewer role, even with `DESK_READING=private`. */
-    isOpen?: true;
-  }
-}
 
 export type LoginServices = Pick<Services, 'pool' | 'logger'> & {
   monitor: Pick<Services['monitor'], 'probeWrites'>;
@@ -49,10 +43,7 @@ export type SignUp = (
   account: Static<typeof Credentials>,
 ) => Promise<Static<typeof Session>>;
 
-/**
- * Registers the login routes and resolves with the guard. With `DESK_READING=private`, routes registered afterward require the viewer role,
- * unless they specify their own role or are marked open or public.
- */
+/** Registers the login routes and resolves with the guard. Call it before registering a route that `DESK_READING=private` must protect. */
 export async function registerLogin(
   app: HttpServer,
   services: LoginServices & { isMounted?: boolean },
@@ -63,14 +54,8 @@ export async function registerLogin(
   const sessions = await createSessions(app, pool, login.signingSecret);
   // Try sessions last, because the session authenticator would reject a bearer token forwarded by a proxy.
   const authenticators = [createTokenAuthenticator(pool), login.outside, sessions.authenticator];
-  const guard = createGuard(authenticators, refusals, login.reading);
-  if (login.reading === 'private')
-    app.addHook('onRoute', (route) => {
-      // Other plugins, such as @fastify/compress, may already have added hooks.
-      const hooks = [route.onRequest ?? []].flat();
-      const isGuarded = ROLES.some((role) => hooks.includes(guard.requireRole(role)));
-      if (!isGuarded && !route.config?.isOpen && !route.config?.isPublic) route.onRequest = [guard.reading, ...hooks];
-    });
+  const guard = createGuard(authenticators, refusals, login);
+  if (login.reading === 'private') makePrivate(app, guard);
   // Run the host application's authenticator on static files and metrics too, so that it can reject unknown users.
   if (services.isMounted)
     app.addHook('onRequest', async (request, reply) => {

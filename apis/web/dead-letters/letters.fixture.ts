@@ -155,6 +155,7 @@ const ada = { name: 'ada', role: 'operator', via: 'host' } as const;
 export const openGuard: Guard = {
   requireRole: () => () => Promise.resolve(),
   reading: () => Promise.resolve(),
+  scraping: () => Promise.resolve(),
   mayRead: () => Promise.resolve(true),
   actorOf: () => ada,
   isViewer: () => Promise.resolve(true),

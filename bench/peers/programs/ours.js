@@ -52,7 +52,7 @@ const kindsOf = (handle) =>
         return workload.joins ? { cents } : { id, account, email, cents };
       },
       ...WRITES[workload.writes],
-      ...(workload.via === 'http' && { http: { path: `/${name}` } }),
+      ...(workload.via === 'http' && { http: { path: `/${name}`, role: 'anyone' } }),
       ...(workload.via === 'webhook' && {
         http: { path: `/${name}`, webhook: github({ secret: env.WEBHOOK_SECRET }) },
       }),
@@ -84,7 +84,6 @@ const configOf = (handle) =>
     kinds: kindsOf(handle).concat(workload.joins ? parent : []),
     ...(contender === 'no-broker' && { broker: false }),
     keep: { stored: '30d', discarded: '90d' },
-    settings: { DESK_READING: 'private' },
   });
 
 const STORED = `select sum(messages)::int from (table ingestion.totals union all table ingestion.totals_changes) t where state = 'stored'`;

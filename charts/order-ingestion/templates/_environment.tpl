@@ -30,6 +30,7 @@ that the chart determines. Arguments: root, name, process.
   {{- $_ := set $settings "STOP_TIMEOUT" (printf "%ds" (max 3 $seconds)) -}}
   {{- if and (include "ingestion.migrates" $root) (ne $process.component "kafka-relay") }}{{ $_ := set $settings "MIGRATE" "off" }}{{ end -}}
 {{- end -}}
+{{- with $process.metricsPort }}{{ $_ := set $settings "WEB_METRICS_PORT" (int .) }}{{ end -}}
 {{- with $process.intakePort }}{{ $_ := set $settings "INTAKE_PORT" (int .) }}{{ end -}}
 {{- if $process.isServed -}}
   {{- $origins := list -}}
@@ -117,6 +118,12 @@ that the chart determines. Arguments: root, name, process.
   {{- $missing := list -}}
   {{- range $process.needs }}{{ if not (or (hasKey $settings .) (hasKey $settings (get $known.releasedNames .))) }}{{ $missing = append $missing . }}{{ end }}{{ end -}}
   {{- with $missing }}{{ $faults = append $faults (printf "%s has no %s in its settings" $name (join ", " .)) }}{{ end -}}
+  {{- if $process.system -}}
+    {{- $given := merge dict $settings ($process.values.env | default dict) $root.Values.env -}}
+    {{- if not (or $given.SOURCE_API_TOKEN $given.INGESTION_SOURCE_API_TOKEN (has (toString $given.SOURCE_API_OPEN) (list "on" "true"))) -}}
+      {{- $faults = append $faults (printf "%s has no SOURCE_API_TOKEN: add it to the top-level `settings`, or add SOURCE_API_OPEN: true to let every pod use its API" $name) -}}
+    {{- end -}}
+  {{- end -}}
   {{- range $setting, $_ := $process.values.settings }}{{ if not (has $setting (index $known $process.component)) -}}
     {{- $faults = append $faults (printf "%s does not read %s: remove it from its settings" $name $setting) -}}
   {{- end }}{{ end -}}

@@ -39,7 +39,7 @@ and `isServed` says whether other pods and browsers send requests to the process
 {{- if $web.enabled -}}
   {{- $_ := set $processes "storefront" (dict "component" "storefront" "values" $web
     "args" (.Values.desk | empty | ternary (list "storefront") (prepend (.Values.desk | default list) "desk"))
-    "port" 8000 "portSetting" "WEB_HTTP_PORT" "isServed" true "intakePort" ($web | dig "intake" "enabled" false | ternary 8010 0)
+    "port" 8000 "portSetting" "WEB_HTTP_PORT" "isServed" true "metricsPort" 8004 "intakePort" ($web | dig "intake" "enabled" false | ternary 8010 0)
     "needs" (concat $stores (list "DESK_SIGNING_SECRET" "DESK_OPERATOR_PASSWORD"))) -}}
 {{- end -}}
 {{- range $system, $values := .Values.sources -}}

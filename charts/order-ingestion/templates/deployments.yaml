@@ -11,6 +11,9 @@ spec:
     - {{- include "ingestion.container" . | nindent 6 }}
       ports:
         - { name: http, containerPort: {{ .process.port }} }
+        {{- with .process.metricsPort }}
+        - { name: metrics, containerPort: {{ . }} }
+        {{- end }}
         {{- with .process.intakePort }}
         - { name: intake, containerPort: {{ . }} }
         {{- end }}

@@ -17,6 +17,10 @@ spec:
       honorLabels: true
       relabelings:
         - { sourceLabels: [__meta_kubernetes_pod_label_order_ingestion_system], targetLabel: system }
+        - { sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], regex: storefront, action: drop }
+    # The dashboard's port needs a login, so the web process has another one, which no Service or Ingress leads to.
+    - port: metrics
+      honorLabels: true
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -12,7 +12,7 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     # Nothing but the HTTP ports.
-    - ports: [{ port: http }{{ if dig "intake" "enabled" false $web }}, { port: intake }{{ end }}]
+    - ports: [{ port: http }, { port: metrics }{{ if dig "intake" "enabled" false $web }}, { port: intake }{{ end }}]
       {{- with .Values.networkPolicy.from }}
       from: {{ append . $ours | toJson }}
       {{- end }}

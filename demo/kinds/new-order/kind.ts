@@ -17,5 +17,5 @@ export const newOrder = defineKind({
   table: 'new_orders',
   columns: ['medication_id', 'sender_user_id', 'status'],
   schema: new URL('table.sql', import.meta.url),
-  http: { path: '/queue/neworder', answer: 'Order queued successfully' },
+  http: { path: '/queue/neworder', role: 'anyone', answer: 'Order queued successfully' },
 });

@@ -222,6 +222,6 @@ export const purchase = defineKind({
   schema: new URL('table.sql', import.meta.url),
   http: {
     ...{ path: '/pedido', answer: 'Pedido recebido com sucesso!', isShop: true, offer: catalogue },
-    ...{ complete, document: readInvoice, cancel, hasFailed },
+    ...{ role: 'anyone', complete, document: readInvoice, cancel, hasFailed },
   },
 });

@@ -6,7 +6,6 @@ export default defineConfig({
   databaseUrl: process.env.DATABASE_URL,
   broker: false,
   keep: { stored: '30d', discarded: '90d', data: '7d', result: '7d' },
-  settings: { DESK_READING: 'private' },
   async services({ onStop }) {
     const { NestFactory } = await import('@nestjs/core');
     const { AppModule } = await import('./app.module.js');

@@ -21,5 +21,5 @@ export const reading = defineKind({
   table: 'readings',
   columns: ['sensor', 'celsius', 'measured_at'],
   schema: new URL('reading.sql', import.meta.url),
-  http: { path: '/readings', answer: 'Thank you' },
+  http: { path: '/readings', role: 'sender', answer: 'Thank you' },
 });

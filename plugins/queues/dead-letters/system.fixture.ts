@@ -14,7 +14,7 @@ import { createClosers } from '../../../runtime/lifecycle.ts';
 import { createEndput } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { callManagement } from '../../../test/harness/management.ts';
-import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../../test/harness/secret.ts';
+import { OPEN_DESK, OPERATOR, PASSWORD } from '../../../test/harness/secret.ts';
 import { createVhost, type RunningBroker } from '../../../test/harness/vhosts.ts';
 
 /** The first example of the checklist, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
@@ -79,8 +79,7 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOw
     RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
     DESTINATION_DATABASE_URL: database.url,
     ATTEMPT_LOG_URL: database.url,
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    ...OPEN_DESK,
     WEB_HTTP_PORT: '0',
     ...(await prepare?.(channel, vhost.url)),
   };

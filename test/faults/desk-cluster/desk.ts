@@ -14,7 +14,7 @@ import { logIn } from '../../harness/desk-login.ts';
 import { eventually } from '../../harness/eventually.ts';
 import type { ClusterNode } from '../../harness/private-cluster.ts';
 import { recordingLogger } from '../../harness/recording-logger.ts';
-import { OPERATOR, SIGNING_SECRET } from '../../harness/secret.ts';
+import { OPEN_DESK } from '../../harness/secret.ts';
 import { call } from '../../harness/system.ts';
 import { createVhost, messagesIn, withChannel } from '../../harness/vhosts.ts';
 
@@ -94,8 +94,7 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
     RABBITMQ_MANAGEMENT_URL: connectsTo.map((node) => nodes[node].managementUrl).join(),
     DESTINATION_DATABASE_URL: database.url,
     ATTEMPT_LOG_URL: database.url,
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    ...OPEN_DESK,
     DESK_SESSION_TTL: '1h',
     WEB_HTTP_PORT: '0',
   };

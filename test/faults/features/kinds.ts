@@ -124,7 +124,7 @@ export function kindOf(plan: KindPlan, broker = true, version: Version = 'old') 
     ...(plan.timeout && { timeout: `${TIMES.timeout}ms` }),
     ...(plan.storeDead && { storeDead }),
     ...(hide.length > 0 && { hide }),
-    ...(inlet === 'http' && { http: { path: `/${name}` } }),
+    ...(inlet === 'http' && { http: { path: `/${name}`, role: 'anyone' } }),
     ...(inlet === 'webhook' && { http: { path: `/${name}`, webhook: github({ secret: WEBHOOK_SECRET }) } }),
     ...(inlet === 'queue' && { from: { queue: queueOf(name) } }),
     ...(inlet && inlet !== 'http' && { later: ({ at }: Job) => (at === undefined ? undefined : { at }) }),

@@ -39,6 +39,7 @@ const SETTINGS = {
   SWEEP_INTERVAL: '1s',
   SWEEP_OVERDUE: '5s',
   DESK_SESSION_TTL: '1h',
+  DESK_READING: 'anyone',
   // The test run may name a Kafka server, which processes without a broker refuse.
   KAFKA_URL: '',
   // With this, the broker drops a frozen consumer. On a busy machine, it would also drop the others.

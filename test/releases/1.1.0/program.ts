@@ -27,7 +27,7 @@ const reading = defineKind({
     if (celsius < -273.15) throw new InvalidMessageError('too cold');
   },
   steps: { measure },
-  http: { path: '/readings', answer: 'Thank you' },
+  http: { path: '/readings', role: 'anyone', answer: 'Thank you' },
 });
 const handle: Handler<OrderMessage> = (message) => ({ ...orderRow(message), security_check: true });
 const config = defineConfig({

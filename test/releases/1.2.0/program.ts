@@ -15,7 +15,7 @@ const note = defineKind({
   },
   lane: { concurrency: 2 },
   retries: { attempts: 3, delays: ['1s'] },
-  http: { path: '/notes', answer: 'Thank you' },
+  http: { path: '/notes', role: 'anyone', answer: 'Thank you' },
 });
 assert.equal(note.http?.answer.length, 9);
 

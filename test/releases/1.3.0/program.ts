@@ -21,7 +21,7 @@ const note = defineKind({
   handle: (row) => row,
   table: 'notes',
   columns: ['text'],
-  http: { path: '/notes' },
+  http: { path: '/notes', role: 'anyone' },
 });
 const job = defineKind({
   name: 'job',
@@ -38,7 +38,7 @@ assert.deepEqual([tried.result?.toFixed(), tried.followUps.length], ['3', 1]);
 assert.equal((await tryKind(note, { text: 'abc' })).row?.text, 'abc');
 assert.ok(stripe({ secret: 'whsec_test' }));
 
-const http: HttpRoute = { path: '/other', data };
+const http: HttpRoute = { path: '/other', role: 'anyone', data };
 const other: TableKind = { ...note, name: 'other', http };
 const plain: Kind<unknown> = {
   name: 'plain',

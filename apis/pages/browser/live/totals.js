@@ -1,4 +1,5 @@
 import { byId, draw } from '../view/html.js';
+import { ask } from '../view/request.js';
 import { countOf, shownCount } from '../view/states.js';
 import { sumOf } from './state.js';
 import { extension } from './extension.js';
@@ -10,7 +11,7 @@ const BUSY = 50;
 
 /** Renders the four totals at the top of the page, plus getting-started instructions if there are no messages yet. @param {LivePage} page */
 export function startTotals(page) {
-  const { formats, state, drawings, announce } = page;
+  const { formats, state, drawings } = page;
   const { text, count, known } = page.text;
 
   /** @param {string} name @param {string} number @param {string} note */
@@ -57,8 +58,22 @@ export function startTotals(page) {
   });
 
   const sample = document.getElementById('sample');
-  if (!sample) return;
-  sample.textContent = sample.textContent.replace('{origin}', new URL('.', location.href).href.slice(0, -1));
+  if (sample) startSample(page, sample);
+}
+
+/** Shows the command that sends a first message. A private dashboard only gets it after the login. @param {LivePage} page @param {HTMLElement} sample */
+function startSample({ text: { text }, announce, session, attempt }, sample) {
+  /** @param {string} command */
+  const show = (command) =>
+    (sample.textContent = command.replace('{origin}', new URL('.', location.href).href.slice(0, -1)));
+  async function load() {
+    const answer = /** @type {{ command: string }} */ (await ask('/v0/sample', {}, AbortSignal.timeout(30_000)));
+    show(answer.command);
+  }
+  show(sample.textContent);
+  session.onChange(() => {
+    if (sample.textContent === '' && session.isViewer()) void attempt('sample', load);
+  });
   const copy = byId('copy-command');
   // The clipboard needs a secure origin. The command can still be selected by hand.
   copy.hidden = !window.isSecureContext;

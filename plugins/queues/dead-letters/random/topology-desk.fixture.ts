@@ -9,7 +9,7 @@ import { RETRY_GROUP } from '../../../../messages/placement.ts';
 import type { createClosers } from '../../../../runtime/lifecycle.ts';
 import { createEndput } from '../../../../test/harness/databases.ts';
 import { callManagement } from '../../../../test/harness/management.ts';
-import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../../../test/harness/secret.ts';
+import { OPEN_DESK, OPERATOR, PASSWORD } from '../../../../test/harness/secret.ts';
 import type { RunningBroker } from '../../../../test/harness/vhosts.ts';
 import { delayQueueOf, type TeamPlan } from './topology-plan.fixture.ts';
 import { ERROR_HEADER, PARKED_BY } from './topology-service.fixture.ts';
@@ -98,8 +98,7 @@ export async function openDesk(
     RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
     DESTINATION_DATABASE_URL: database.url,
     ATTEMPT_LOG_URL: database.url,
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    ...OPEN_DESK,
     WEB_HTTP_PORT: '0',
   };
   let consumer: Awaited<ReturnType<typeof startConsumer>> | undefined;
