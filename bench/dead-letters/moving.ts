@@ -35,9 +35,18 @@ async function until({ system, count }: Turn, what: string, isDone: () => Promis
   }
 }
 
-const isFull = async ({ channel, count }: Turn, queue: string) =>
-  (await channel.checkQueue(queue)).messageCount === count;
-const untilFull = (turn: Turn, queue: string) => until(turn, `all letters in ${queue}`, () => isFull(turn, queue));
+const untilFull = (turn: Turn, queue: string) =>
+  until(turn, `all letters in ${queue}`, async () => (await turn.channel.checkQueue(queue)).messageCount === turn.count);
+
+/** Starts the fixed service, without which a redrive would wait. Each contender is timed until the service has all letters. */
+async function startService(turn: Turn) {
+  let received = 0;
+  await turn.channel.consume('billing', () => (received += 1), { noAck: true });
+  return {
+    untilReceived: () => until(turn, 'the service to get all letters', () => Promise.resolve(received >= turn.count)),
+    hasDuplicates: () => received > turn.count,
+  };
+}
 
 /** Lets the broker dead-letter persistent messages of 500 bytes. */
 async function fill(turn: Turn): Promise<void> {
@@ -91,13 +100,15 @@ async function moveWithShovel(turn: Turn): Promise<void> {
     'dest-queue': 'billing',
   };
   await fill(turn);
-  await measure(turn, LABELS.redrive, () => shovel('PUT', { value }).then(() => untilFull(turn, 'billing')));
+  const service = await startService(turn);
+  await measure(turn, LABELS.redrive, () => shovel('PUT', { value }).then(service.untilReceived));
   await shovel('DELETE');
 }
 
 async function moveWithLoop(turn: Turn): Promise<void> {
   const { channel } = turn;
   await fill(turn);
+  const service = await startService(turn);
   await measure(turn, LABELS.redrive, async () => {
     await channel.consume('billing.dlq', (one) => {
       if (!one) return;
@@ -105,7 +116,7 @@ async function moveWithLoop(turn: Turn): Promise<void> {
         if (!error) channel.ack(one);
       });
     });
-    await untilFull(turn, 'billing');
+    await service.untilReceived();
   });
   await channel.waitForConfirms();
 }
@@ -134,16 +145,17 @@ async function readAndRedrive(turn: Turn): Promise<void> {
     await untilReaders(0);
     await fill(turn);
     await measure(turn, LABELS.reading, () => post('lanes/billing.dlq/resume', {}).then(() => untilAll('dead')));
+    const service = await startService(turn);
     await measure(
       turn,
       LABELS.redrive,
-      () => post('dead-letters/redrive', { selection: { filter: {} } }).then(() => untilFull(turn, 'billing')),
+      () => post('dead-letters/redrive', { selection: { filter: {} } }).then(service.untilReceived),
       () => untilAll('stored'),
     );
+    if (service.hasDuplicates()) throw new Error('letters were sent twice');
   } finally {
     await client.end();
   }
-  if (!(await isFull(turn, 'billing'))) throw new Error('letters were sent twice');
   const watched = Object.entries({ consumer, web }).map(([name, { pid }]) => ({ name, pid }));
   note(turn.outcome, `peak MB: ${listOf(await readPeakMegabytes(watched))}`);
 }

@@ -30,18 +30,26 @@ export const idsOf = (prefix: string, count: number): string[] =>
 
 export const readyIn = async (channel: ConfirmChannel, queue: string) => (await channel.checkQueue(queue)).messageCount;
 
+/** A service that accepts every message. Resolves with the list to which it adds their IDs. */
+export async function startAcceptingService(channel: ConfirmChannel, queue: string): Promise<string[]> {
+  const ids: string[] = [];
+  await channel.consume(queue, (message) => message && ids.push(String(message.properties.messageId)), { noAck: true });
+  return ids;
+}
+
 /** A service that takes one message at a time. Until `hurry` is called, it finishes none. */
 export async function startSlowService(channel: ConfirmChannel, queue: string) {
   const received: ConsumeMessage[] = [];
   let isFast = false;
   await channel.prefetch(1);
-  await channel.consume(queue, (message) => {
+  const { consumerTag } = await channel.consume(queue, (message) => {
     if (!message) return;
     received.push(message);
     if (isFast) channel.ack(message);
   });
   return {
     received,
+    stop: () => channel.cancel(consumerTag),
     ids: () => received.map(({ properties }) => String(properties.messageId)).sort(),
     hurry() {
       isFast = true;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { feedersOf } from '../dead-lettering.ts';
 import { type Described, surveyLike } from '../survey.fixture.ts';
 import type { Survey } from '../survey.ts';
-import { type Sending, sendingHazards } from './sending.ts';
+import { type Sending, sendingHazards, standingHazards } from './sending.ts';
 
 const SERVICE = { consumers: 1, 'dead-letter-exchange': 'dlx' };
 
@@ -25,7 +25,7 @@ const surveyWith = (bound: Record<string, object>, version = '4.3.0', queues: De
 function hazardsIn(survey: Survey, more: Partial<Sending> = {}): string {
   const letter = { name: 'work', keys: ['work'], headers: {}, bytes: 1, propertyBytes: 1, deadLetterQueue: 'dlq' };
   const hazards = sendingHazards({ survey }, { ...letter, death: 'rejected', ...more });
-  return hazards.map(({ verdict, text }) => `${verdict}: ${text}`).join('\n');
+  return standingHazards(hazards, { ready: 0, consumers: 1 }).map(({ verdict, text }) => `${verdict}: ${text}`).join('\n');
 }
 const feedersIn = (survey: Survey) => feedersOf(survey, 'dlq').map(([{ name }]) => name);
 const RETRY = { retriesOf: () => true };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type Described, surveyLike } from '../survey.fixture.ts';
-import type { Hazard } from './hazard.ts';
+import { type Hazard, obstacleIn } from './hazard.ts';
 import { bindingHazards, type Reading, readingHazards, wayToRead } from './reading.ts';
 import { returningHazards } from './returning.ts';
 import { type Sending, sendingHazards, standingHazards } from './sending.ts';
@@ -146,14 +146,15 @@ describe('sending a letter to a queue', () => {
   test.each([
     ['is a stream', /^refuse.*stream/, send({ type: 'stream' }, 0)],
     ['is down', /^wait.*is down/, send({ listed: { state: 'minority' } }, 0)],
-    ['has used a tenth of its length', /^wait.*fewer than 10 messages/, send({ 'max-length': 100 }, 10)],
-    ['is limited in bytes, and not empty', /^wait.*it is empty/, send({ 'max-length-bytes': 9_000 }, 1)],
-    ['is smaller than the letter', /^refuse.*too low/, send({ 'max-length-bytes': 99 }, 0)],
+    ['has used a tenth of its length', /^wait.*fewer than 10 messages/, send({ ...served, 'max-length': 100 }, 10)],
+    ['is limited in bytes, and not empty', /^wait.*it is empty/, send({ ...served, 'max-length-bytes': 9_000 }, 1)],
+    ['is smaller than the letter', /^refuse.*too low/, send({ ...served, 'max-length-bytes': 99 }, 0)],
     [
       'is smaller than the letter with its properties',
       /^refuse.*too low/,
-      send({ type: 'quorum', 'max-length-bytes': 120 }, 0),
+      send({ ...served, type: 'quorum', 'max-length-bytes': 120 }, 0),
     ],
+    ['has no consumer', /^wait.*no consumer/, send({}, 0)],
     ['has a TTL and no consumer', /^wait.*no consumer/, send({ 'message-ttl': DAY, ...to('dlq') }, 0)],
     [
       'has a TTL and a backlog',
@@ -167,7 +168,7 @@ describe('sending a letter to a queue', () => {
       send(served, 0, { expiration: 5_000 }),
     ],
     ['has let the letter expire, and has no consumer', /^wait.*no consumer/, send(to('dlq'), 0, { death: 'expired' })],
-    ['expires unless it is used', /^wait.*stays unused/, send({ expires: DAY }, 0)],
+    ['expires unless it is used', /^wait.*no consumer/, send({ expires: DAY }, 0)],
     ['is auto-delete, and has a backlog', /^wait.*deleted when/, send({ ...served, listed: { auto_delete: true } }, 1)],
     ['would drop a canary', /^refuse.*canary could not fail/, send(served, 0, canary)],
     [
@@ -179,8 +180,8 @@ describe('sending a letter to a queue', () => {
   ])('that %s', (_, expected, hazards) => expect(hazards).toMatch(expected));
 
   test.each([
-    ['has no limits, and no consumer', send({}, 1_000_000)],
-    ['has room', send({ 'max-length': 100 }, 9)],
+    ['has no limits', send(served, 1_000_000)],
+    ['has room', send({ ...served, 'max-length': 100 }, 9)],
     ['works off its backlog long before its TTL', send({ ...busy, 'message-ttl': 10_000, ...to('dlq') }, 99)],
     ['returns a canary that fails', send({ ...served, ...to('dlq') }, 0, canary)],
     ['retries a canary before its service parks it', send({ ...served, ...to('wait') }, 0, canary)],
@@ -195,16 +196,16 @@ describe('sending a letter to a queue', () => {
         ['dlx', '', 'all'],
       ],
     });
-    expect(said(sendingHazards({ survey }, LETTER))).toMatch(/^go on.*also dead-letters to all/);
+    const hazards = standingHazards(sendingHazards({ survey }, LETTER), { ready: 0, consumers: 1 });
+    expect(said(hazards)).toMatch(/^go on.*also dead-letters to all/);
   });
 
-  test('without a survey is slow, and needs a consumer unless the queue is known to dead-letter', () => {
-    const standing = (ready: number, more: Partial<Sending>, own = ready) =>
-      said(standingHazards(sendingHazards({}, { ...LETTER, ...more }), { ready, own, consumers: 0 }).slice(1));
-    expect(standing(9, { death: 'rejected' })).toBe('');
-    expect(standing(10, { death: 'rejected' })).toMatch(/^wait.*may have a length limit/);
-    expect(standing(4, { death: 'rejected' }, 3)).toMatch(/^wait.*may have a length limit/);
-    expect(standing(0, {})).toMatch(/^wait.*no consumer/);
+  test('without a survey needs an empty queue with a consumer, and says that we cannot see a service that polls', () => {
+    const standing = (ready: number, consumers: number) =>
+      obstacleIn(standingHazards(sendingHazards({}, { ...LETTER, death: 'rejected' }), { ready, consumers }));
+    expect(standing(0, 1)).toBeUndefined();
+    expect(standing(1, 1)?.text).toContain('may have a length limit');
+    expect(standing(0, 0)?.remedy).toContain('If that only polls');
   });
 });
 

@@ -29,8 +29,6 @@ export interface Sending extends Address {
 export interface SendingHazard extends Hazard {
   needsConsumer?: true;
   room?: number;
-  /** Replaces `room` while the queue has no consumer, and holds only our letters. */
-  ownRoom?: number;
   /** Set if the queue is so short that our consumers have to take turns. */
   isTight?: boolean;
   /** After this many milliseconds in the queue, the letter would vanish without a trace. */
@@ -41,34 +39,29 @@ export interface Depth {
   ready: number;
   /** A program that polls the queue counts as one. */
   consumers: number;
-  /** How many letters we have sent to the queue lately. */
-  own?: number;
 }
 
 /** Returns the hazards that apply to a queue of this depth. If the depth is unknown, conditions cannot be checked. */
 export const standingHazards = (hazards: readonly SendingHazard[], depth: Depth | undefined): SendingHazard[] =>
-  hazards.filter(({ needsConsumer, room, ownRoom = 0 }) => {
+  hazards.filter(({ needsConsumer, room }) => {
     if (needsConsumer) return depth?.consumers === 0;
-    if (depth?.consumers === 0 && depth.ready < ownRoom && depth.ready <= (depth.own ?? 0)) return false;
     return room === undefined || (depth !== undefined && depth.ready >= room);
   });
 
 export function sendingHazards({ survey, error }: View, sending: Sending): SendingHazard[] {
-  const { name, death, isImported } = sending;
+  const { name, isImported } = sending;
   const queue = survey?.queues.get(name);
-  const ofRetry = sending.retriesOf ? [whileUnserved(name, 'a retry could not be received')] : [];
+  const unserved = whileUnserved(name, survey?.seesPollers === true);
   if (!survey || !queue)
     return [
-      ...ofRetry,
+      unserved,
       unchecked(`the limits, TTL, bindings and unacknowledged messages of queue ${name}`, error),
-      // If the broker has dead-lettered the letter once, it does so again when the queue drops it, so our letters may push out each other.
-      { ...paced(`queue ${name} may have a length limit`, 1), ...(death && { ownRoom: 10 }) },
-      ...(death === 'rejected' ? [] : [whileUnserved(name, 'may let the letter expire')]),
+      paced(`queue ${name} may have a length limit`, 1),
       ...(isImported ? [blindCanary(sending, 'return to a queue that we do not read')] : []),
     ];
   return [
-    ...ofRetry,
     ...ofType(queue),
+    unserved,
     ...ofDelay(survey, queue, sending),
     ...ofLength(queue, sending),
     ...ofTtl(queue, sending, fateOf(survey, queue, sending, 'expired')),
@@ -86,18 +79,25 @@ const paced = (why: string, room: number): SendingHazard => ({
   room,
 });
 
-const whileUnserved = (name: string, why: string): SendingHazard => ({
-  ...hazard('wait', `queue ${name} has no consumer, and ${why}`, 'Start its service'),
+/** A letter is safer with us than in a queue that nobody reads, where a restart or a new declaration can drop it unnoticed. */
+const whileUnserved = (name: string, seesPollers: boolean): SendingHazard => ({
+  ...hazard(
+    'wait',
+    `queue ${name} has no consumer, so its letters stay with us until it has one`,
+    seesPollers
+      ? 'Start its service'
+      : 'Start its service. If that only polls, we need the message rates of the management API to see it',
+  ),
   needsConsumer: true,
 });
 
-function ofType({ name, type, isDown, isAutoDelete, isExclusive, expires }: SurveyedQueue): SendingHazard[] {
+function ofType({ name, type, isDown, isAutoDelete, isExclusive }: SurveyedQueue): SendingHazard[] {
   if (type === 'stream')
     return [hazard('refuse', `queue ${name} is a stream, so all its readers would get the letter`, CHOOSE_QUEUE)];
   if (isDown) return [queueDown(name)];
   if (isAutoDelete || isExclusive || (type !== 'classic' && type !== 'quorum'))
-    return [whileUnserved(name, 'is temporary'), paced(`queue ${name} is deleted when its consumer leaves`, 1)];
-  return expires === undefined ? [] : [whileUnserved(name, 'is deleted with its messages if it stays unused')];
+    return [paced(`queue ${name} is deleted when its consumer leaves`, 1)];
+  return [];
 }
 
 export const queueDown = (name: string): Hazard => hazard('wait', `queue ${name} is down`, 'Start its nodes');
@@ -142,15 +142,13 @@ function ofLength(queue: SurveyedQueue, { bytes, propertyBytes }: Sending): Send
 /** With a shorter TTL than this many milliseconds, we cannot tell a delivery from an expiry. */
 const SHORTEST_TTL = 100;
 
-function ofTtl({ name, ttl, statistics }: SurveyedQueue, { expiration, death }: Sending, fate: Fate): SendingHazard[] {
+function ofTtl({ name, ttl, statistics }: SurveyedQueue, { expiration }: Sending, fate: Fate): SendingHazard[] {
   const hazards: SendingHazard[] = [];
   // The broker also drops a message that returns to a queue in which it has expired.
   const dropsAfter =
     fate === 'dropped' || fate === 'retried' ? Math.min(ttl ?? Infinity, expiration ?? Infinity) : Infinity;
   if (dropsAfter < SHORTEST_TTL)
     return [hazard('refuse', `queue ${name} drops what it cannot deliver at once`, 'Give it a dead-letter exchange')];
-  if (ttl !== undefined || dropsAfter < Infinity || death === 'expired')
-    hazards.push(whileUnserved(name, 'the letter would expire or be stuck there'));
   if (dropsAfter < Infinity) {
     const text = `queue ${name} would drop the letter after ${dropsAfter} ms, so it only counts as stored once it has been delivered`;
     hazards.push({ ...hazard('go on', text, 'Give the queue a dead-letter exchange'), dropsAfter });

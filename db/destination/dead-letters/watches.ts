@@ -91,15 +91,6 @@ const DELIVER = updateDue(
 export const markDelivered = (pool: Pool, watch: Watch, sentBy: number, duration: number): Promise<number> =>
   countChanged(pool, DELIVER, watch, sentBy, duration);
 
-const LEAVE = updateDue(
-  `state = 'watching', watch_until = now() + ${WATCH_TIME}, why = 'its queue had no consumer, so it may still wait there'`,
-  dueIn('queued', `origin = 'redrive' and expires_at is null and not ${IS_CANARY}`),
-);
-
-/** Starts the watch of plain redrives in a queue without a consumer. They are as safe there as any new message. */
-export const leaveInQueue = (pool: Pool, watch: Watch, sentBy: number, duration: number): Promise<number> =>
-  countChanged(pool, LEAVE, watch, sentBy, duration);
-
 const FINISH = updateDue(
   `state = 'watching', watch_until = greatest(delivered_at + ${WATCH_TIME}, now() + canary_detour * interval '1 ms')`,
   dueIn('delivered', `(delivered_at <= ${timeOf('$6')} or not ${IS_CANARY})`),

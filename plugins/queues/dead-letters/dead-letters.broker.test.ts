@@ -1,4 +1,4 @@
-import type { GetMessage, Message } from 'amqplib';
+import type { Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { forgetBodies } from '../../../db/destination/messages/bodies.ts';
 import { readOperation } from '../../../db/destination/dead-letters/operations.ts';
@@ -42,7 +42,7 @@ for (const { title, broker } of eachBroker()) {
       const returned = await system.take('exact');
       expect(returned.content.equals(body)).toBe(true);
       expect(returned.fields.routingKey).toBe('to.exact');
-      const comparable = (message: GetMessage) => {
+      const comparable = (message: Message) => {
         const split = splitProperties(rawPropertiesOf(message));
         return { ...split, headers: Object.fromEntries(split.headers?.filter(([name]) => name in headers) ?? []) };
       };
@@ -143,6 +143,7 @@ for (const { title, broker } of eachBroker()) {
         await system.untilLetters(title, [{ state: 'dead', cycle }]);
         await system.redrive(title);
       }
+      await system.take('listener');
       await system.untilLetters('listener', [{ state: 'stored' }]);
       expect(await system.daysKept('listener')).toBe(30);
     });
@@ -193,6 +194,7 @@ for (const { title, broker } of eachBroker()) {
         await system.reject('turns');
       }
       await system.untilLetters('turns', [{ state: 'dead' }, { state: 'dead' }]);
+      await system.channel.consume('turns', () => undefined, { noAck: true });
       await system.redrive('turns');
       await system.untilLetters('turns', [{ state: 'stored' }, { state: 'stored' }]);
       await system.channel.deleteQueue('turns');

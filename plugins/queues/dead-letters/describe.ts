@@ -59,11 +59,7 @@ function describeIn(
     return {
       ...{ queue: shownName(name, kind), consumers, backlog: statistics?.ready ?? null },
       deadLetterQueues: [...new Set(out.map(([deadLetterQueue]) => shownName(deadLetterQueue, kind)))],
-      // Several hazards can wait for a consumer, and all have the same remedy.
-      hazards: standingHazards(
-        hazards.filter((one) => !one.needsConsumer || one === hazards.find(({ needsConsumer }) => needsConsumer)),
-        depth,
-      ),
+      hazards: standingHazards(hazards, depth),
     };
   });
 }

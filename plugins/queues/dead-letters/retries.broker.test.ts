@@ -187,6 +187,19 @@ for (const { title, broker } of eachBroker()) {
       expect(counters.toSorted()).toEqual([3, undefined]);
     });
 
+    test('end if RabbitMQ had named the queue and that is gone, and an operator can choose the next one', async () => {
+      const system = await start();
+      const { channel } = system;
+      const declare = async () => (await channel.assertQueue('', { ...DEAD_LETTERING, exclusive: true })).queue;
+      const [gone, next] = [await declare(), await declare()];
+      await channel.deleteQueue(gone);
+      const service = await startService(channel, next, () => 'ack');
+      send(channel, 'billing.dlq', 'a', { messageId: 'a', headers: diedIn(gone, 'rejected') });
+      await system.untilLetters('', [{ state: 'dead', send: 'not_sent', why: containing('redrive --to') }]);
+      expect(await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, to: next })).toHaveProperty('id');
+      await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
+    });
+
     test('slow down for a service that rejects everything, and for no other', async () => {
       const system = await start();
       const { channel } = system;

@@ -1,7 +1,7 @@
 // A consumer and a web process that watch some dead-letter queues, and a channel for the other program.
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import type { ConfirmChannel, GetMessage, Options } from 'amqplib';
+import type { ConfirmChannel, Message, Options } from 'amqplib';
 import { expect } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
@@ -104,8 +104,20 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOw
        where starts_with(title, $1) order by title, error_message, why`;
     return (await pool.query<Letter>(text, [title])).rows;
   };
-  const take = (queue: string) =>
-    eventually(async (): Promise<GetMessage> => (await channel.get(queue)) || Promise.reject(new Error('no message')));
+  /** Subscribes until it has one message, because letters are only sent to a queue with a consumer. */
+  async function take(queue: string): Promise<Message> {
+    const waiting = await channel.get(queue);
+    if (waiting) return waiting;
+    let delivery: Message | null = null;
+    const [, { consumerTag }] = await Promise.all([
+      channel.prefetch(1),
+      channel.consume(queue, (message) => (delivery = message)),
+      channel.prefetch(0),
+    ]);
+    const message = await eventually(() => delivery ?? Promise.reject(new Error(`no message in ${queue}`)));
+    await channel.cancel(consumerTag);
+    return message;
+  }
   return {
     get: async (path: string) =>
       (await (await fetch(web.url + path, { headers: await login() })).json()) as Record<string, unknown>,

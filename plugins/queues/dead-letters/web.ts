@@ -3,7 +3,6 @@ import { BodyError, parsedOfKept } from '../../../messages/body.ts';
 import { textOf, Unavailable } from '../../../messages/failure.ts';
 import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
-import { hazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { standingHazards } from '../../../rabbitmq/hazards/sending.ts';
 import { realName } from '../../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../../runtime/configuration.ts';
@@ -23,13 +22,6 @@ import { isShortText } from './sending/target.ts';
 
 /** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
 const TIMEOUT = 10_000;
-
-const waitsUnserved = (queue: string) =>
-  hazard(
-    'go on',
-    `queue ${queue} has no consumer, so the letter counts as not seen again while it still waits there`,
-    'Start its service first, or redrive with a canary',
-  );
 
 const BRIEF = { missingPermissions: () => Promise.resolve([]) };
 /** A draft checks every queue, so it relies on the survey alone. */
@@ -79,7 +71,6 @@ export const deadLettersPart: WebPart = {
         const depth = typeof found === 'object' ? found : undefined;
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
-        if (depth?.consumers === 0 && !isCanary && !obstacleIn(hazards)) hazards.push(waitsUnserved(queue));
         return {
           queue: shownName(queue, kind),
           consumers: depth?.consumers ?? null,

@@ -74,5 +74,5 @@ export function targetsIn(survey: Survey | undefined): string[] {
   if (!survey) return [];
   const { queues, fed } = queuesIn(survey);
   const dead = new Set(fed.map(({ queue }) => queue));
-  return queues.flatMap((queue) => (queue.isExclusive || dead.has(queue) ? [] : queue.name));
+  return queues.flatMap((queue) => (dead.has(queue) ? [] : queue.name));
 }

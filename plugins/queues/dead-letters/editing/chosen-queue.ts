@@ -29,5 +29,5 @@ export function faultOfChoice(queue: string, exists: boolean | undefined, known:
     return refuse('is one of our own');
   if (deadLetterQueues.includes(queue)) return refuse('holds dead letters');
   if (!surveyed || choicesIn(known).includes(queue)) return undefined;
-  return refuse(surveyed.isExclusive ? 'is exclusive to one connection' : 'holds dead letters, or belongs to a desk');
+  return refuse('holds dead letters, or belongs to a desk');
 }

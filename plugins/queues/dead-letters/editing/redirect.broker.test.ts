@@ -165,8 +165,8 @@ for (const { title, broker } of eachBroker()) {
       const to = 'acme-corp';
       await system.channel.assertQueue(to, DEAD_LETTERING);
       const { targets, hazards } = await system.request({ to, dry_run: true });
-      await system.command({ to, all: true, wait: true });
-      expect((await system.take(to)).content.toString()).toContain('"tenant":"acme-corp"');
+      const [delivery] = await Promise.all([system.take(to), system.command({ to, all: true, wait: true })]);
+      expect(delivery.content.toString()).toContain('"tenant":"acme-corp"');
       const letter = await system.get(`/v0/dead-letters/${String(system.ids[0])}`);
       expect(JSON.stringify([targets, hazards, letter])).not.toContain(to);
     });

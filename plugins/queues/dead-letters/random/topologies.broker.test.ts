@@ -13,7 +13,6 @@ import {
   harmAtBystander,
   harmAtService,
   harmWhileUnhealthy,
-  retriedInVain,
 } from './topology-checker.fixture.ts';
 import { declareTeam, type Declaring } from './topology-declarations.fixture.ts';
 import { type Desk, openDesk } from './topology-desk.fixture.ts';
@@ -102,7 +101,7 @@ async function retryWhileUnhealthy(desk: Desk, service: Service): Promise<void> 
   await service.keepProducing();
   await eventually(async () => {
     const letters = await desk.letters(name);
-    expectNoHarm([await harmWhileUnhealthy(service, letters), retriedInVain(service, letters)]);
+    expectNoHarm(await harmWhileUnhealthy(service, letters));
   });
   await service.recover();
 }

@@ -23,14 +23,10 @@ export async function deletedQueues(url: string, teams: readonly TeamPlan[]): Pr
 
 /** Checks a service that is slow or down. Looking at the messages in its queue would use up their deliveries, so this only counts them. */
 export async function harmWhileUnhealthy(service: Service, letters: readonly Letter[]): Promise<string[]> {
-  const { plan, team, published, mishaps } = service;
+  const { plan, published, mishaps } = service;
   const stored = without(storedAmong(letters), service.finished());
   const fresh = without(published, [...service.letters, ...service.finished()]).length;
   const backlog = await service.backlog();
-  const mayVanish =
-    plan.health === 'down' &&
-    team.hasManagement &&
-    ['message-ttl', 'expires'].some((key) => key in plan.queue.settings);
   return [
     ...mishaps.map((mishap) => `${plan.name}: ${mishap}`),
     ...(backlog < stored.length + fresh
@@ -38,20 +34,13 @@ export async function harmWhileUnhealthy(service: Service, letters: readonly Let
           `queue ${plan.name} has ${backlog} messages, but ${stored.length} letters count as stored, and ${fresh} messages are new`,
         ]
       : []),
-    ...report(`stored in queue ${plan.name}, which has no consumer and will drop them`, mayVanish ? stored : []),
+    ...report(`stored in queue ${plan.name}, which has no consumer`, plan.health === 'down' ? stored : []),
     ...report(
       `stored, but still in the backlog of ${plan.name}, which is running`,
       plan.health === 'slow' ? without(stored, service.holding()) : [],
     ),
   ];
 }
-
-/** Unlike a redrive, a retry never goes to a queue without a consumer. */
-export const retriedInVain = ({ plan, finished }: Service, letters: readonly Letter[]): string[] =>
-  report(
-    `retried while ${plan.name} was down`,
-    plan.health === 'down' ? without(storedAmong(letters), finished()) : [],
-  );
 
 /** `rejected` had failed before their watch was over. `everStored` includes the letters that were only stored for a moment. */
 export const storedDespiteFailure = (rejected: readonly string[], everStored: readonly string[]): string[] =>

@@ -15,6 +15,7 @@ import type { ForeignQueue } from '../../queue.ts';
 import { connectTo } from '../../reader.ts';
 import { type Counted, createCounter, withStatistics } from './depth.ts';
 import { isAt } from '../origin.ts';
+import { createPollerCheck } from './pollers.ts';
 import { type Changes, propertiesFor } from './properties.ts';
 import { createPublisher, publishAsUser, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../../../rabbitmq/redrive-exchange.ts';
@@ -66,6 +67,7 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
   const avoided = new Set<string>();
   /** The ways that our user may take. Each probe leaves errors in the broker's log, and a later refusal of a letter is reported anyway. */
   const permitted = new Set<string>();
+  const pollerCheckOf = rememberingAll(createPollerCheck);
   const close = () => {
     void sessions.close();
     sessions = open();
@@ -112,8 +114,10 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
       const view = found.error === undefined ? found : { error: found.error };
       return {
         ...{ view, major, deadline },
-        depthOf: (name, since) =>
-          request(deadline, async ({ counter }) => withStatistics(await counter(name)(since), name, view.survey)),
+        async depthOf(name, since) {
+          const counts = await request(deadline, ({ counter }) => counter(name)(since));
+          return withStatistics(counts, name, view.survey, pollerCheckOf(name)(view.survey));
+        },
         async missingPermissions(through) {
           if (typeof through === 'string' && avoided.has(through)) return [`write exchange ${through}`];
           const key = JSON.stringify(through);

@@ -40,9 +40,9 @@ async function count(connection: BrokerConnection, queue: string): Promise<Answe
 }
 
 /** Adds the programs that poll the queue. If the broker refuses to count, falls back on the survey, which lags. */
-export function withStatistics(counts: Answer, name: string, survey: Survey | undefined): Counted {
+export function withStatistics(counts: Answer, name: string, survey: Survey | undefined, wasPolled = false): Counted {
   const { statistics, consumers = [] } = survey?.queues.get(name) ?? {};
-  const pollers = Number(statistics?.isPolled ?? 0);
+  const pollers = Number(wasPolled || statistics?.isPolled === true);
   if (typeof counts === 'object') return { ...counts, consumers: counts.consumers + pollers };
   if (counts !== 'refused') return counts;
   if (!survey || !statistics) return undefined;

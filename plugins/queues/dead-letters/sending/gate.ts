@@ -6,10 +6,6 @@ import type { TimedDepth } from './depth.ts';
 /** How long we remember a send, in milliseconds. */
 const MEMORY = 600_000;
 
-/** Whether these hazards depend on the depth or the consumers of the queue. */
-export const needsDepth = (hazards: readonly SendingHazard[]): boolean =>
-  hazards.some(({ room, needsConsumer }) => room ?? needsConsumer);
-
 /** A gate belongs to one queue, and counts the letters that its depth does not show yet. */
 export function createGate() {
   let sending = 0;
@@ -21,7 +17,7 @@ export function createGate() {
     enter(hazards: readonly SendingHazard[], read: TimedDepth | undefined, wanted: number): number | SendingHazard {
       const unseen = read ? ends.length - 1 - ends.findLastIndex((end) => end < read.at) : 0;
       for (let admitted = 0; admitted < wanted; admitted += 1) {
-        const depth = read && { ...read, ready: read.ready + unseen + sending, own: ends.length + sending };
+        const depth = read && { ...read, ready: read.ready + unseen + sending };
         const obstacle = obstacleIn(standingHazards(hazards, depth));
         if (obstacle) return admitted > 0 ? admitted : obstacle;
         sending += 1;

@@ -1,10 +1,11 @@
 import type { ConfirmChannel } from 'amqplib';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { silent } from '../../../../apis/web/dead-letters/letters.fixture.ts';
 import { readOperation } from '../../../../db/destination/dead-letters/operations.ts';
-import { deadLettersOf } from '../../../../index.ts';
+import { deadLettersOf, startConsumer } from '../../../../index.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
-import { fill, idsOf, readyIn, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
+import { fill, idsOf, readyIn, startAcceptingService, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 const PARKING = { errorHeader: 'error', returnTo: 'billing' };
@@ -51,6 +52,45 @@ for (const { title, broker } of eachBroker()) {
       await eventually(() => expect(service.ids()).toEqual([...idsOf('new', 15), ...idsOf('old', 60)].sort()));
     });
 
+    test.each([
+      ['with', {}],
+      ['without', withoutManagement(broker)],
+    ])('to a stopped service waits, and outlasts a new declaration of its queue, %s the management API', async (_, env) => {
+      const system = await start({}, env);
+      const { channel } = system;
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      await fill(channel, 'billing.dlq', ['a', 'b'], diedIn('billing'));
+      await system.until(2, 'dead');
+      const text = containing('billing has no consumer');
+      expect((await system.dryRun()).hazards).toContainEqual({ verdict: 'wait', count: 2, text });
+      await system.untilWaiting(await system.redrive(''), 'billing has no consumer');
+      await eventually(async () =>
+        expect((await system.get('/v0/overview')).problems).toContainEqual(
+          expect.objectContaining({ code: 'redrive_waiting', detail: text }),
+        ),
+      );
+      expect(await readyIn(channel, 'billing')).toBe(0);
+      await system.consumer.stop();
+      await channel.deleteQueue('billing');
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      const received = await startAcceptingService(channel, 'billing');
+      const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
+      onTestFinished(() => consumer.stop());
+      await system.until(2, 'stored');
+      expect(received.toSorted()).toEqual(['a', 'b']);
+    });
+
+    test('reaches a service that only polls', async () => {
+      const system = await start({});
+      const { channel } = system;
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      await fill(channel, 'billing.dlq', ['a'], diedIn('billing'));
+      await system.until(1, 'dead');
+      await system.redrive('');
+      await eventually(async () => expect(await channel.get('billing', { noAck: true })).not.toBe(false));
+      await system.until(1, 'stored');
+    });
+
     test('that waits for one queue serves the others, is a problem, and can be canceled', async () => {
       const system = await start({});
       const { channel } = system;
@@ -59,9 +99,11 @@ for (const { title, broker } of eachBroker()) {
       await fill(channel, 'full', idsOf('new', 5));
       for (const queue of ['full', 'roomy']) await fill(channel, 'billing.dlq', idsOf(queue, 80), diedIn(queue));
       await system.until(160, 'dead');
+      await startAcceptingService(channel, 'roomy');
+      const busy = await startSlowService(channel, 'full');
       expect(await system.dryRun()).toMatchObject({
         targets: expect.arrayContaining(
-          ['full', 'roomy'].map((queue) => ({ queue, count: 80, consumers: 0 })),
+          ['full', 'roomy'].map((queue) => ({ queue, count: 80, consumers: 1 })),
         ) as unknown,
         hazards: expect.arrayContaining([
           { verdict: 'wait', count: 80, text: containing('full holds at most 5') },
@@ -74,7 +116,7 @@ for (const { title, broker } of eachBroker()) {
       );
       expect(await system.post(`/v0/operations/${id}/cancel`, {})).toMatchObject({ state: 'cancelled' });
       await system.untilLetters('full', times(80, { state: 'dead', why: containing('was canceled') }));
-      expect((await system.take('full')).properties.messageId).toBe('new0');
+      expect([busy.ids(), await readyIn(channel, 'full')]).toEqual([['new0'], 4]);
     });
 
     test('into a queue whose TTL drops messages waits for a consumer, and counts only what that has taken', async () => {
@@ -157,13 +199,14 @@ for (const { title, broker } of eachBroker()) {
       await channel.assertQueue('deaf');
       for (const queue of ['billing', 'deaf']) await fill(channel, 'billing.dlq', idsOf(queue, 3), diedIn(queue));
       await system.until(6, 'dead');
+      const service = await startSlowService(channel, 'billing');
+      await fill(channel, 'billing', ['new']);
       const [id, blind] = [await system.redrive('billing', 0), await system.redrive('deaf', 0)];
       await system.untilWaiting(id, 'still holds a letter');
       expect(await readOperation(system.pool, blind)).toMatchObject({ state: 'stopped' });
       expect([await readyIn(channel, 'billing'), await readyIn(channel, 'deaf')]).toEqual([1, 0]);
-      const service = await startSlowService(channel, 'billing');
       service.hurry();
-      await eventually(() => expect(service.received).toHaveLength(3));
+      await eventually(() => expect(service.received).toHaveLength(4));
     });
 
     test("leaves another worker's letters dead in spite of returnTo, and the dry run and the desk name the queue", async () => {
@@ -185,12 +228,13 @@ for (const { title, broker } of eachBroker()) {
       expect(await system.get(`/v0/dead-letters/${first?.message_id}`)).toMatchObject({
         redrive: { queue: 'billing', consumers: 0 },
       });
+      const received = await startAcceptingService(channel, 'billing');
       await system.redrive('');
       await system.untilLetters('', [
         ...times(3, { state: 'stored' }),
         ...times(3, { error_message: 'down', why: refusal }),
       ]);
-      expect([await readyIn(channel, 'billing'), await readyIn(channel, 'refunds')]).toEqual([3, 0]);
+      expect([received.length, await readyIn(channel, 'refunds')]).toEqual([3, 0]);
     });
 
     test('that needs our checks waits while a consumer of release 1.6.0 is running', async () => {

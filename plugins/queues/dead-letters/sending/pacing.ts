@@ -9,7 +9,7 @@ import type { Batch } from './batch.ts';
 import { createBrake } from './brake.ts';
 import type { Dispatch } from './dispatch.ts';
 import type { Due } from './due.ts';
-import { createGate, needsDepth } from './gate.ts';
+import { createGate } from './gate.ts';
 import type { Plan } from './route.ts';
 
 /** How long a batch waits for room before it gives up its slots, and how often it checks, in milliseconds. */
@@ -23,8 +23,8 @@ export function createPacing(kind: string, dispatch: Dispatch, timeout: number) 
   const gateOf = rememberingAll((_queue: string) => createGate());
   const takeRetries = createBrake(kind);
 
-  async function depthFor({ broker }: Batch, { hazards, route }: Plan, since: number | undefined) {
-    const depth = needsDepth(hazards) ? await broker.depthOf(route.queue, since) : undefined;
+  async function depthFor({ broker }: Batch, { route }: Plan, since: number | undefined) {
+    const depth = await broker.depthOf(route.queue, since);
     return typeof depth === 'object' ? depth : undefined;
   }
 
@@ -65,7 +65,7 @@ export function createPacing(kind: string, dispatch: Dispatch, timeout: number) 
         granted = left[0]?.origin === 'retry' ? await takeRetries(batch.query, queue, entered) : entered;
         if (granted > 0) obstacle = await dispatchInTurn(batch, left.splice(0, granted), plan);
       } finally {
-        gate.leave(entered, needsDepth(hazards) ? granted : 0);
+        gate.leave(entered, granted);
       }
       if (granted < entered) {
         const error = new Unavailable(`the service of queue ${queue}`, { scope: 'group' });

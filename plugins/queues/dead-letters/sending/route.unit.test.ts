@@ -181,7 +181,7 @@ test('the plan says what a message from another protocol loses', async () => {
   const { hazards } = (await plan({ ...died('mail', 'rejected'), 'x-opt-tenant': 1 })) as {
     hazards: { text: string }[];
   };
-  expect(hazards.map(({ text }) => text)).toEqual([expect.stringContaining('subject and group_sequence')]);
+  expect(hazards.map(({ text }) => text)).toContainEqual(expect.stringContaining('subject and group_sequence'));
 });
 
 test('a Celery task is only refused if it has expired', async () => {

@@ -8,7 +8,7 @@ import { WHY_NOT_RETRIED } from '../../../../messages/letter-facts.ts';
 import { namesOf } from '../../../../messages/message-kind.ts';
 import { retriesIn } from '../../../../messages/retry-rules.ts';
 import type { Query } from '../../../../messages/steps.ts';
-import { describeHazard, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
+import { describeHazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { twoRetriers } from '../../../../rabbitmq/hazards/retries.ts';
 import { realName } from '../../../../rabbitmq/topology.ts';
 import { surveyorOf } from '../../inspect.ts';
@@ -61,7 +61,7 @@ export function createSender(read: ReadQueue, sendingBack: SendingBack, configur
       // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
       else if (due.origin === 'retry' && isExempt(plan.route.queue))
         batch.fail(due, 'not_sent', WHY_NOT_RETRIED.exempt, plan.route.queue);
-      else if (isCanceled && obstacleIn(plan.hazards))
+      else if (isCanceled)
         batch.fail(due, 'not_sent', 'its redrive was canceled', plan.route.queue);
       else {
         const together = planned.get(plan) ?? [];

@@ -16,13 +16,19 @@ import { deadLetteringOf, deathOf, frameworkReportOf, lastDeathOf } from '../rea
 
 export interface Refused {
   refusal: string;
-  /** Set if the queue does not exist. A retry waits for it, because its service may declare it when it starts. */
+  /** Set if the queue does not exist, but can return. A retry waits for it, because its service may declare it when it starts. */
   isMissing?: true;
   /** The queues that the letter may have come from, if we cannot tell which. */
   candidates?: string[];
 }
 
-export const missingQueue = (queue: string): Refused => ({ refusal: `queue ${queue} does not exist`, isMissing: true });
+/** Only RabbitMQ can create a queue whose name begins with `amq.`, and it never chooses a name twice. */
+export const missingQueue = (queue: string): Refused =>
+  queue.startsWith('amq.')
+    ? { refusal: `queue ${queue} is gone for good, because RabbitMQ had chosen its name. ${CHOOSE_NEW_QUEUE}` }
+    : { refusal: `queue ${queue} does not exist`, isMissing: true };
+
+const CHOOSE_NEW_QUEUE = 'Send the letter to the new queue of its service with redrive --to, or discard it';
 
 export interface Surroundings {
   survey: Survey | undefined;

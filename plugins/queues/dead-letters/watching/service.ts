@@ -50,8 +50,12 @@ function checkForPurge(before: ServiceProgress, now: Observation): Pick<ServiceP
   const { last, purgedAt } = before;
   const { totals, at: statisticsAt = -Infinity } = now.statistics ?? {};
   const earlier = last?.statistics?.totals;
-  const isEmptied = last !== undefined && last.ready > 0 && now.ready === 0 && last.consumers + now.consumers === 0;
+  const isEmptied = last !== undefined && last.ready > 0 && now.ready === 0 && last.consumers === 0;
   const vanished = before.vanished ?? (isEmptied && earlier ? { at: now.at, totals: earlier } : undefined);
+  // A queue that is declared anew may be missing from one survey, and its totals then start again.
+  if (vanished && !totals && now.at < vanished.at + LONGEST_LAG) return { vanished, purgedAt };
+  if (vanished && totals && totals.delivered < vanished.totals.delivered && totals.finished <= vanished.totals.finished)
+    return { vanished: undefined, purgedAt: vanished.at };
   // A program that polls the queue only shows in the totals.
   if (
     !vanished ||

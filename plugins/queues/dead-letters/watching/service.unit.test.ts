@@ -49,6 +49,7 @@ test.each([
 test.each([
   ['until the statistics have caught up', [[1, 1, 0, 5], [2, 0, 0, 5], [19, 0, 0, 5]], -Infinity, -Infinity],
   ['if nothing was delivered', [[1, 1, 0, 5], [2, 0, 0, 5], [21, 0, 0, 5]], 2, 21],
+  ['if it was declared anew', [[1, 1, 0, 5, 5], [2, 0, 0, 5, 5], [4, 0, 0, 0, 0]], 2, 4],
   ['if a program has polled it', [[1, 1, 0, 5], [2, 0, 0, 5], [4, 0, 0, 6]], -Infinity, 4],
 ])('a queue that becomes empty without a consumer, %s', (_, counts, purgedAt, delivered) => {
   const progress = progressAfter(counts, 0);

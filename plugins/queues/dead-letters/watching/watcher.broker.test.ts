@@ -6,11 +6,11 @@ import { silent } from '../../../../apis/web/dead-letters/letters.fixture.ts';
 import { readOperation } from '../../../../db/destination/dead-letters/operations.ts';
 import { deadLettersOf, startConsumer } from '../../../../index.ts';
 import { managementOf } from '../../../../rabbitmq/management.ts';
-import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
+import { STATISTICS_LAG, takeSurvey } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
-import { fill, idsOf, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
+import { fill, idsOf, startAcceptingService, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 const DEAD_LETTERING = { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' };
@@ -69,6 +69,22 @@ for (const { title, broker } of eachBroker()) {
                                          + interval '${milliseconds} ms' from ingestion.watermarks`;
             expect(await valueOf(text)).toBe(true);
           }),
+        /** Redrives to a busy service, which then stops, so that a letter stays in its queue. Resolves with the ID of the operation. */
+        async strandLetter(maxDeadShare: number | null) {
+          const service = await startSlowService(channel, 'billing');
+          await fill(channel, 'billing', ['new']);
+          // If the statistics showed this delivery later, it could be that of the letter.
+          const management = managementOf(system.env.RABBITMQ_URL, broker?.managementUrl ?? '');
+          await eventually(async () =>
+            expect((await takeSurvey(management)).queues.get('billing')?.statistics?.delivered).toBe(1),
+          );
+          const id = await system.redrive('', maxDeadShare);
+          await eventually(async () => expect(await countSends('queued')).toBe(1));
+          await service.stop();
+          const text = `select up_at > to_timestamp(${String(await valueOf(`select date_part('epoch', now())`))} + 1) from ingestion.watermarks`;
+          await eventually(async () => expect(await valueOf(text)).toBe(true));
+          return id;
+        },
         untilTotalDelivered: (count: number) =>
           eventually(async () => expect(await valueOf('select delivered::int from ingestion.watermarks')).toBe(count)),
         blockWatcher: () => holdLocks('begin; lock ingestion.letter_readers'),
@@ -95,6 +111,7 @@ for (const { title, broker } of eachBroker()) {
     test('ends without another attempt, and leaves nothing in the scheduler', async () => {
       const system = await start({ watch: '1s' });
       await system.addDead('a');
+      await startAcceptingService(system.channel, 'billing');
       await system.redrive('');
       await system.untilLetters('', [{ state: 'stored', send: 'not_seen_again' }]);
       expect(await system.valueOf('select attempt from ingestion.messages')).toBe(1);
@@ -105,6 +122,7 @@ for (const { title, broker } of eachBroker()) {
     test('counts as a success for metrics and listeners', async () => {
       const system = await start({ watch: '0s' });
       await system.addDead('a', 'b');
+      await startAcceptingService(system.channel, 'billing');
       await system.redrive('');
       await eventually(async () =>
         expect(await system.consumer.metrics()).toContain('consumer_attempts_total{outcome="succeeded"} 2'),
@@ -150,6 +168,7 @@ for (const { title, broker } of eachBroker()) {
         `insert into ingestion.letter_readers values ('billing.dlq', $1, now(), now() + '14 s')`,
         [other],
       );
+      await startAcceptingService(system.channel, 'billing');
       await system.redrive('');
       await system.untilWatchedFor(1_000);
       await system.untilLetters('', [{ state: 'waiting', send: 'watching' }]);
@@ -195,10 +214,11 @@ for (const { title, broker } of eachBroker()) {
       const system = await start({ watch: '1h' });
       await system.addDead('a');
       await system.redrive('');
+      const delivery = await system.take('billing');
       await system.untilSends('watching', 1);
       await system.untilTotalDelivered(1);
       await system.channel.deleteQueue('billing.dlq');
-      await system.reject('billing');
+      system.channel.reject(delivery, false);
       const why = containing('billing.dlq was deleted');
       await system.untilLetters('', [{ state: 'dead', error_message: REJECTED, send: 'unknown', why }]);
       await system.channel.assertQueue('billing.dlq');
@@ -219,6 +239,7 @@ for (const { title, broker } of eachBroker()) {
       await system.reject('mail');
       await system.untilLetters('', [{ state: 'dead' }]);
       await system.redrive('');
+      await system.take('mail');
       await system.untilSends('watching', 1);
       await channel.unbindQueue('billing.dlq', 'dlx', 'to.mail');
       await system.untilLetters('', [{ state: 'dead', why: containing('stopped dead-lettering to billing.dlq') }]);
@@ -255,6 +276,7 @@ for (const { title, broker } of eachBroker()) {
     ])('%s a time in which no consumer ran', async (_, env, letter) => {
       const system = await start({ watch: '1h' }, env);
       await system.addDead('a');
+      await startAcceptingService(system.channel, 'billing');
       await system.redrive('');
       await system.untilWatchedFor(-3_600_000);
       await system.consumer.stop();
@@ -271,6 +293,7 @@ for (const { title, broker } of eachBroker()) {
     test('keeps the letter if the dead-letter queue was replaced while no consumer ran', async () => {
       const system = await start({ watch: '1h' });
       await system.addDead('a');
+      await startAcceptingService(system.channel, 'billing');
       await system.redrive('');
       await system.untilTotalDelivered(1);
       await system.consumer.stop();
@@ -284,11 +307,21 @@ for (const { title, broker } of eachBroker()) {
       await system.untilLetters('', [{ state: 'dead', why: containing('billing.dlq was deleted') }]);
     });
 
+    test('does not start if the service stops before it has received the letter', async () => {
+      const system = await start({ watch: '0s' });
+      await system.addDead('a');
+      await system.strandLetter(null);
+      await system.untilLetters('', [{ state: 'waiting', send: 'queued' }]);
+      await system.channel.deleteQueue('billing');
+      await system.channel.assertQueue('billing', DEAD_LETTERING);
+      await startAcceptingService(system.channel, 'billing');
+      await system.untilLetters('', [{ state: 'dead', send: 'unknown' }]);
+    });
+
     test('of a canary fails if its queue is purged', async () => {
       const system = await start({ watch: '0s' });
       await system.addDead('a', 'b');
-      const id = await system.redrive('', 0);
-      await system.untilWatchedFor(1_000);
+      const id = await system.strandLetter(0);
       await system.channel.purgeQueue('billing');
       await eventually(async () =>
         expect(await readOperation(system.pool, id)).toMatchObject({ state: 'stopped', taken: 1 }),
@@ -341,7 +374,7 @@ for (const { title, broker } of eachBroker()) {
     test('gives up after a day without evidence', async () => {
       const system = await start({ watch: '0s' });
       await system.addDead('a');
-      await system.redrive('', 0);
+      await system.strandLetter(0);
       await eventually(async () => expect(await system.valueOf('select attempt from ingestion.messages')).toBe(1));
       await system.pool.query(`update ingestion.letter_sends set sent_at = now() - interval '25 h', attempt = -5`);
       await system.post(`/v0/messages/${String((await system.letters(''))[0]?.message_id)}/run`, {});

@@ -6,7 +6,6 @@ import { noteWaitForQueue } from '../../../../db/destination/dead-letters/sends.
 import {
   AT_ONCE,
   endWatches,
-  leaveInQueue,
   markDelivered,
   markFinished,
   type OpenWatch,
@@ -123,7 +122,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
   }
 
   /** Resolves with the largest number of sends that one statement has changed. */
-  async function advanceSends(watch: OpenWatch, watermark: number, { counts, now, timeOf }: Round): Promise<number> {
+  async function advanceSends(watch: OpenWatch, watermark: number, { counts, now }: Round): Promise<number> {
     const { queue, queued, delivered, watching } = watch;
     const [service = UNOBSERVED, depth] = [services.get(queue), counts.get(queue)];
     const changed = [0];
@@ -136,8 +135,6 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
         );
       const until = deliveredUntil(service);
       if (queued.time <= until) changed.push(await markDelivered(pool, watch, until, duration));
-      if (typeof depth === 'object' && depth.consumers === 0 && depth.ready > 0 && depth.ready < Infinity)
-        changed.push(await leaveInQueue(pool, watch, timeOf(depth.at), duration));
       if (queued.mayExpire) await giveUp(watch, { sends: 'expired', startedBefore: now }, mayHaveExpired(queue));
       if (depth === 'missing')
         await giveUp(
