@@ -183,9 +183,12 @@ const ADOPT = `
     `(select i.*, m.kind, m.operation from ${SENDS.unnest(2)} join ingestion.messages m using (message_id)) letters`,
     { state: '$1::text', sent_at: 'now()', watch_until: `case when $1 = 'watching' then now() end` },
   )}
-  ${overwriting('state', 'attempt', 'queue', 'dead_letter_queue', 'started_at', 'sent_at', 'watch_until')} where letter_sends.state = 'sending'`;
+  on conflict (message_id, cycle, origin) do update set state = 'queued', sent_at = now() where letter_sends.state = 'sending'`;
 
-/** Gives a record to letters that a release up to 1.7.0 has sent. A watch that is `watching` has no time left. */
+/**
+ * Completes the record of letters whose attempt shows that they were sent. If a release up to 1.7.0 has sent one, it has no record yet, and
+ * gets one in `state`. A watch that is `watching` has no time left.
+ */
 export async function adoptSends(query: Query, sends: readonly Send[], state: 'queued' | 'watching'): Promise<void> {
   if (sends.length > 0) await query(ADOPT, [state, ...SENDS.values(sends)]);
 }

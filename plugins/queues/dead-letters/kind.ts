@@ -86,6 +86,7 @@ function kindOf(
     retriesBeginCycles: true,
     forwardsBytes: true,
     checksHazards: true,
+    sharesStatements: true,
     steps: ['send', 'watch'],
     group(body) {
       const letter = keptLetterOf(body);

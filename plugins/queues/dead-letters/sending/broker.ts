@@ -29,7 +29,7 @@ export interface Outgoing {
   changes: Omit<Changes, 'keepsUser'>;
 }
 
-/** These share one deadline, and reject with `Unavailable` once it has passed. */
+/** These share one deadline, and reject with `Unavailable` once it has passed. Only letters that are in flight get a little longer. */
 export interface Broker extends Lookups {
   /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
   depthOf: (queue: string, since?: number) => Promise<Counted>;
@@ -104,8 +104,8 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
       permitted.clear();
     },
     /** Returns the broker operations for one batch of letters. */
-    async begin(): Promise<Broker> {
-      const deadline = performance.now() + timeout;
+    async begin(startedAt = performance.now()): Promise<Broker> {
+      const deadline = startedAt + timeout;
       const { major, found } = await request(deadline, async (_, { connection }) => ({
         major: connection.major,
         found: await surveyor.read(validSince, SURVEY_INTERVAL),
@@ -129,6 +129,7 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
         },
         isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
         async send(plan, letters) {
+          if (performance.now() >= deadline) return letters.map(() => TOO_LATE);
           const answers: Answer[] = [];
           const sendAll = async (cache: Cache, session: Session) => {
             const sendOne = await prepare(session, cache, plan, avoided);
@@ -136,7 +137,9 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
             const ends = await Promise.allSettled(letters.map(async (one, n) => (answers[n] = await sendOne(one))));
             for (const end of ends) if (end.status === 'rejected') throw end.reason;
           };
-          const error: unknown = await request(deadline, sendAll).catch((cause: unknown) => cause);
+          // A slow database may have used up most of the time, and a confirmation that we miss makes a letter go out again.
+          const end = Math.max(deadline, performance.now() + timeout / 4);
+          const error: unknown = await request(end, sendAll).catch((cause: unknown) => cause);
           return letters.map((_, n) => answers[n] ?? { error });
         },
       };
@@ -225,6 +228,8 @@ async function prepare(
 const CONFIRMED = { isConfirmed: true } as const;
 
 const waitFor = (text: string, remedy: string): Answer => ({ waitsFor: hazard('wait', text, remedy) });
+
+const TOO_LATE = waitFor('the database or the broker answers too slowly', 'Letters continue once both answer in time');
 
 const withoutUser = (user = '') =>
   `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`;

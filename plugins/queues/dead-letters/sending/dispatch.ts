@@ -73,6 +73,7 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
         plan,
         started.map(({ due }) => outgoingOf(due, plan)),
       );
+      for (const [n, answer] of answers.entries()) if ('isConfirmed' in answer) started[n]?.due.onConfirmed(queue);
       // The watcher is too slow for a short TTL.
       if (dropsAfter < SHORT_TTL && answers.some((answer) => 'isConfirmed' in answer))
         delivery.isInTime = await isTakenInTime(queue, dropsAt, broker).catch(() => false);

@@ -18,6 +18,8 @@ export interface Due {
   /** The saved result of the step `send`. */
   saved: unknown;
   log: Log;
+  /** Call this as soon as the broker has confirmed the letter. Its handler then ends as sent, even if we cannot record that. */
+  onConfirmed: (queue: string) => void;
   /** Ends the handler. Later calls have no effect. */
   resolve: (result: Result) => void;
 }

@@ -87,14 +87,14 @@ export function createSender(read: ReadQueue, sendingBack: SendingBack, configur
     });
   }
 
-  /** Resolves the handler of each letter. If this rejects, the caller has to resolve the rest. */
-  return async (letters: readonly Due[], query: Query): Promise<void> => {
+  /** Resolves the handler of each letter. If this rejects, the caller has to resolve the rest. The timeout counts from `startedAt`. */
+  return async (letters: readonly Due[], query: Query, startedAt: number): Promise<void> => {
     // The operator of a new redrive has probably just fixed something in the broker.
     if (operations.size > MAX_OPERATIONS) operations.clear();
     if (letters.some(({ standing }) => !operations.has(standing.operation))) access.forget();
     for (const { standing } of letters) operations.add(standing.operation);
 
-    const batch = createBatch(kind, query, await access.begin());
+    const batch = createBatch(kind, query, await access.begin(startedAt));
     // The reader of this kind reports a wrong virtual host. Its letters wait, because another consumer may have the right one.
     const [origin] = await query<Origin>(ORIGIN_OF_KIND, [namesOf(kind)]);
     if (!origin || !(await batch.broker.isAt(origin.host)))

@@ -1,5 +1,6 @@
-// A sent letter keeps a timer in the scheduler, which the end of its watch deletes. If the timer fires, evidence is late, or a release up to
-// 1.7.0 has sent the letter. After a rollback, that timer also lets such a release finish it.
+// A sent letter keeps a timer in the scheduler, which the end of its watch deletes. If the timer fires, evidence is late, we could not
+// record the confirmation, or a release up to 1.7.0 has sent the letter.
+// After a rollback, that timer also lets such a release finish it.
 import { adoptSends, type Send } from '../../../../db/destination/dead-letters/sends.ts';
 import { fieldsOf } from '../../../../messages/body.ts';
 import type { Query } from '../../../../messages/steps.ts';
