@@ -27,6 +27,8 @@ export interface Round {
   lastMissingAt: (queue: string) => number;
   othersStoredUntil: number;
   readUptimes: () => Promise<ReadonlyMap<string, number>>;
+  /** Resolves with a survey that began after this time, or with undefined if the management API does not answer. */
+  surveyAfter: (time: number) => Promise<Survey | undefined>;
 }
 
 /** These sends may have died without our knowledge. */
@@ -44,7 +46,8 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
   const isOfPattern = own.patterns !== undefined;
   let progress = NO_PROGRESS;
   let candidates: readonly Candidate[] = [];
-  let hasFailed = false;
+  /** When the last round began in which we could not count the queue. */
+  let failedAt = -Infinity;
   /** The queues that dead-lettered to this one according to the last survey. */
   let feeders = new Set<string>();
 
@@ -83,12 +86,15 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     return statistics ? { delivered: statistics.delivered, fetched: statistics.fetched } : null;
   }
 
+  /** Our own failure is no gap if another consumer has seen the queue since. */
+  const hasGap = ({ upAt }: Watermark, at: number) => failedAt > upAt || at - upAt > LONGEST_GAP;
+
   async function lossesInGap(stored: Watermark, at: number, queues: readonly string[], round: Round): Promise<Loss[]> {
-    if (!hasFailed && at - stored.upAt <= LONGEST_GAP) return [];
+    if (!hasGap(stored, at)) return [];
     const nodesOf = (queue: string) => round.survey?.queues.get(queue)?.nodes ?? [];
     const shortestOutage = responseTimeout(SHORTEST_OUTAGE);
     const since = upSince({
-      ...{ at, hasFailed, shortestOutage, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
+      ...{ at, hasFailed: failedAt > stored.upAt, shortestOutage, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
       uptimes: await round.readUptimes(),
     });
     const losses: Loss[] = [];
@@ -120,7 +126,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     if (outage === 'missing') await forgetDeleted();
     if (outage || typeof depth === 'string' || !counts.has(name) || depth?.ready === Infinity) {
       // A slow answer is more often a busy broker than one without a leader.
-      hasFailed ||= !counts.has(name) || outage !== undefined;
+      if (!counts.has(name) || outage !== undefined) failedAt = now;
       return stored.readUntil;
     }
 
@@ -136,14 +142,16 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     candidates = confirmed.candidates;
     const readUntil = Math.max(stored.readUntil, confirmed.watermark);
 
+    // The stored totals may come from another consumer's survey. If ours is older, its lower totals would look like a deletion.
+    const current = hasGap(stored, at) && survey ? { ...round, survey: await round.surveyAfter(stored.upAt) } : round;
     const losses = [
-      ...(await lossesInGap(stored, at, queues, round)),
+      ...(await lossesInGap(stored, at, queues, current)),
       lossInBacklog(stored.readUntil, at, round),
       ...lossesByRoute(queues, round),
     ];
     for (const loss of losses) if (loss) await lose(loss);
-    await saveWatermark(pool, kind.name, name, { upAt: at, readUntil, totals: totalsIn(round) ?? stored.totals });
-    hasFailed = false;
+    await saveWatermark(pool, kind.name, name, { upAt: at, readUntil, totals: totalsIn(current) ?? stored.totals });
+    failedAt = -Infinity;
     return readUntil;
   };
 }

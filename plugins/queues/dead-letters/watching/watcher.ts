@@ -81,6 +81,11 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
     return error === undefined ? survey : undefined;
   }
 
+  async function surveySince(since: number) {
+    const view = await inTime(surveyor.read(since), FIRST_SURVEY);
+    return view?.error === undefined ? view?.survey : undefined;
+  }
+
   function observeService(queue: string, { counts, survey, now, timeOf }: Round): ServiceProgress {
     const before = services.get(queue) ?? UNOBSERVED;
     const depth = counts.get(queue);
@@ -212,6 +217,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContex
       timeOf: (at) => at + offset,
       lastMissingAt: counting.lastMissingAt,
       readUptimes: () => (uptimes ??= readUptimes(management)),
+      surveyAfter: (time) => surveySince(Math.min(time, now) - offset),
     };
 
     const watermarks = await followDeadLetterQueues(names, watches, round);
