@@ -64,7 +64,7 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
   expect(await definitionsOf(vhost.name)).toEqual(before);
 });
 
-test('--give-back leaves our exchange while Celery may publish a retry to it, and warns of unknown fates', async () => {
+test('--give-back leaves our exchange while a service may publish a retry to it, and warns of unknown fates', async () => {
   const { vhost, database, env, channel, untilStates } = await openWorld();
   await declare(channel, 'mail');
   await channel.assertQueue('tasks', { deadLetterExchange: '', deadLetterRoutingKey: 'shared.dlq' });
@@ -76,12 +76,10 @@ test('--give-back leaves our exchange while Celery may publish a retry to it, an
     else if (task) held.push(task);
   });
   const running = await startDesk(env, TAKE);
-  channel.publish('events', 'order.paid', Buffer.from('{"name":"hopeless"}'), { headers: { task: 'bill', id: '1' } });
+  channel.publish('events', 'order.paid', Buffer.from('{"name":"hopeless"}'));
   await untilStates('dead', 'stored');
   await running.stop();
   await channel.cancel(worker.consumerTag);
-  for (const task of held) channel.reject(task, true);
-  await eventually(async () => expect(await channel.checkQueue('tasks')).toMatchObject({ messageCount: 1 }));
   await queryOnce(
     database.url,
     `update ingestion.letter_sends s set state = 'unknown', cycle = m.cycle from ingestion.messages m
@@ -90,7 +88,10 @@ test('--give-back leaves our exchange while Celery may publish a retry to it, an
 
   const output = await desk(env, '--give-back', '--yes');
   expect(output).toContain('The fate of 1 of them is unknown');
-  expect(output).toContain('queue tasks has messages, and Celery publishes');
+  expect(output).toContain('queue tasks has messages, and its service may publish');
+  for (const task of held) channel.reject(task, true);
+  await eventually(async () => expect(await channel.checkQueue('tasks')).toMatchObject({ messageCount: 1 }));
+  expect(await desk(env, '--give-back', '--yes')).toContain('queue tasks has messages');
   await channel.checkExchange('tasks.ingestion-redrive.events');
   await channel.purgeQueue('tasks');
   await eventually(async () =>

@@ -64,15 +64,15 @@ export async function readSends(pool: Pool, messageId: string): Promise<KnownSen
   }));
 }
 
-/** Resolves with the ID of the last letter that we have sent to each of these queues. It reads all sends of the kinds. */
-export async function readLastSentTo(pool: Pool, kinds: readonly string[], queues: readonly string[]) {
-  const rows = await rowsOf<{ queue: string; messageId: string }>(
+/** Resolves with the milliseconds since one of these queues last delivered a letter of ours. It reads all sends of the kinds. */
+export async function readTimeSinceDelivery(pool: Pool, kinds: readonly string[], queues: readonly string[]) {
+  const [row] = await rowsOf<{ age: number | null }>(
     pool,
-    `select distinct on (queue) queue, message_id as "messageId" from ingestion.letter_sends
-      where kind = any ($1::text[]) and queue = any ($2::text[]) order by queue, started_at desc`,
+    `select date_part('epoch', now() - max(coalesce(delivered_at, sent_at))) * 1000 as age from ingestion.letter_sends
+      where kind = any ($1::text[]) and queue = any ($2::text[])`,
     [kinds, queues.map((queue) => encodeQueue(queue))],
   );
-  return new Map(rows.map(({ queue, messageId }) => [decodeURIComponent(queue), messageId]));
+  return row?.age ?? Infinity;
 }
 
 export interface UnknownFates {

@@ -1,41 +1,37 @@
-// Finds a service that still needs an exchange for sending back, because it publishes its own retries to the exchange of a delivery.
-import { readLastSentTo } from '../../../db/destination/dead-letters/fates.ts';
-import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+// Finds a service that may still need an exchange for sending back. Many services publish their retries or replies to the exchange of a
+// delivery, or to a name that they derive from it, and their channel closes if that is missing.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readTimeSinceDelivery } from '../../../db/destination/dead-letters/fates.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { parsedOfKept } from '../../../messages/body.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
 import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
+import { STATISTICS_LAG, type SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { unlessRefused } from '../inspect.ts';
-import type { Look } from '../plan/look.ts';
-import { frameworksOf } from './frameworks/all.ts';
-import { keptLetterOf } from './kept.ts';
-import { messageOfKept } from './message.ts';
+import { type Look, withSurvey } from '../plan/look.ts';
 
-/** We only know the framework for as long as we keep the body of a letter. */
-async function frameworksOfLetter(pool: Pool, messageId: string) {
-  const row = (await readMessages(pool, [messageId])).get(messageId);
-  const body = row && (await withLargeBody(pool, row)).body();
-  const letter = body && keptLetterOf(parsedOfKept(messageId, body));
-  return letter ? frameworksOf(messageOfKept(letter)) : [];
-}
+const usesOurExchange = ({ bindings, deadLettering }: SurveyedQueue): boolean =>
+  bindings.some(({ source }) => isRedriveExchange(source)) || isRedriveExchange(deadLettering?.exchange ?? '');
+
+const usersIn = ({ survey }: Look): SurveyedQueue[] => [...survey.queues.values()].filter(usesOurExchange);
 
 /** Without statistics, any consumer may hold a message. */
-async function mayHoldMessages({ survey, connection }: Look, queue: string): Promise<boolean> {
-  const { statistics } = survey.queues.get(queue) ?? {};
-  const counts = await readQueue(connection, queue).catch(unlessRefused);
+async function mayHoldMessages({ connection }: Look, { name, statistics }: SurveyedQueue): Promise<boolean> {
+  const counts = await readQueue(connection, name).catch(unlessRefused);
   if (counts === 'refused') return !statistics || statistics.ready + statistics.unacknowledged > 0;
   return counts.ready + (statistics?.unacknowledged ?? counts.consumers) > 0;
 }
 
-/** `kinds` are those of the virtual host. */
-export async function findExchangeUser(pool: Pool, look: Look, kinds: readonly string[]) {
-  const bindings = [...look.survey.exchanges].flatMap(([name, { bindings }]) =>
-    isRedriveExchange(name) ? bindings : [],
-  );
-  const queues = bindings.flatMap(({ destination, isToQueue }) => (isToQueue ? destination : []));
-  for (const [queue, messageId] of await readLastSentTo(pool, kinds, queues)) {
-    const framework = (await frameworksOfLetter(pool, messageId)).find((one) => one.retriesThroughExchange);
-    if (framework && (await mayHoldMessages(look, queue))) return { queue, framework: framework.name };
-  }
+async function findBusyUser(look: Look): Promise<string | undefined> {
+  for (const queue of usersIn(look)) if (await mayHoldMessages(look, queue)) return queue.name;
   return undefined;
+}
+
+/** Resolves with a queue that uses one of these exchanges, and has ready or unacknowledged messages. `kinds` are those of the virtual host. */
+export async function findExchangeUser(pool: Pool, look: Look, kinds: readonly string[]): Promise<string | undefined> {
+  const queues = usersIn(look).map(({ name }) => name);
+  if (queues.length === 0) return undefined;
+  // Only the statistics show unacknowledged messages, so they must be newer than our last letter.
+  const lag = STATISTICS_LAG - (await readTimeSinceDelivery(pool, kinds, queues));
+  await sleep(Math.min(STATISTICS_LAG, Math.max(0, lag)));
+  return withSurvey(look.env, look.virtualHost, findBusyUser);
 }

@@ -32,14 +32,14 @@ export async function removeExchanges(pool: Pool, look: Look, kinds: readonly st
   const { survey, connection } = look;
   if (await holdsLetters(pool, kinds))
     return 'we are still watching letters that we have sent back. Run the desk until they are done, and repeat this command';
-  const user = await findExchangeUser(pool, look, kinds);
-  if (user)
-    return `queue ${user.queue} has messages, and ${user.framework} publishes the retries of a letter that we have sent back to our exchange. Repeat this command once that queue is empty`;
   const exchanges = [...survey.exchanges.keys()];
   const markers = await listMarkers(pool);
   const own = exchanges.filter((name) => markers.includes(name));
   const pairing = (await isTiedToBroker(pool)) ? `${(await readPrefix(pool)) ?? ''}${MARKER}` : undefined;
   const others = exchanges.filter((name) => name.includes(MARKER) && name !== pairing && !own.includes(name));
+  const user = others.length > 0 ? undefined : await findExchangeUser(pool, look, kinds);
+  if (user !== undefined)
+    return `queue ${user} has messages, and its service may publish to the exchange through which one has come. Repeat this command once that queue is empty`;
   for (const heir of others.filter(isDeskMarker)) await passOnReleased(connection, survey, own, heir);
   try {
     await onChannel(connection, async (channel) => {

@@ -7,7 +7,6 @@ export const celery: Framework = {
   recognizes: ({ headers }) => typeof headers.task === 'string',
   identityOf: ({ headers }) => ({ id: textOf(headers.id) }),
   typeOf: ({ headers }) => headers.task,
-  retriesThroughExchange: true,
   whyUseless({ headers: { expires } }) {
     if (typeof expires !== 'string') return undefined;
     // Celery treats a timestamp without an offset as UTC.

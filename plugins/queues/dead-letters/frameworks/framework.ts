@@ -72,8 +72,6 @@ export interface Framework {
   resetHeader?: (name: string, value: Buffer) => Buffer | undefined;
   /** Returns the body after a redrive. `mark` differs for each redrive. */
   resetBody?: (message: FailedMessage, mark: string) => Buffer;
-  /** Whether it publishes its own retries to the exchange through which it has received the message. */
-  retriesThroughExchange?: boolean;
   /** Says why the framework would not process the message properly, and what to do instead. */
   whyUseless?: (message: FailedMessage) => string | undefined;
 
