@@ -36,7 +36,11 @@ async function until({ system, count }: Turn, what: string, isDone: () => Promis
 }
 
 const untilFull = (turn: Turn, queue: string) =>
-  until(turn, `all letters in ${queue}`, async () => (await turn.channel.checkQueue(queue)).messageCount === turn.count);
+  until(
+    turn,
+    `all letters in ${queue}`,
+    async () => (await turn.channel.checkQueue(queue)).messageCount === turn.count,
+  );
 
 /** Starts the fixed service, without which a redrive would wait. Each contender is timed until the service has all letters. */
 async function startService(turn: Turn) {

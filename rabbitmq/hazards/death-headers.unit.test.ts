@@ -25,7 +25,9 @@ const surveyWith = (bound: Record<string, object>, version = '4.3.0', queues: De
 function hazardsIn(survey: Survey, more: Partial<Sending> = {}): string {
   const letter = { name: 'work', keys: ['work'], headers: {}, bytes: 1, propertyBytes: 1, deadLetterQueue: 'dlq' };
   const hazards = sendingHazards({ survey }, { ...letter, death: 'rejected', ...more });
-  return standingHazards(hazards, { ready: 0, consumers: 1 }).map(({ verdict, text }) => `${verdict}: ${text}`).join('\n');
+  return standingHazards(hazards, { ready: 0, consumers: 1 })
+    .map(({ verdict, text }) => `${verdict}: ${text}`)
+    .join('\n');
 }
 const feedersIn = (survey: Survey) => feedersOf(survey, 'dlq').map(([{ name }]) => name);
 const RETRY = { retriesOf: () => true };

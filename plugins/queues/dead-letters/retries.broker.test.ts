@@ -196,7 +196,9 @@ for (const { title, broker } of eachBroker()) {
       const service = await startService(channel, next, () => 'ack');
       send(channel, 'billing.dlq', 'a', { messageId: 'a', headers: diedIn(gone, 'rejected') });
       await system.untilLetters('', [{ state: 'dead', send: 'not_sent', why: containing('redrive --to') }]);
-      expect(await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, to: next })).toHaveProperty('id');
+      expect(await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, to: next })).toHaveProperty(
+        'id',
+      );
       await eventually(() => expect(service.counts()).toEqual({ a: 1 }));
     });
 

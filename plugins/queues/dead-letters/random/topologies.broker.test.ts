@@ -8,12 +8,7 @@ import { createRandom, seedFor } from '../../../../test/faults/random.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { callManagement } from '../../../../test/harness/management.ts';
 import { createVhost, eachBroker, messagesIn, type RunningBroker } from '../../../../test/harness/vhosts.ts';
-import {
-  deletedQueues,
-  harmAtBystander,
-  harmAtService,
-  harmWhileUnhealthy,
-} from './topology-checker.fixture.ts';
+import { deletedQueues, harmAtBystander, harmAtService, harmWhileUnhealthy } from './topology-checker.fixture.ts';
 import { declareTeam, type Declaring } from './topology-declarations.fixture.ts';
 import { type Desk, openDesk } from './topology-desk.fixture.ts';
 import { playIncidents } from './topology-incidents.fixture.ts';

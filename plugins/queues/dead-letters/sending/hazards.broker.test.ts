@@ -5,7 +5,15 @@ import { readOperation } from '../../../../db/destination/dead-letters/operation
 import { deadLettersOf, startConsumer } from '../../../../index.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
-import { fill, idsOf, readyIn, startAcceptingService, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
+import {
+  fill,
+  idsOf,
+  readyIn,
+  startAcceptingService,
+  startSlowService,
+  systemFor,
+  withoutManagement,
+} from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 const PARKING = { errorHeader: 'error', returnTo: 'billing' };
@@ -55,30 +63,33 @@ for (const { title, broker } of eachBroker()) {
     test.each([
       ['with', {}],
       ['without', withoutManagement(broker)],
-    ])('to a stopped service waits, and outlasts a new declaration of its queue, %s the management API', async (_, env) => {
-      const system = await start({}, env);
-      const { channel } = system;
-      await channel.assertQueue('billing', DEAD_LETTERING);
-      await fill(channel, 'billing.dlq', ['a', 'b'], diedIn('billing'));
-      await system.until(2, 'dead');
-      const text = containing('billing has no consumer');
-      expect((await system.dryRun()).hazards).toContainEqual({ verdict: 'wait', count: 2, text });
-      await system.untilWaiting(await system.redrive(''), 'billing has no consumer');
-      await eventually(async () =>
-        expect((await system.get('/v0/overview')).problems).toContainEqual(
-          expect.objectContaining({ code: 'redrive_waiting', detail: text }),
-        ),
-      );
-      expect(await readyIn(channel, 'billing')).toBe(0);
-      await system.consumer.stop();
-      await channel.deleteQueue('billing');
-      await channel.assertQueue('billing', DEAD_LETTERING);
-      const received = await startAcceptingService(channel, 'billing');
-      const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
-      onTestFinished(() => consumer.stop());
-      await system.until(2, 'stored');
-      expect(received.toSorted()).toEqual(['a', 'b']);
-    });
+    ])(
+      'to a stopped service waits, and outlasts a new declaration of its queue, %s the management API',
+      async (_, env) => {
+        const system = await start({}, env);
+        const { channel } = system;
+        await channel.assertQueue('billing', DEAD_LETTERING);
+        await fill(channel, 'billing.dlq', ['a', 'b'], diedIn('billing'));
+        await system.until(2, 'dead');
+        const text = containing('billing has no consumer');
+        expect((await system.dryRun()).hazards).toContainEqual({ verdict: 'wait', count: 2, text });
+        await system.untilWaiting(await system.redrive(''), 'billing has no consumer');
+        await eventually(async () =>
+          expect((await system.get('/v0/overview')).problems).toContainEqual(
+            expect.objectContaining({ code: 'redrive_waiting', detail: text }),
+          ),
+        );
+        expect(await readyIn(channel, 'billing')).toBe(0);
+        await system.consumer.stop();
+        await channel.deleteQueue('billing');
+        await channel.assertQueue('billing', DEAD_LETTERING);
+        const received = await startAcceptingService(channel, 'billing');
+        const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
+        onTestFinished(() => consumer.stop());
+        await system.until(2, 'stored');
+        expect(received.toSorted()).toEqual(['a', 'b']);
+      },
+    );
 
     test('reaches a service that only polls', async () => {
       const system = await start({});

@@ -61,8 +61,7 @@ export function createSender(read: ReadQueue, sendingBack: SendingBack, configur
       // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
       else if (due.origin === 'retry' && isExempt(plan.route.queue))
         batch.fail(due, 'not_sent', WHY_NOT_RETRIED.exempt, plan.route.queue);
-      else if (isCanceled)
-        batch.fail(due, 'not_sent', 'its redrive was canceled', plan.route.queue);
+      else if (isCanceled) batch.fail(due, 'not_sent', 'its redrive was canceled', plan.route.queue);
       else {
         const together = planned.get(plan) ?? [];
         together.push(due);

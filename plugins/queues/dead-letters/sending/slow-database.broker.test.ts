@@ -35,7 +35,9 @@ for (const { title, broker } of eachBroker()) {
           const held = [await system.pool.connect()];
           const release = () => held.pop()?.release(true);
           onTestFinished(release);
-          await held[0]?.query(`${beforeConfirming('perform pg_advisory_xact_lock_shared(1)')}; select pg_advisory_lock(1)`);
+          await held[0]?.query(
+            `${beforeConfirming('perform pg_advisory_xact_lock_shared(1)')}; select pg_advisory_lock(1)`,
+          );
           return release;
         },
       };

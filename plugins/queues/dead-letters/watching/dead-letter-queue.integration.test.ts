@@ -5,12 +5,11 @@ import { createWebPool } from '../../../../db/destination/pool.ts';
 import { surveyOf } from '../../../../rabbitmq/survey.ts';
 import { createEndput } from '../../../../test/harness/databases.ts';
 import type { ReadQueue } from '../../queue.ts';
-import type { Tally } from '../../tally.ts';
 import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
 
 const SECOND = 1_000;
 const READ = { kind: { name: 'letters' }, queue: {} } as ReadQueue;
-const IDLE = { held: () => 0, stored: 0 } as Tally;
+const IDLE = { held: () => 0, stored: 0 };
 
 const surveyAt = (second: number, delivered: number) => ({
   takenAt: second * SECOND,

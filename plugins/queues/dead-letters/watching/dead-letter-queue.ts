@@ -94,7 +94,13 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     const nodesOf = (queue: string) => round.survey?.queues.get(queue)?.nodes ?? [];
     const shortestOutage = responseTimeout(SHORTEST_OUTAGE);
     const since = upSince({
-      ...{ at, hasFailed: failedAt > stored.upAt, shortestOutage, nodes: nodesOf(name), serviceNodes: queues.map(nodesOf) },
+      ...{
+        at,
+        hasFailed: failedAt > stored.upAt,
+        shortestOutage,
+        nodes: nodesOf(name),
+        serviceNodes: queues.map(nodesOf),
+      },
       uptimes: await round.readUptimes(),
     });
     const losses: Loss[] = [];

@@ -10,7 +10,14 @@ import { STATISTICS_LAG, takeSurvey } from '../../../../rabbitmq/survey.ts';
 import { readUptimes } from '../../../../rabbitmq/uptimes.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { eachBroker } from '../../../../test/harness/vhosts.ts';
-import { fill, idsOf, startAcceptingService, startSlowService, systemFor, withoutManagement } from '../../hazards.fixture.ts';
+import {
+  fill,
+  idsOf,
+  startAcceptingService,
+  startSlowService,
+  systemFor,
+  withoutManagement,
+} from '../../hazards.fixture.ts';
 import type { DeadLettersOptions } from '../options.ts';
 
 const DEAD_LETTERING = { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' };
