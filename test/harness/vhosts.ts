@@ -39,8 +39,7 @@ export function installedBroker(): RunningBroker {
 }
 
 /** Creates a virtual host on a broker. */
-export async function createVhost(broker: { url: string; managementUrl: string }) {
-  const name = `test-${randomUUID()}`;
+export async function createVhost(broker: { url: string; managementUrl: string }, name = `test-${randomUUID()}`) {
   await callManagement(broker.managementUrl, `/vhosts/${name}`, 'PUT');
   await allowVhost(broker.managementUrl, name);
   const url = new URL(broker.url);

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -11,7 +11,7 @@ import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { createSourceUser, installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
-import { releases } from '../releases/released-files.ts';
+import { releasesWith } from '../releases/released-files.ts';
 import { compileProject } from './compiler.ts';
 import { installPackage } from './installed.ts';
 import { importsOfDeclarations } from './declaring.ts';
@@ -247,7 +247,7 @@ test('examples/webhooks: only the web process needs the secrets, and a signed ev
 // Releases before 1.1.0 had no package. The type check of this repository covers their programs, and `examples.e2e.test.ts` runs them.
 test('the program of each release compiles against the package, and runs', async () => {
   const fileOf = (release: string, name: string) => join(ROOT, 'test/releases', release, name);
-  const packaged = releases.filter((release) => !existsSync(fileOf(release, 'main.ts')));
+  const packaged = releasesWith('program.ts');
   expect(packaged).toContain('1.1.0');
   const folder = join(installed.folder, 'releases');
   const node = (name: string, args: string[]) => runToEnd({ name, file: process.execPath, args, cwd: folder });

@@ -16,11 +16,12 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
   let holdsAfterProbe: object[] = [];
 
   beforeAll(async () => {
-    accounts = await createAccounts(async (name) => {
+    const dump = readDump(release);
+    const onEvent = async (name: string) => {
       if (name === 'held 4')
         holdsAfterProbe = await accounts.query('select key from ingestion.groups where held_since is not null');
-    });
-    const dump = readDump(release);
+    };
+    accounts = await createAccounts(onEvent, dump.virtualHostOf('accounts-rabbitmq'));
     await queryOnce(accounts.source, dump.sql('accounts-source'));
     await accounts.query(dump.sql('accounts-destination'));
     // Turn numbers are transaction IDs. A server that has run for years is far ahead of the new one that gets its dump.

@@ -100,9 +100,13 @@ function configOf(sourceUrl: string, onEvent: OnEvent, jobs: readonly AnyKind[])
 }
 
 /** Creates the empty stores of the project. The destination also holds the attempt log. `remove` stops the services, too. */
-export async function createAccounts(onEvent: OnEvent) {
+export async function createAccounts(onEvent: OnEvent, vhostName?: string) {
   const broker = installedBroker();
-  const [vhost, source, destination] = await Promise.all([createVhost(broker), createDatabase(), createDatabase()]);
+  const [vhost, source, destination] = await Promise.all([
+    createVhost(broker, vhostName),
+    createDatabase(),
+    createDatabase(),
+  ]);
   const closers = createClosers(logger);
   closers.push('stores', async () => {
     await Promise.all([vhost.delete(), source.drop(), destination.drop()]);

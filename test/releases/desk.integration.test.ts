@@ -2,10 +2,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { messagesIn } from '../harness/vhosts.ts';
-import { createDesk, type Desk, type RunningDesk } from './desk.ts';
+import type { RunningDesk } from './desk-system.ts';
+import { createDesk, type Desk } from './desk.ts';
 import { restoreBroker } from './other-stores.ts';
 import { releasesWith } from './released-files.ts';
-import { keepPairing, readDump } from './restore.ts';
+import { keepPairing, keepWatermarks, readDump } from './restore.ts';
 
 // `dump-desk.ts` shows what the dumps contain. The tests of a release share one restored system.
 describe.each(releasesWith('desk.sql'))('in a restored desk of release %s', (release) => {
@@ -13,12 +14,13 @@ describe.each(releasesWith('desk.sql'))('in a restored desk of release %s', (rel
   let running: RunningDesk;
 
   beforeAll(async () => {
-    desk = await createDesk();
     const dump = readDump(release);
+    desk = await createDesk(dump.virtualHostOf('desk-rabbitmq'));
     await queryOnce(desk.url, dump.sql('desk'));
     await keepPairing(desk.url);
     // The definitions include the marker exchange, so this virtual host succeeds the one that the letters came from.
     await restoreBroker(desk.vhost, dump.queues('desk-rabbitmq'));
+    await keepWatermarks(desk.url);
     running = await desk.start();
   });
   afterAll(() => desk.remove());

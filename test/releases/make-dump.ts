@@ -12,9 +12,9 @@ import { OPERATOR } from '../harness/secret.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 import { dumpBilling } from './billing.ts';
 import { dumpDatabase } from './databases.ts';
-import { currentDeclarations } from './declarations.ts';
 import { dumpAccounts } from './dump-accounts.ts';
 import { dumpDesk } from './dump-desk.ts';
+import { dumpPlatform } from './dump-platform.ts';
 import { dumpTenants } from './dump-tenants.ts';
 import { dumpUploads } from './dump-uploads.ts';
 import { CUSTOMER, fillStores } from './fill.ts';
@@ -30,6 +30,7 @@ test('makes a dump of what this version stores', async () => {
       `${version} already has a dump. Raise the version in package.json, or delete its about.json to replace the dump`,
     );
   // These come first, so that their leases, holds and watches have expired by `made_at`, and no test has to wait for them.
+  const platform = await dumpPlatform(version);
   const accounts = await dumpAccounts();
   const desk = await dumpDesk();
   const uploads = await dumpUploads();
@@ -67,7 +68,6 @@ test('makes a dump of what this version stores', async () => {
   const lines = (rows: readonly object[]) => rows.map((row) => `${JSON.stringify(row)}\n`).join('');
   const about = { version, made_at: new Date().toISOString(), users: [OPERATOR, CUSTOMER] };
   await write('sql-files.json', `${JSON.stringify(hashSqlFiles(), null, 2)}\n`);
-  await write('types.d.ts', currentDeclarations(version));
   await write('endput.sql', await dumpDatabase(endput.url));
   await write('attempt-log.sql', await dumpDatabase(attemptLog.url));
   await write('system_1.sql', await dumpDatabase(source1.url));
@@ -85,6 +85,9 @@ test('makes a dump of what this version stores', async () => {
   await write('tenants.sql', tenants);
   await write('desk.sql', desk.destination);
   await write('desk-rabbitmq.ndjson', lines(desk.broker));
+  await write('platform.sql', platform.destination);
+  await write('platform-letters.ndjson', lines(platform.letters));
+  for (const [host, broker] of platform.brokers) await write(`platform-${host}.ndjson`, lines(broker));
 
   // Some of the records in the other store, written by this version too.
   const { logger } = recordingLogger();

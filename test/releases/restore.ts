@@ -45,6 +45,9 @@ export function readDump(release: string) {
     sql: (database: string) => readNow(`${database}.sql`),
     redis: JSON.parse(readNow('redis.json')) as Record<string, string>,
     queues,
+    /** Since release 1.8.0, letters only return to a virtual host with the same name. The claims among the definitions have it. */
+    virtualHostOf: (name: string) => /"home":"([^"]+)"/.exec(read(`${name}.ndjson`))?.[1],
+    lines: (name: string) => linesOf(`${name}.ndjson`),
     payments: read('payments.ndjson'),
     mongodb: readNow('attempt-log.mongodb.ndjson'),
   };
@@ -57,6 +60,12 @@ export async function keepPairing(url: string): Promise<void> {
       url,
       `update ingestion.pairing set database_id = ${DATABASE_ID}, running_id = ${RUNNING_DATABASE_ID}`,
     );
+}
+
+/** Makes the restored dead-letter queues the same as before. A new broker would otherwise look like an outage, which ends all open sends. */
+export async function keepWatermarks(url: string): Promise<void> {
+  if ((await queryOnce(url, `select where to_regclass('ingestion.watermarks') is not null`)).length > 0)
+    await queryOnce(url, 'update ingestion.watermarks set up_at = now(), delivered = null, fetched = null');
 }
 
 /** Since release 1.5.0, the mark of a change list has the object ID of its table. This updates it without requesting a snapshot. */

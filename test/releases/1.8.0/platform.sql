@@ -1,0 +1,4334 @@
+SET check_function_bodies = off;
+
+CREATE SCHEMA ingestion;
+
+CREATE SEQUENCE ingestion.send_slots INCREMENT -1 MINVALUE -2147483648 MAXVALUE -1 START -1 CACHE 1 CYCLE;
+CREATE SEQUENCE ingestion.sequences_intact INCREMENT 1 MINVALUE 1 MAXVALUE 9223372036854775807 START 1 CACHE 1;
+
+CREATE OR REPLACE FUNCTION ingestion.abort_job(id uuid, actor text, error_text text, cause uuid) RETURNS boolean LANGUAGE plpgsql
+AS $function$
+declare
+  m ingestion.messages;
+begin
+  select * into m from ingestion.messages
+   where message_id = id and state = 'waiting' and version is null
+     and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id) for update;
+  if not found then return false; end if;
+  perform ingestion.mark_canceled(m, actor, error_text, cause, coalesce(m.title, m.kind), true);
+  return true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.accept_calls(spots tid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  moment constant timestamptz := clock_timestamp();
+  known_lanes text[];
+  of_lane text;
+  ignored text;
+begin
+  -- Each ID is judged, locked and inserted before the next, so nothing may read `judged` ahead of `created`. That is why `summary` depends
+  -- on `created`. Tricks: row at a time, unread writes last.
+  -- Even a single message pays for the startup of every node and expression here, so rare cases belong in functions.
+  with judged as materialized (
+    select *, case when not has_keys then 'unused'
+                   when kind = '' then ingestion.cancel_at_commit(id)::text
+                   else coalesce(nullif(ingestion.state_of_key(id), 'canceled'), ingestion.reuse_at_commit(sorted, moment)) end as verdict
+      from (
+        select case when alias is null then id else ingestion.resolve_key(id, alias) end as id,
+               call, nth, has_keys, case when at > moment then at else '-infinity' end as at, kind, lane, decode(body, 'base64') as body,
+               traceparent, ingestion.storable(title) as title, coalesce(ingestion.storable("group"), '') as group_key, priority, debounce
+          from unnest(spots) with ordinality as i (spot, call)
+         cross join lateral (select *, ingestion.registered_lane(kind) as lane from ingestion.sends where ctid = i.spot offset 0) c
+         cross join lateral rows from (
+           json_to_recordset(c.messages::json)
+             as (id uuid, alias uuid, body text, traceparent text, title text, "group" text, at timestamptz, priority integer, debounce json)
+         ) with ordinality as j (id, alias, body, traceparent, title, "group", at, priority, debounce, nth)
+         order by 1, call, nth) sorted
+  ), created as (
+    insert into ingestion.messages (message_id, kind, source, state, title, lane, group_key, due_at, priority, debounce, first_seen_at, changed_at)
+    select id, kind, 'ingestion:send-in', 'waiting', title, coalesce(lane, 'primary'), group_key, greatest(at, moment), priority, debounce, moment, moment
+      from judged where verdict = 'unused'
+        on conflict (message_id) do nothing returning message_id
+  ), summary as materialized (
+    select s.* from (select array_agg(message_id) as ids from created) c, lateral (
+      select ingestion.sum_up_calls(ids, array_agg(id) filter (where verdict = 'unused'), array_agg(id) filter (where verdict = 'reused'),
+                                    count(*) filter (where verdict = 'taken')) as superseded,
+             jsonb_object_agg(id, call) filter (where kind = '') as last_cancels,
+             array_agg(case when ingestion.is_unplaced(debounce) then '(jobs from SQL)' else lane end) filter (where nth = 1) as lanes
+        from judged) s
+  ), bodies as (
+    insert into ingestion.message_bodies (message_id, traceparent, body)
+    select id, traceparent, body from judged where verdict = 'unused' and not (select superseded from summary) ? id::text
+  ), entries as (
+    -- Jobs from SQL and those of unregistered kinds get parked entries.
+    insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
+    select case when ingestion.is_unplaced(debounce) then '!' || kind else coalesce(lane, '?' || kind) end, entry_at, id,
+           ingestion.stream_of(entry_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
+      from (select *, ingestion.first_entry_at(at, debounce) as entry_at from judged) j
+     where (verdict = 'reused' or verdict = 'unused' and not (select superseded from summary) ? id::text)
+       and call > coalesce(((select last_cancels from summary) -> id::text)::bigint, 0)
+     order by call, nth
+  )
+  select lanes into known_lanes from summary where superseded is not null;
+
+  delete from ingestion.sends where ctid = any (spots);
+  -- Transactions that notify commit one at a time, so only the sender with the second lock does. The first lock shows the silent ones to a
+  -- poll. A sender that cannot get it has missed that poll's check, and has to notify.
+  foreach of_lane in array coalesce(known_lanes, '{}') loop
+    ignored := case when not pg_try_advisory_xact_lock_shared(hashtextextended('ingestion.sending ' || of_lane, 0)) then pg_notify('ingestion_sent', of_lane)
+                    when pg_try_advisory_xact_lock(hashtextextended('ingestion.sent ' || of_lane, 0)) then pg_notify('ingestion_sent', of_lane) end;
+  end loop;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.accept_sent() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_memoize TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  -- Appending copies a setting, so each one holds only this many rows.
+  page_size constant integer := 1000;
+  earlier constant integer := concat('0', current_setting('ingestion.collected', true))::integer;
+  page text;
+  spots tid[];
+  ignored text;
+begin
+  if current_setting('ingestion.calls', true) = 'inserting' then
+    -- The trigger has fired before the commit, because the caller made its constraints immediate. Defer it, and insert the row again.
+    set constraints ingestion.accept_sent deferred;
+    insert into ingestion.sends values (new.*);
+    delete from ingestion.sends where ctid = new.ctid;
+    return null;
+  end if;
+  if new.kind = '' and earlier = 0 and current_setting('ingestion.settling', true) <> '' then perform ingestion.lock_for_store(); end if;
+  if earlier + 1 < concat('0', current_setting('ingestion.calls', true))::integer then
+    page := 'ingestion.collected_' || earlier / page_size;
+    ignored := set_config(page, concat_ws(' ', case when earlier % page_size > 0 then current_setting(page) end, new.ctid), true);
+    ignored := set_config('ingestion.collected', (earlier + 1)::text, true);
+    return null;
+  elsif earlier > 0 then
+    spots := array(select string_to_table(current_setting('ingestion.collected_' || n), ' ')::tid from generate_series(0, (earlier - 1) / page_size) n);
+    ignored := set_config('ingestion.collected', '', true);
+  end if;
+  ignored := set_config('ingestion.calls', '', true);
+  if pg_sequence_last_value('ingestion.sequences_intact') is null then perform ingestion.advance_sequences(); end if;
+  ignored := ingestion.accept_calls(spots || new.ctid);
+  return null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.admit_older_consumer() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+begin
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.older consumers', 0));
+  if exists (select from ingestion.store_format where opens_from >= 8) then
+    raise exception 'a newer release has run steps in this database. Upgrade this consumer to release 1.6.0 or later';
+  end if;
+  select pid, backend_start into new.backend, new.backend_start from pg_stat_get_activity(pg_backend_pid());
+  return new;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.advance_debounced(known bigint, most integer) RETURNS bigint LANGUAGE plpgsql SET enable_sort TO 'off'
+AS $function$
+declare
+  newest bigint;
+begin
+  if not pg_try_advisory_xact_lock(hashtextextended('ingestion.debounced', 0)) then return known; end if;
+  newest := (select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 desc limit 1);
+  -- Move old rows up in the index, so that a message that waits for hours does not hold the cursor back.
+  update ingestion.debounced set moved_to = newest where ctid = any (array(
+    select ctid from ingestion.debounced where coalesce(moved_to, n) + 0 between known and newest - 300
+     order by coalesce(moved_to, n) + 0 limit most for update skip locked));
+  return coalesce((select coalesce(moved_to, n) + 0 from ingestion.debounced where coalesce(moved_to, n) + 0 >= known order by 1 limit 1), known);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.advance_sequences() RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  perform pg_advisory_xact_lock(hashtextextended('ingestion.sequences', 0));
+  perform setval(name::regclass, needed) from ingestion.late_sequences();
+  perform setval('ingestion.sequences_intact', 1);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.caller_may(privilege text, on_table text) RETURNS boolean LANGUAGE sql STABLE
+RETURN has_table_privilege(COALESCE((NULLIF(current_setting('role'::text), 'none'::text))::name, SESSION_USER), on_table, privilege);
+
+CREATE OR REPLACE FUNCTION ingestion.cancel_at_commit(id uuid) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  actor constant text := 'system:application';
+  m ingestion.messages;
+  e ingestion.line;
+  may_run boolean;
+  has_started boolean;
+begin
+  select * into m from ingestion.messages where message_id = id for update;
+  -- If a `store` canceled a message that its own transaction settles, the transaction would be rolled back and repeated forever.
+  if m.state is distinct from 'waiting' or m.version is not null or strpos(current_setting('ingestion.settling', true), id::text) > 0 then
+    return;
+  end if;
+  select * into e from ingestion.line where message_id = id;
+  may_run := m.due_at < clock_timestamp() + interval '5 s';
+  has_started := ((e.job_cycle, e.job_attempt) = (m.cycle, m.attempt)) is true or exists (
+    select from ingestion.running where message_id = id and (cycle, attempt) = (m.cycle, m.attempt) and until > clock_timestamp());
+  -- Only the release of a lease proves that the last attempt is in the attempt log.
+  if m.attempt > 0 and not has_started and (m.lane is null or e.lease is not null or e.redelivered) then
+    insert into ingestion.unrecorded values (id, m.cycle, m.attempt, m.changed_at, m.due_at, m.error_kind, m.error_message) on conflict do nothing;
+  end if;
+  perform ingestion.mark_canceled(m, actor, case when has_started then 'aborted by ' else 'canceled by ' end || actor,
+                                  md5(e'canceled\ncanceled\ncanceled')::uuid, coalesce(m.title, m.kind), has_started);
+  -- This frees the key for publishers, too. After an 'abort', `reuse_id` begins a new cycle.
+  insert into ingestion.commands
+  values (id, case when may_run then 'abort' else 'cancel' end, extract(epoch from clock_timestamp()) * 1000000, 'canceled', true);
+  perform ingestion.look_again(array[id]);
+  if may_run then perform pg_notify('ingestion_canceled', concat_ws(' ', id, m.cycle, m.attempt)); end if;
+  if e.lane is not null then perform pg_notify('ingestion_sent', e.lane); end if;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.cancel_in(id uuid, kinds text[]) RETURNS text LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+AS $function$
+declare
+  m ingestion.messages;
+  result text;
+begin
+  if not ingestion.caller_may('insert', 'ingestion.sends') then
+    raise insufficient_privilege using message = 'permission denied for table sends';
+  end if;
+  id := ingestion.stored_id(id, null);
+  select * into m from ingestion.messages where message_id = id;
+  if m.version is not null then return 'table_row'; end if;
+  if m.kind <> all (kinds) then return 'other_kind'; end if;
+  result := case when m.state = 'waiting' or m.reason = 'canceled' then 'accepted'
+                 when m.state is not null then 'too_late'
+                 when ingestion.is_uncommitted(id) then 'accepted'
+                 -- A first attempt from the broker has no row that could be discarded.
+                 when exists (select from ingestion.running where message_id = id and until > clock_timestamp()) then 'too_late'
+                 else 'unknown' end;
+  perform ingestion.send_in('', json_build_array(json_build_object('id', id))::text, 1);
+  return result;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.cancel_message(id uuid, seen_cycle integer, seen_attempt integer, actor text, of_issued bigint, new_title text, cause uuid) RETURNS text LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  result text := ingestion.note_command(id, 'cancel', of_issued);
+  m ingestion.messages;
+  l ingestion.lanes;
+  may_run boolean;
+begin
+  if result is not null then return result; end if;
+  select * into m from ingestion.messages where message_id = id for update;
+  if m.state = 'waiting' and m.lane is not null then
+    -- A consumer reads a message only after it has the lease, and none is granted until this transaction has ended. After a lease has
+    -- expired, its handler may still be running.
+    l := ingestion.lock_any_lane(m.lane);
+    may_run := exists (
+      select from ingestion.line e where e.message_id = id and (e.lease is not null or e.redelivered or e.lane <> l.name)
+         and (e.unused_lease = e.lease) is not true
+         -- A job that has timed out still has its lease, but cannot start again under it.
+         and (e.job_lease = e.lease and (e.job_cycle, e.job_attempt) < (m.cycle, m.attempt)
+              and (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) is not true);
+  elsif m.state = 'waiting' then
+    -- Outside the scheduler, nothing shows that an attempt has started. But none starts before it is due.
+    may_run := m.due_at < clock_timestamp() + interval '5 s' or (m.cycle, m.attempt) is distinct from (seen_cycle, seen_attempt);
+  end if;
+
+  if not may_run then
+    perform ingestion.mark_canceled(m, actor, 'canceled by ' || actor, cause, coalesce(new_title, m.title), false);
+    if m.lane is not null then
+      update ingestion.line set lease = null, until = null where message_id = id and unused_lease = lease;
+      perform ingestion.release_leases(l, clock_timestamp(), null, null, array[id]);
+    end if;
+  end if;
+
+  result := case when m.state is null then 'unknown' when not may_run or m.reason = 'canceled' then 'canceled' else 'too_late' end;
+  update ingestion.commands set outcome = result, frees_key = result = 'canceled'
+   where message_id = id and action = 'cancel' and issued = of_issued;
+  return result;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.change_schedule(kinds text[], schedule uuid, quoted_key text, given json) RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET enable_seqscan TO 'off'
+AS $function$
+declare
+  own_key constant text := ingestion.storable(quoted_key);
+begin
+  if not ingestion.caller_may('insert', 'ingestion.sends') then
+    raise insufficient_privilege using message = 'permission denied for table sends';
+  end if;
+  -- A key has another ID after its kind has lost its first alias.
+  delete from ingestion.keyed_schedules where (kind = any (kinds) and key = own_key or id = schedule) and (given is null or id <> schedule);
+  if given is null then return found; end if;
+  insert into ingestion.keyed_schedules as s
+  select schedule, kinds[1], own_key, cron, "timeZone", decode(body, 'base64'), ingestion.storable("group"), since, next, next
+    from json_to_record(given) as (cron text, "timeZone" text, body text, "group" text, since timestamptz, next timestamptz)
+      on conflict (id) do update set (kind, cron, time_zone, body, group_key, since, next_at, check_at) = (
+        select excluded.kind, excluded.cron, excluded.time_zone, excluded.body, excluded.group_key, since, at, at from (
+          select s.since, s.next_at where (s.cron, s.time_zone) = (excluded.cron, excluded.time_zone)
+          union all
+          -- A time that the previous expression has missed still runs.
+          select excluded.since, case when s.next_at > excluded.since then excluded.next_at else coalesce((given ->> 'owed')::timestamptz, s.next_at) end
+           where (s.cron, s.time_zone) <> (excluded.cron, excluded.time_zone)) times (since, at));
+  return false;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.claim_keys(ids uuid[], others uuid[]) RETURNS TABLE(id uuid, stored uuid, verdict text) LANGUAGE plpgsql SET enable_seqscan TO 'off' SET jit TO 'off'
+AS $function$
+begin
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.aliases', 0));
+  for id, stored in select k.id, ingestion.resolve_key(k.id, k.other) from unnest(ids, others) as k (id, other) order by 2 loop
+    verdict := ingestion.state_of_key(stored);
+    -- Release 1.5.0 promises that handlers cannot send a message again that a publisher with this system has canceled.
+    if verdict = 'canceled' then
+      -- A message that was canceled before the upgrade from 1.6.0 has only the text.
+      perform from ingestion.messages where message_id = stored
+          and coalesce(canceled_by = 'system:follow-up', error_message = 'canceled by system:follow-up');
+      if found then verdict := 'taken'; end if;
+    end if;
+    return next;
+  end loop;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.claim_sent(of_kind text, new_lane text, most integer DEFAULT NULL::integer) RETURNS void LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  parked constant text collate "C" := '?' || of_kind;
+begin
+  if not exists (select from ingestion.arrivals where lane = parked) then return; end if;
+  if exists (select from ingestion.arrivals where debounce_hash is not null and lane || '' = parked) then most := null; end if;
+  with moved as (
+    update ingestion.arrivals set lane = new_lane where ctid = any (array(
+      select ctid from ingestion.arrivals where lane collate "POSIX" = parked and stream >= 0 order by stream, at, n limit most
+    )) returning message_id
+  )
+  update ingestion.messages set lane = new_lane where message_id = any (array(table moved)) and state = 'waiting' and lane <> new_lane;
+end
+$function$;
+
+CREATE OR REPLACE PROCEDURE ingestion.copy_grants(IN new_table regclass) LANGUAGE plpgsql
+AS $procedure$
+declare
+  statement text;
+begin
+  for statement in
+    select format('grant %s on %s to %s', string_agg(privilege_type, ', '), new_table,
+                  case grantee when 0 then 'public' else grantee::regrole::text end)
+      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
+     union all
+    -- These are the policies of the command `grants`. Some hosts enable row-level security on every new table.
+    select format('create policy %I on %s to %s using (true)', polname, new_table, polroles[1]::regrole) from pg_policy, pg_class c
+     where polrelid = 'ingestion.messages'::regclass and polname = ('ingestion_' || pg_get_userbyid(polroles[1]))::name
+       and c.oid = new_table and relrowsecurity
+  loop
+    execute statement;
+  end loop;
+end
+$procedure$;
+
+CREATE OR REPLACE FUNCTION ingestion.count_jobs(kinds text[], of_group text, OUT scheduled bigint, OUT waiting bigint, OUT running bigint, OUT retrying bigint, OUT dead bigint) RETURNS record LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+begin
+  if not has_table_privilege(coalesce(nullif(current_setting('role'), 'none')::name, session_user), 'ingestion.jobs', 'select') then
+    raise insufficient_privilege using message = 'permission denied for view jobs';
+  end if;
+  execute format($count$
+    with active as materialized (select id from ingestion.running_jobs($1, $2)), totals as materialized (
+      select kind, state, messages from ingestion.totals union all select kind, state, messages from ingestion.totals_changes
+    )
+    select count(*) filter (where phase = 'new' and is_later), count(*) filter (where phase = 'begun' or phase = 'new' and not is_later),
+           (select count(*) from active), count(*) filter (where phase = 'retrying'), count(*) filter (where phase = 'dead') + (
+             select coalesce(sum(messages), 0) from totals where $2 is null and state = 'dead' and ($1 is null or kind = any ($1)))
+      from (select distinct unnest(coalesce($1, array(select distinct kind from totals)))) k (name), unnest($3) as p (phase), lateral (
+        select message_id, due_at > statement_timestamp() as is_later from ingestion.messages
+         where %s and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = p.phase offset 0) m
+     where message_id not in (table active)$count$,
+    case when of_group is null then 'kind collate "C" = k.name' else $c$kind = k.name and group_key = $2 and group_key <> ''$c$ end)
+  into scheduled, waiting, running, retrying, dead
+  using kinds, of_group, '{new,begun,retrying}'::text[] || case when of_group is not null then '{dead}'::text[] end;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.count_messages() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+declare
+  filtered constant uuid := 'ffffffff-ffff-ffff-ffff-ffffffffffff';
+  of_kind text;
+  outdated uuid[];
+begin
+  -- Logical replication and restores bring the totals along with the messages. The commit of a sender writes from within a trigger.
+  if current_setting('session_replication_role') = 'replica' and pg_trigger_depth() = 1 then return null; end if;
+  if tg_op = 'DELETE' then
+    if ingestion.has_waits() then
+      -- Retention spares awaited messages, so these were deleted by hand. Without the mark, they would look as if they had not arrived.
+      outdated := array(select message_id from ingestion.awaited where message_id = any (array(select message_id from old_rows)));
+      if cardinality(outdated) > 0 then
+        perform ingestion.lock_waits();
+        update ingestion.awaited set is_deleted = true where message_id = any (outdated);
+      end if;
+      insert into ingestion.wait_changes (ended)
+      select array_agg(message_id) from old_rows where state <> 'stored' or cardinality(outdated) > 0 having count(*) > 0;
+    end if;
+  elsif exists (select from new_rows where state <> 'waiting' or attempt = 0 and (group_key <> '' or debounce is not null)) then
+    if ingestion.has_waits() then
+      insert into ingestion.wait_changes (ended, queued)
+      select array_agg(message_id) filter (where state <> 'waiting'), array_agg(message_id) filter (where state = 'waiting' and attempt = 0)
+        from new_rows;
+    end if;
+  end if;
+
+  if tg_op = 'INSERT' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, count(*)
+      from new_rows group by 1, 2, 3, 4, 5, 6, 7;
+    return null;
+  elsif tg_op = 'DELETE' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, -count(*)
+      from old_rows group by 1, 2, 3, 4, 5, 6, 7;
+    -- A source may publish a deleted message again, with another body.
+    delete from ingestion.message_bodies b using old_rows o where b.message_id = o.message_id;
+  else
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, sum(n)
+      from (select *, 1 as n from new_rows union all select *, -1 from old_rows) changes
+     group by 1, 2, 3, 4, 5, 6, 7 having sum(n) <> 0;
+  end if;
+
+  for of_kind in select distinct kind from old_rows where state = 'stored' loop
+    continue when (select max(hidden) from ingestion.results where kind = of_kind) is null
+              and (select max(stored_at) from ingestion.kept_data where kind = of_kind) is null;
+    if tg_op = 'DELETE' then
+      outdated := array(select message_id from old_rows);
+    else
+      outdated := array(select message_id from (
+        select message_id, cycle from old_rows where state = 'stored'
+        except select message_id, cycle from new_rows where state = 'stored' and erased_cycle is distinct from cycle) o);
+      -- An unchanged source row takes the new name of its kind.
+      with renamed as (select message_id, kind from new_rows except select message_id, kind from old_rows),
+           results as (update ingestion.results r set kind = n.kind from renamed n where r.message_id = n.message_id)
+      update ingestion.kept_data d set kind = n.kind from renamed n where d.message_id = n.message_id;
+    end if;
+    delete from ingestion.results where message_id = any (outdated);
+    delete from ingestion.kept_data where message_id = any (outdated);
+    exit;
+  end loop;
+  return null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.debounce_hash(debounce json) RETURNS integer LANGUAGE sql IMMUTABLE
+RETURN hashtext((debounce ->> 'key'::text));
+
+CREATE OR REPLACE FUNCTION ingestion.detach_entries(ids uuid[], old_lanes text[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  of_lane text collate "C";
+  unqueued uuid[];
+begin
+  for of_lane in
+    select lane from ingestion.line where message_id = any (ids)
+     union select lane from unnest(old_lanes) lane where ingestion.immediate_entries(lane, ids) <> '{}'
+     order by 1
+  loop
+    -- Parked entries need no lock, because no poll reads them.
+    if of_lane !~ '^[?!]' then perform ingestion.lock_any_lane(of_lane collate "default"); end if;
+    -- The pending entry of a canceled message would admit the new one before its time.
+    delete from ingestion.arrivals where ctid = any (array(select unnest(ingestion.immediate_entries(of_lane collate "default", ids))));
+    update ingestion.debounced d set message_id = ingestion.placeholder_id(e.message_id, coalesce(e.lease, e.place))
+      from ingestion.line e where e.message_id = any (ids) and e.lane = of_lane and d.message_id = e.message_id;
+    with moved as (
+      update ingestion.line set message_id = ingestion.placeholder_id(message_id, coalesce(lease, place)), detached_at = clock_timestamp()
+       where message_id = any (ids) and lane = of_lane returning message_id
+    )
+    insert into ingestion.arrivals (lane, message_id) select of_lane, message_id from moved;
+  end loop;
+  -- No poll has seen the cancel of these messages, so they still have their debounce keys.
+  with moved as (update ingestion.debounced set message_id = ingestion.placeholder_id(message_id, n) where message_id = any (ids) returning message_id)
+  select array_agg(message_id) into unqueued from moved;
+  -- The cursor of any lane will do.
+  perform ingestion.free_debounce_keys(old_lanes[1], unqueued);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.drop_repeated_follow_up() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+declare
+  original uuid;
+begin
+  perform pg_advisory_xact_lock(hashtextextended('ingestion.aliases', 0));
+  select message_id into original from ingestion.follow_ups join ingestion.messages using (message_id) where alias = new.message_id;
+  if not found then return new; end if;
+  update ingestion.awaited set message_id = original where message_id = new.message_id and xmin = pg_current_xact_id()::xid;
+  delete from ingestion.message_bodies where message_id = new.message_id;
+  delete from ingestion.messages where message_id = new.message_id;
+  insert into ingestion.received_totals values ('follow-up', ingestion.next_send_slot(), -1, 1, 0);
+  return null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.end_wait(of_wait uuid, is_up boolean, culprit uuid) RETURNS boolean LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  has_closed boolean;
+begin
+  perform ingestion.lock_waits();
+  perform ingestion.follow_replacements(id) from ingestion.waits where is_up and id = of_wait and timed_out is null;
+  with entries as materialized (select * from ingestion.entries_of_wait(of_wait)), closed as (
+    update ingestion.waits set timed_out = not v.is_over, deadlocked_by = case when not v.is_over then culprit end
+      from (select bool_and(has_ended) as is_over from entries) v
+     where id = of_wait and timed_out is null and (v.is_over or is_up) returning id
+  ), copied as (
+    update ingestion.awaited a set (kind, state, attempt, progress, due_at, result, result_not_kept, error, reason) = (
+      select coalesce(j.kind, a.kind), coalesce(j.state, 'unknown'), j.attempt, j.progress, j.due_at, j.result, j.result_not_kept, j.error, j.reason
+        from (select) one left join lateral (select * from ingestion.jobs where id = a.message_id limit 1) j on true)
+     where wait_id = (table closed)
+       and ((nth, choice) in (select nth, choice from entries where state is distinct from 'stored' or version is not null)) is true
+  ), unchosen as (
+    delete from ingestion.awaited where wait_id = (table closed) and (nth, choice) not in (select nth, choice from entries)
+  )
+  select exists (table closed) into has_closed;
+  return has_closed;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.entries_of_wait(of_wait uuid) RETURNS TABLE(nth integer, choice integer, message_id uuid, state text, version bigint, has_ended boolean) LANGUAGE sql STABLE
+AS $function$
+  select distinct on (nth) * from (
+    select nth, choice, message_id, state, version,
+           has_ended and (state is distinct from 'deleted' or ingestion.replacement_of(message_id) is null) as has_ended
+      from ingestion.awaited_states where wait_id = of_wait) e
+   order by nth, has_ended desc, state = 'stored' desc nulls last, case when not has_ended then state end, choice
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.exclude_older_consumers() RETURNS boolean LANGUAGE plpgsql
+AS $function$
+begin
+  if exists (select from ingestion.store_format where opens_from >= 8) then return true; end if;
+  perform pg_advisory_xact_lock(hashtextextended('ingestion.older consumers', 0));
+  if exists (
+    select from ingestion.processes p where format is null and process like 'consumer %' and (
+      seen_at > now() - interval '30 s'
+      or exists (select from pg_stat_activity where pid = p.backend and (backend_start <> p.backend_start) is not true))
+  ) then
+    return false;
+  end if;
+  update ingestion.store_format set opens_from = 8;
+  return true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.expect_lease_end(of_lane text, lease_end timestamp with time zone) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(of_lane);
+begin
+  if c.leases_from <= lease_end then return; end if;
+  update ingestion.cursors set leases_from = lease_end, written_by = pg_current_xact_id() where lane = of_lane collate "C" and n = c.n;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_damage() RETURNS SETOF text LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+AS $function$
+begin
+  if pg_is_in_recovery() then return; end if;
+  return query select format('sequence %s is behind its table', name) from ingestion.late_sequences();
+  if exists (select from ingestion.sends) then return next 'calls of sendIn or cancelIn are stranded in ingestion.sends'; end if;
+exception when undefined_table or undefined_column then
+  -- The comparison with schema.sql names what is missing.
+  return;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_jobs(kinds text[], of_state text, of_group text, most integer, after_at bigint, after_id uuid) RETURNS TABLE(id uuid, at bigint) LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 20 SET search_path TO 'pg_catalog', 'pg_temp' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET enable_sort TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  ascends constant boolean := (of_state in ('scheduled', 'waiting', 'running', 'retrying')) is true;
+  phases constant text[] := case when of_state is null then '{new,begun,retrying,stored,replaced,dead,discarded}'
+                                 when of_state = 'scheduled' then '{new}' when of_state = 'waiting' then '{new,begun}' else array[of_state] end;
+  start constant timestamptz := coalesce(
+    timestamptz 'epoch' + (after_at || ' microseconds')::interval, (case when ascends then '-infinity' else 'infinity' end)::timestamptz);
+begin
+  if not has_table_privilege(coalesce(nullif(current_setting('role'), 'none')::name, session_user), 'ingestion.jobs', 'select') then
+    raise insufficient_privilege using message = 'permission denied for view jobs';
+  end if;
+  return query execute format($list$
+    with active as materialized (select * from ingestion.running_jobs($1, $3))
+    select id, (extract(epoch from f.at) * 1000000)::bigint from (
+      select * from active where coalesce($2, 'running') = 'running' and (at, id) %1$s ($5, $6)
+       union all
+      select m.* from unnest($7) as k (name), unnest($8) as p (phase), lateral (
+        select * from (select message_id as id, coalesce(due_at, changed_at) as at from ingestion.messages
+                        where %3$s and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = p.phase) m
+         where at %1$s= $5 and ((at, id) %1$s ($5, $6) and id not in (select id from active)) is not false
+           and at > case when $2 = 'scheduled' then statement_timestamp() else '-infinity' end
+           and at <= case when $2 = 'waiting' and p.phase = 'new' then statement_timestamp() else 'infinity' end
+         order by at %2$s, id %2$s limit $4) m
+    ) f order by f.at %2$s, id %2$s limit $4$list$,
+    case when ascends then '>' else '<' end, case when ascends then 'asc' else 'desc' end,
+    -- The collation decides between the two indexes.
+    case when of_group is null then 'kind collate "C" = k.name' else $c$kind = k.name and group_key = $3 and group_key <> ''$c$ end)
+  using kinds, of_state, of_group, most, start, after_id,
+        coalesce(kinds, array(select kind from ingestion.totals union select kind from ingestion.totals_changes)), phases;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_leases(of_lane text, ids uuid[], leases bigint[]) RETURNS TABLE(spot tid, id uuid, lease bigint, group_key text, nth bigint) LANGUAGE sql STABLE
+AS $function$
+  select e.ctid, k.id, k.lease, e.group_key, k.nth from unnest(ids, leases) with ordinality as k (id, lease, nth)
+   cross join lateral (select ctid, lane, lease, group_key from ingestion.line where message_id = k.id limit 1) e where e.lease = k.lease and e.lane = of_lane
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.first_entry_at(at timestamp with time zone, debounce json) RETURNS timestamp with time zone LANGUAGE sql IMMUTABLE
+RETURN CASE WHEN ((debounce)::jsonb ?| '{unique,unplaced}'::text[]) THEN '-infinity'::timestamp with time zone ELSE at END;
+
+CREATE OR REPLACE FUNCTION ingestion.first_waiting(of_lane text, of_key text, spans int8multirange, most bigint) RETURNS TABLE(spot tid, place bigint, until timestamp with time zone) LANGUAGE sql STABLE
+AS $function$
+  select e.* from (select unnest(spans)) s (span) cross join lateral (
+    select ctid, place, until from ingestion.line
+     where lane = of_lane and group_key = of_key and lease is null and place >= lower(span) and place < upper(span) order by place limit most
+  ) e limit most
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.follow_replacements(of_wait uuid) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  moved integer[];
+begin
+  with recursive chain (nth, choice, id, next_id) as (
+    select nth, choice, message_id, ingestion.replacement_of(message_id) from ingestion.awaited where wait_id = of_wait
+     union
+    select nth, choice, next_id, ingestion.replacement_of(next_id) from chain where next_id is not null
+  ), followed as (
+    -- A replacement has existed, so if its row is missing, it was deleted. Trick: update by conflict.
+    insert into ingestion.awaited as a (wait_id, nth, choice, message_id) select of_wait, nth, choice, id from chain
+     where next_id is null and ((nth, choice) in (select nth, choice from chain where next_id is not null)) is true
+        on conflict (wait_id, nth, choice) do update set message_id = excluded.message_id, is_deleted = true returning nth
+  )
+  select array_agg(nth) into moved from followed;
+  -- An erasure of the replaced message could no longer find its key. An empty one still lets an event extend the wait.
+  update ingestion.awaited set key = '' where wait_id = of_wait and nth = any (moved) and key <> '';
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.forget_waits(waiters uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  with gone as (
+    delete from ingestion.waits w where waiter = any (waiters) and (
+      (select state not in ('stored', 'deleted') and reason is distinct from 'canceled' from ingestion.messages where message_id = w.waiter)
+      and (select strpos(progress::text, w.id::text) > 0 from ingestion.message_bodies where message_id = w.waiter)) is not true
+    returning id
+  )
+  delete from ingestion.awaited where wait_id = any (array(table gone));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.free_debounce_keys(of_lane text, ids uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  c ingestion.cursors;
+  keys uuid[];
+begin
+  perform from ingestion.debounced where message_id = any (ids) limit 1;
+  if not found then return; end if;
+  c := ingestion.cursor_of(of_lane);
+  with freed as (
+    delete from ingestion.debounced d where message_id = any (ids)
+       and (select state = 'waiting' and lane is not null from ingestion.messages where message_id = d.message_id) is not true
+       and (select lease from ingestion.line where message_id = d.message_id) is null
+    returning key
+  )
+  select array_agg(key) into keys from freed;
+  insert into ingestion.arrivals (lane, at, message_id)
+  select m.lane, m.due_at, m.message_id from unnest(keys) as k (key)
+   cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
+   cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
+   where m.state = 'waiting' and m.lane is not null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.grant_ahead(lane_name text, moment timestamp with time zone, lease_time interval, most integer) RETURNS uuid[] LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  l constant ingestion.lanes := ingestion.lock_lane(lane_name);
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+  -- A group that `turn` has just served is ready a microsecond later.
+  ready constant ingestion.groups[] := array(
+    select g from ingestion.groups g where lane = c.lane and ready_at between c.ready_from and moment + interval '1 us' order by ready_at limit 2);
+  ids uuid[];
+begin
+  if not ingestion.may_lease_ahead(l) or ready[1].held_since is not null or cardinality(ready) <> 1 or ready[1].key <> '' then
+    return null;
+  end if;
+  with candidates as (
+    select spot, bool_or(redelivered or f.place >> 48 <> 0 or is_plain is not true) over (order by f.place) as is_barred
+      from ingestion.first_waiting(c.lane, '', ready[1].spans, most) f
+     cross join lateral (select message_id, redelivered from ingestion.line where ctid = f.spot limit 1) e
+      left join lateral (select attempt = 0 and (debounce is null or ingestion.is_unique(debounce)) as is_plain
+                           from ingestion.messages where message_id = e.message_id limit 1) m on true
+  ), leased as (
+    update ingestion.line set lease = (select ingestion.turn_number()), ahead_lease = (select ingestion.turn_number()), until = moment + lease_time
+     where ctid = any (array(select spot from candidates where not is_barred)) returning message_id, place
+  )
+  select array_agg(message_id order by place) into ids from leased;
+  if ids is not null then perform ingestion.refresh_groups(l, moment, '{""}', null, array[cardinality(ids)]); end if;
+  return ids;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.has_group_or_key(stream integer) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN (stream >= (2 * 65536));
+
+CREATE OR REPLACE FUNCTION ingestion.has_waits() RETURNS boolean LANGUAGE plpgsql
+AS $function$
+begin
+  return pg_relation_size('ingestion.waits') > 0
+      or not pg_try_advisory_xact_lock_shared(hashtextextended('ingestion.unreported', 0))
+      or pg_relation_size('ingestion.waits') > 0;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.hasten_retries(ids uuid[], cycles integer[], attempts integer[], own_lane text, first_at timestamp with time zone, spacing interval) RETURNS void LANGUAGE plpgsql SET enable_seqscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  moved uuid[];
+begin
+  perform from ingestion.messages where message_id = any (ids) order by message_id for update;
+  perform ingestion.lock_any_lane(name) from (
+    select distinct coalesce(lane, own_lane) as name from ingestion.messages where message_id = any (ids) order by 1) l;
+  with changed as (
+    update ingestion.messages m set due_at = i.at, lane = coalesce(lane, own_lane), group_key = coalesce(group_key, '')
+      from (select *, first_at + (nth - 1) * spacing as at from unnest(ids, cycles, attempts) with ordinality as u (id, cycle, attempt, nth)) i
+     where m.message_id = i.id and (m.cycle, m.attempt) = (i.cycle, i.attempt) and m.error_kind is not null
+       and coalesce(m.due_at, '-infinity') > greatest(i.at, clock_timestamp() + case when m.lane is null then interval '5 s' else '0' end)
+    returning i.id, i.nth
+  )
+  select array_agg(id order by nth) into moved from changed;
+  perform ingestion.look_again(moved);
+  perform ingestion.wake_group(ingestion.lock_any_lane(lane collate "default"), key collate "default") from (
+    select distinct g.lane, g.key from ingestion.messages m join ingestion.groups g on g.lane = m.lane and g.key = m.group_key
+     where m.message_id = any (moved) and g.held_since is not null) held;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.holders_of(id uuid) RETURNS uuid[] LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  m record;
+  holders uuid[] := array[id];
+begin
+  select lane, group_key, debounce into m from ingestion.messages where message_id = id;
+  if m.debounce is not null then
+    holders := holders || (select message_id from ingestion.debounced where key = (m.debounce ->> 'key')::uuid order by n limit 1);
+  end if;
+  if coalesce(m.group_key, '') = '' then return holders; end if;
+  if ingestion.is_schedule(m.group_key) or (select ordered from ingestion.lanes where name = m.lane) then
+    holders := holders || coalesce(
+      (select message_id from ingestion.line where lane = m.lane collate "C" and group_key = m.group_key and lease is not null limit 1),
+      (select message_id from ingestion.line where lane = m.lane collate "C" and group_key = m.group_key and lease is null order by place limit 1));
+  end if;
+  return holders;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.ids_of_key(kind text, key text, OUT id uuid, OUT alias uuid) RETURNS record LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+AS $function$
+begin
+  select ids[1], ids[2] into id, alias from (select array(
+    select concat(substr(hex, 1, 12), '8', substr(hex, 13, 3), to_hex(8 | ('x' || substr(hex, 16, 1))::bit(4)::integer & 11), substr(hex, 17, 15))::uuid
+      from unnest('{application,follow-up}'::text[]) system, encode(sha512(convert_to(format('{"system":"%s","type":%s,"key":%s}',
+             system, to_json(coalesce((select first_name from ingestion.kinds where name = kind), kind)), to_json(key)), 'UTF8')), 'hex') hex
+  )) derived (ids);
+  if ingestion.stored_id(id, alias) = alias then select alias, id into id, alias; end if;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.immediate_entries(of_lane text, ids uuid[]) RETURNS tid[] LANGUAGE plpgsql STABLE STRICT SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(of_lane);
+begin
+  return array(select spot from ingestion.due_entries(c, '-infinity') where (message_id in (select unnest(ids))) is true);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.is_deferred(lane text, version bigint, attempt integer, due_at timestamp with time zone, changed_at timestamp with time zone) RETURNS boolean LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN ((lane IS NOT NULL) AND (version IS NULL) AND (attempt = 0) AND (due_at > changed_at));
+
+CREATE OR REPLACE FUNCTION ingestion.is_schedule(key text) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN starts_with(key, '(schedule) '::text);
+
+CREATE OR REPLACE FUNCTION ingestion.is_uncommitted(id uuid) RETURNS boolean LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+AS $function$
+begin
+  -- A standby cannot read the table.
+  if concat(current_setting('ingestion.calls', true)) = '' then return false; end if;
+  return exists (select from ingestion.sends where kind <> '' and strpos(messages, '"id":"' || id) > 0);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.is_unique(debounce json) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN ((debounce -> 'unique'::text) IS NOT NULL);
+
+CREATE OR REPLACE FUNCTION ingestion.is_unplaced(debounce json) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN ((debounce -> 'unplaced'::text) IS NOT NULL);
+
+CREATE OR REPLACE FUNCTION ingestion.kinds_with_due_schedules() RETURNS SETOF text LANGUAGE plpgsql STABLE SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET enable_sort TO 'off' SET jit TO 'off'
+AS $function$
+begin
+  return query select name from ingestion.kinds, lateral (
+    select from ingestion.keyed_schedules where kind = name and check_at <= now() order by check_at limit 1) s
+   where served_at > now() - interval '1 min';
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.label_entry() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan TO 'off'
+AS $function$
+declare
+  m record;
+begin
+  new.xid := pg_current_xact_id();
+  if new.stream is null then
+    select group_key, priority, debounce into m from ingestion.messages where message_id = new.message_id;
+    if ingestion.is_unique(m.debounce) then
+      if not exists (select from ingestion.debounced where message_id = new.message_id) then new.at := '-infinity'; end if;
+    end if;
+    new.stream := ingestion.stream_of(new.at, m.group_key, m.priority, m.debounce);
+    new.debounce_hash := ingestion.debounce_hash(m.debounce);
+  end if;
+  return new;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lane_activity(lane_name text, suspicious integer, OUT leases integer, OUT suspects integer, OUT progress text) RETURNS record LANGUAGE plpgsql STABLE SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+begin
+  select count(*), count(*) filter (where lapses >= suspicious and not has_job) into leases, suspects
+    from ingestion.leases_of_lane(c.lane, greatest(c.leases_from, now()), 'infinity');
+  progress := coalesce(hashtext(c.backlog::text), (select n from ingestion.due_entries(c, now()) limit 1));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lane_backlog(lane_name text, OUT running integer, OUT queued integer, OUT ready_since timestamp with time zone) RETURNS record LANGUAGE plpgsql STABLE SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+  live_groups constant ingestion.groups[] := array(
+    (select g from ingestion.groups g where lane = c.lane and ready_at >= c.ready_from order by ready_at)
+    union all (select g from ingestion.groups g where lane = c.lane and ready_at is null and stamp >= c.busy_from order by stamp) limit 1000);
+begin
+  -- A job that was leased ahead counts as queued until it reports.
+  select count(*) filter (where not ingestion.is_ahead(e)), count(*) filter (where ingestion.is_ahead(e)) into running, queued
+    from ingestion.line e where ctid = any (array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity')));
+  -- With many groups, one scan of the index is faster, even if it passes finished messages.
+  queued := queued + (select count(*) from ingestion.due_entries(c, now())) + case
+    when cardinality(live_groups) = 1000 then (select count(*) from ingestion.line where lane = c.lane and lease is null)
+    else (select count(*) from unnest(live_groups) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, null)) end;
+  select min((select due_at from ingestion.messages where message_id = first.id and due_at <= now())) into ready_since from (
+    select (select message_id from ingestion.line where lane = c.lane and group_key = g.key and place = g.head and lease is null limit 1)
+      from unnest(live_groups) g where ready_at <= now()
+    union all (select message_id from ingestion.due_entries(c, now()) limit 1)
+    union all (select message_id from ingestion.due_entries(c, '-infinity') limit 1)
+    union all (select message_id from ingestion.arrivals
+                where lane = c.lane and at between greatest(coalesce(c.first_at, c.next_at), 'epoch') and now() order by at, n limit 1)
+  ) first (id);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.late_sequences() RETURNS TABLE(name text, needed bigint) LANGUAGE plpgsql SET enable_seqscan TO 'on' SET jit TO 'off'
+AS $function$
+begin
+  -- The snapshot is older than the values of the sequences, so concurrent writers cannot make one look late.
+  return query select * from (values
+    ('ingestion.arrivals_n_seq', (select max(n) from ingestion.arrivals)),
+    ('ingestion.audit_id_seq', greatest((select max(id) from ingestion.audit), (select max(request) from ingestion.erasures))),
+    ('ingestion.debounced_n_seq', (select max(greatest(n, moved_to)) from ingestion.debounced)),
+    -- The upper bits of a place are its priority.
+    ('ingestion.line_place_seq', (select max(place & ((1::bigint << 48) - 1))
+                                    from (select place from ingestion.line union all select place from ingestion.debounced) p)),
+    ('ingestion.notifications_place_seq', (select max(place) from ingestion.notifications)),
+    ('ingestion.wait_changes_n_seq', (select max(n) from ingestion.wait_changes))
+  ) s (sequence, used) where used > coalesce(pg_sequence_last_value(sequence::regclass), 0);
+  -- This one counts down, and wraps around. Slots that are far ahead of it are left from its previous round.
+  return query select 'ingestion.send_slots', min(slot)::bigint
+    from ingestion.received_totals, pg_sequence_last_value('ingestion.send_slots') latest
+   where source = 'ingestion:send-in' and slot < coalesce(latest, 0) and (latest is null or slot > latest - 1000000000) having count(*) > 0;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lease_ahead(lane_name text, moment timestamp with time zone, lease_time interval, most integer) RETURNS uuid[] LANGUAGE sql
+RETURN NULL::uuid[];
+
+CREATE OR REPLACE FUNCTION ingestion.leases_of_lane(of_lane text, since timestamp with time zone, latest timestamp with time zone) RETURNS TABLE(spot tid, until timestamp with time zone, lapses integer, has_job boolean) LANGUAGE sql STABLE
+AS $function$
+  select ctid, case when lease is not null then until end, lapses, lease is not distinct from job_lease from ingestion.line
+   where lane = of_lane and case when lease is not null then until end between since and latest order by 2
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.leave_family(id uuid) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  update ingestion.follow_ups f
+     set parent_id = coalesce(own.parent_id, id), deleted_ancestors = own.deleted_ancestors || id || f.deleted_ancestors,
+         deleted_groups = own.deleted_groups || md5(json_build_array(m.kind, m.group_key)::text)::uuid || f.deleted_groups,
+         follows_row = own.follows_row or f.follows_row
+    from ingestion.messages m left join ingestion.follow_ups own using (message_id)
+   where m.message_id = id and f.parent_id = id and f.deleted_ancestors[1] is distinct from id;
+  -- Keep the row, because it may hold an alias.
+  update ingestion.follow_ups set parent_id = null, deleted_ancestors = null, deleted_groups = null, follows_row = null where message_id = id;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lock_for_store() RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  perform from ingestion.messages where message_id = any (
+    current_setting('ingestion.settling')::uuid[] || array(select (messages::json -> 0 ->> 'id')::uuid from ingestion.sends where kind = '')
+  ) order by message_id for update;
+  -- Restore the count of calls, which the reset of the session after each `store` has cleared.
+  perform set_config('ingestion.calls', count(*)::text, true) from ingestion.sends;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lock_waits() RETURNS void LANGUAGE sql
+RETURN pg_advisory_xact_lock(hashtextextended('ingestion.waits'::text, (0)::bigint));
+
+CREATE OR REPLACE FUNCTION ingestion.look_again(ids uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  insert into ingestion.arrivals (lane, at, message_id)
+  select case when is_unplaced then '!' || m.kind else m.lane end,
+         case when m.due_at > clock_timestamp() and not is_unplaced then m.due_at else '-infinity' end, m.message_id
+    from unnest(ids) with ordinality as i (id, nth)
+   cross join lateral (select *, ingestion.is_unplaced(debounce) from ingestion.messages where message_id = i.id limit 1) m
+   where m.lane is not null order by i.nth;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.look_at_deleted() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+begin
+  insert into ingestion.arrivals (lane, message_id) values (old.lane, old.message_id);
+  return null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.mark_replaced(replacements jsonb) RETURNS uuid[] LANGUAGE plpgsql
+AS $function$
+declare
+  ids constant uuid[] := array(select jsonb_object_keys(replacements)::uuid);
+begin
+  -- The state `discarded` would put them on the desk, and into the indexes of dead letters.
+  update ingestion.messages
+     set state = 'deleted', reason = 'replaced', replaced_by = (replacements ->> message_id::text)::uuid,
+         due_at = null, changed_at = now(), revision = revision + 1
+   where message_id = any (ids);
+  delete from ingestion.debounced where message_id = any (ids);
+  return ids;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.new_places(size integer) RETURNS bigint[] LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+AS $function$
+begin
+  if pg_sequence_last_value('ingestion.sequences_intact') is null then perform ingestion.advance_sequences(); end if;
+  return array(select nextval('ingestion.line_place_seq') from generate_series(1, size));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.next_send_slot() RETURNS bigint LANGUAGE sql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp'
+RETURN nextval('ingestion.send_slots'::regclass);
+
+CREATE OR REPLACE FUNCTION ingestion.note_command(id uuid, of_action text, of_issued bigint) RETURNS text LANGUAGE plpgsql
+AS $function$
+begin
+  if of_issued is null then return null; end if;
+  insert into ingestion.commands (message_id, action, issued) values (id, of_action, of_issued) on conflict do nothing;
+  if found then return null; end if;
+  return (select outcome from ingestion.commands where message_id = id and action = of_action and issued = of_issued);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.phase_of(state text, reason text, error_kind text, attempt integer) RETURNS text LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN CASE state WHEN 'waiting'::text THEN CASE WHEN (error_kind IS NOT NULL) THEN 'retrying'::text WHEN (attempt = 0) THEN 'new'::text ELSE 'begun'::text END WHEN 'deleted'::text THEN CASE WHEN (reason = 'replaced'::text) THEN 'replaced'::text ELSE 'stored'::text END ELSE state END;
+
+CREATE OR REPLACE FUNCTION ingestion.placeholder_id(id uuid, lease bigint) RETURNS uuid LANGUAGE sql IMMUTABLE
+RETURN (('ffffffffffff0'::text || "left"(encode(sha256((uuid_send(id) || int8send(lease))), 'hex'::text), 19)))::uuid;
+
+CREATE OR REPLACE FUNCTION ingestion.rate_allowance(used_until timestamp with time zone, spacing interval, burst integer, moment timestamp with time zone) RETURNS integer LANGUAGE sql IMMUTABLE
+RETURN (burst - (ceil((date_part('epoch'::text, (GREATEST(used_until, moment) - moment)) / date_part('epoch'::text, spacing))))::integer);
+
+CREATE OR REPLACE FUNCTION ingestion.recall_job(id uuid) RETURNS boolean LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  lane_name text;
+begin
+  select lane into lane_name from ingestion.messages where message_id = id and state = 'waiting' for update;
+  if lane_name is null then return false; end if;
+  perform ingestion.lock_any_lane(lane_name);
+  update ingestion.line e set recalled_lease = lease
+   where message_id = id and lane = lane_name and ingestion.is_ahead(e) and unused_lease is distinct from lease;
+  if not found then return false; end if;
+  -- This gives the row a new `xmin`, so the consumer's check fails.
+  update ingestion.messages set revision = revision where message_id = id;
+  return true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.recount_messages() RETURNS void LANGUAGE sql
+AS $function$
+  insert into ingestion.totals_changes
+  -- Table `forgotten` counts the finished messages that retention has deleted, but not by operation.
+  select kind, source, state, attempt, reason, cause_key, case when state in ('waiting', 'dead') then operation end, sum(n) from (
+    select kind, source, state, case when state = 'stored' then attempt end as attempt,
+           case when state = 'deleted' and content = 'ffffffff-ffff-ffff-ffff-ffffffffffff' then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end as reason,
+           cause_key, operation, 1 as n from ingestion.messages
+     union all select kind, source, state, attempt, reason, null, null, messages from ingestion.forgotten
+     union all select kind, source, state, attempt, reason, cause_key, operation, -messages
+                 from (table ingestion.totals union all table ingestion.totals_changes) t
+  ) counts group by 1, 2, 3, 4, 5, 6, 7 having sum(n) <> 0
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.refuse_older_releases() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+begin
+  if exists (select from ingestion.store_format where opens_from < 5) and exists (select from new_rows) then
+    -- Senders do not wait for each other. If the one that has the lock rolls back, the next sender makes the change.
+    begin
+      update ingestion.store_format set opens_from = 5
+       where single in (select single from ingestion.store_format for update skip locked);
+    exception when serialization_failure then
+      -- Another sender has made the change since the snapshot of this one.
+      null;
+    end;
+  end if;
+  return null;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.refuse_truncate() RETURNS trigger LANGUAGE plpgsql
+AS $function$
+begin
+  raise exception 'table % cannot be truncated, since other tables count its rows: delete them instead', tg_table_name;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.registered_lane(kind text) RETURNS text LANGUAGE plpgsql
+AS $function$
+declare
+  result text;
+begin
+  select lane into result from ingestion.kinds where name = kind;
+  if found or kind = '' then return result; end if;
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.unregistered ' || kind, 0));
+  -- A consumer may have registered it in the meantime. Release 1.3.0 does that only in table `lanes`.
+  return coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds)));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.regroup(lane_names text[]) RETURNS void LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  locked constant ingestion.lanes[] := array(select ingestion.lock_lane(name) from (select unnest(lane_names) order by 1) sorted (name));
+  moment constant timestamptz := clock_timestamp();
+  l ingestion.lanes;
+  touched record;
+begin
+  perform ingestion.reset_cursor(name) from unnest(lane_names) name;
+  -- Release 1.6.0 moves the runs of all keyed schedules into one group for their kind, where they would hold each other up.
+  update ingestion.messages m set group_key = m.group_key || ' ' || s.id from ingestion.keyed_schedules s
+   where m.message_id = s.last_id and m.xmin = pg_current_xact_id()::xid and ingestion.is_schedule(m.group_key) and right(m.group_key, 36) <> s.id::text;
+  update ingestion.arrivals a set lane = (select lane from ingestion.messages where message_id = a.message_id)
+   where a.lane = any (lane_names)
+     and (select lane <> a.lane and lane = any (lane_names) from ingestion.messages where message_id = a.message_id);
+  for touched in
+    with misplaced as materialized (
+      select e.message_id, e.lane as old_lane, e.group_key as old_key, m.lane, m.group_key, e.place,
+             e.lease is null and e.until is not null as stays
+        from ingestion.line e cross join lateral (select * from ingestion.messages where message_id = e.message_id limit 1) m
+       where e.lane = any (lane_names) and m.lane = any (lane_names) and (m.lane, m.group_key) <> (e.lane, e.group_key)
+    ), moved as (
+      update ingestion.line e set (lane, group_key) = (select lane, group_key from ingestion.messages where message_id = e.message_id)
+       where message_id = any (array(select message_id from misplaced))
+    )
+    select lane, array_agg(key) as keys, array_agg(place) as places, array_agg(message_id) filter (where stays) as staying
+      from (select lane, group_key as key, place, message_id, stays from misplaced
+            union all select old_lane, old_key, null, null, false from misplaced) t group by lane
+  loop
+    select * into strict l from unnest(locked) where name = touched.lane collate "default";
+    perform ingestion.refresh_groups(l, moment, touched.keys, touched.places, null);
+    -- The new lane may not let retries and dead letters keep their places.
+    perform ingestion.release_leases(l, moment, null, null, touched.staying);
+  end loop;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.release_group(id uuid, actor text) RETURNS boolean LANGUAGE plpgsql
+AS $function$
+declare
+  g ingestion.groups;
+  l ingestion.lanes;
+  retries uuid[];
+begin
+  select held.* into g from ingestion.messages m join ingestion.groups held on held.lane = m.lane and held.key = m.group_key
+   where m.message_id = id and held.held_since is not null;
+  if not found then return false; end if;
+  retries := array(select message_id from ingestion.messages
+                    where due_at > now() and lane = g.lane and group_key = g.key and error_kind is not null order by message_id for update);
+  l := ingestion.lock_any_lane(g.lane collate "default");
+  update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
+   where lane = g.lane and key = g.key and held_since is not null;
+  if not found then return false; end if;
+  update ingestion.messages set due_at = now() where message_id = any (retries);
+  perform ingestion.look_again(retries);
+  perform ingestion.wake_group(l, g.key collate "default");
+  -- The key may be personal data, which an erasure would not find here.
+  insert into ingestion.audit (actor, action, detail) values (actor, 'release_group', jsonb_build_object('lane', g.lane, 'message_id', id));
+  return true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.repair_data() RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  perform ingestion.advance_sequences();
+  -- A row of this table is only visible to others if its trigger did not fire.
+  perform ingestion.accept_calls(array_agg(ctid order by age(xmin) desc, cmin::text::bigint, ctid)) from ingestion.sends having count(*) > 0;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.replace_canceled(id uuid, of_issued bigint, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, send_at timestamp with time zone, new_title text DEFAULT NULL::text, new_priority integer DEFAULT NULL::integer, new_debounce json DEFAULT NULL::json) RETURNS boolean LANGUAGE plpgsql
+AS $function$
+declare
+  -- For a member of a list, consumers of release 1.3.0 pass 0, and leave the time at the end of the body.
+  called constant bigint := coalesce(
+    nullif(of_issued, 0), substring(encode(new_body, 'escape') from '"ingestion:headers":[{]"issued":"([0-9]{1,16})"[^{}]*[}][}]$')::bigint, 0
+  );
+  sent constant timestamptz := least(to_timestamp(called / 1e6), now());
+  scheduled constant timestamptz := case when send_at > sent then send_at end;
+  m ingestion.messages;
+begin
+  select * into m from ingestion.messages where message_id = id for update;
+  if (m.reason = 'canceled' and called > (select max(issued) from ingestion.commands where message_id = id and frees_key)) is not true then
+    return false;
+  end if;
+  perform ingestion.reuse_id(
+    id, now(), new_kind, new_body, new_traceparent, new_lane, new_group, coalesce(scheduled, now()), new_title, new_priority, new_debounce);
+  perform ingestion.detach_entries(array[id], array[m.lane, '?' || m.kind, '!' || m.kind]);
+  insert into ingestion.arrivals (lane, at, message_id, sent_at)
+  select new_lane, coalesce(scheduled, '-infinity'), id, sent where new_lane is not null;
+  return true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.replacement_of(id uuid) RETURNS uuid LANGUAGE sql STABLE
+AS $function$
+  select replaced_by from ingestion.messages where message_id = id and state = 'deleted' and reason = 'replaced'
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.report_jobs(lane_name text, ids uuid[], leases bigint[], cycles integer[], attempts integer[], elapsed_ms integer[], fractions real[], steady boolean[]) RETURNS SETOF uuid LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  l constant ingestion.lanes := ingestion.lock_lane(lane_name);
+  c constant ingestion.cursors := ingestion.cursor_of(lane_name);
+begin
+  update ingestion.line e
+     set job_lease = j.lease, job_cycle = j.cycle, job_attempt = j.attempt, job_progress = j.fraction,
+         job_started_at = case when e.job_lease = j.lease then e.job_started_at else now() - j.elapsed * interval '1 ms' end
+    from unnest(ids, leases, cycles, attempts, elapsed_ms, fractions) as j (id, lease, cycle, attempt, elapsed, fraction)
+   cross join lateral (select ctid as spot from ingestion.line where message_id = j.id limit 1) found_entry
+   where e.ctid = spot and e.lease is not distinct from j.lease and e.lane = l.name
+     and (e.job_lease, e.job_progress) is distinct from (j.lease, j.fraction);
+  -- A probe that has run for a while has evidently reached its service. End the hold now, because the job may take hours.
+  perform ingestion.refresh_groups(l, clock_timestamp(), array_agg(key), null, null)
+     from ingestion.pass_probes(c, ids, array(select case when is_steady then lease end from unnest(leases, steady) as j (lease, is_steady))) key;
+  return query select j.id from unnest(ids, cycles) as j (id, cycle)
+   cross join lateral (select * from ingestion.messages where message_id = j.id limit 1) m
+   where m.state = 'discarded' or m.version is null and m.cycle <> j.cycle;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.reset_cursor(of_lane text) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  perform ingestion.lock_lane(of_lane);
+  update ingestion.cursors set written_by = null where lane = of_lane collate "C";
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.resolve_key(id uuid, other uuid) RETURNS uuid LANGUAGE plpgsql
+AS $function$
+declare
+  stored uuid;
+begin
+  if other is not null and not exists (select from ingestion.messages where message_id = other) then return id; end if;
+  stored := ingestion.stored_id(id, other);
+  if stored <> id then
+    update ingestion.follow_ups set alias = id
+     where message_id = (select message_id from ingestion.follow_ups where message_id = stored and alias is null for update skip locked);
+  end if;
+  return stored;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.return_unused(lane_name text, ids uuid[], leases bigint[]) RETURNS void LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  l constant ingestion.lanes := ingestion.lock_lane(lane_name);
+  spots constant tid[] := array(select spot from ingestion.find_leases(l.name, ids, leases));
+  kept_until constant timestamptz := clock_timestamp() + interval '1 s';
+  keys text[];
+  places bigint[];
+begin
+  update ingestion.line set unused_lease = lease, until = kept_until where ctid = any (spots) and recalled_lease = lease;
+  if found then perform ingestion.expect_lease_end(l.name, kept_until); end if;
+  with ended as (
+    update ingestion.line set lease = null, until = null
+     where ctid = any (spots) and recalled_lease is distinct from lease returning group_key, place
+  )
+  select array_agg(group_key), array_agg(place) into keys, places from ended;
+  perform ingestion.refresh_groups(l, clock_timestamp(), keys, places, null);
+  perform pg_notify('ingestion_sent', lane_name);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.reuse_at_commit(s record, moment timestamp with time zone) RETURNS text LANGUAGE plpgsql
+AS $function$
+declare
+  old_lanes constant text[] := nullif(current_setting('ingestion.old_lanes', true), '')::text[];
+begin
+  perform set_config('ingestion.old_lanes', array(select distinct unnest(old_lanes || array[lane, '?' || kind, '!' || kind]))::text, true)
+     from ingestion.messages where message_id = s.id;
+  perform ingestion.reuse_id(
+    s.id, moment, s.kind, s.body, s.traceparent, coalesce(s.lane, 'primary'), s.group_key, greatest(s.at, moment), s.title, s.priority, s.debounce);
+  return 'reused';
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.reuse_id(id uuid, moment timestamp with time zone, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, new_due_at timestamp with time zone, new_title text, new_priority integer, new_debounce json) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  may_run constant boolean := exists (select from ingestion.commands where message_id = id and frees_key and action = 'abort');
+begin
+  update ingestion.commands set frees_key = false where message_id = id and frees_key;
+  perform ingestion.leave_family(id);
+  update ingestion.messages
+     set kind = new_kind, lane = new_lane, group_key = new_group, state = 'waiting', due_at = new_due_at,
+         -- The attempts of the canceled message keep their positions in the attempt log, and one that still runs cannot be settled.
+         cycle = cycle + (attempt > 0 or may_run)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = moment, changed_at = moment,
+         died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
+         failures = null, follows_failure = null, operation = null, owner = null, request_hash = null, reused_as = null,
+         title = new_title, priority = new_priority, debounce = new_debounce, freed_at = null
+   where message_id = id;
+  -- The body may name the message by its alias. See keys.sql.
+  if substring(new_body for 15) = '{"message_id":"' then new_body := overlay(new_body placing id::text::bytea from 16); end if;
+  delete from ingestion.message_bodies where message_id = id;
+  insert into ingestion.message_bodies (message_id, traceparent, body) values (id, new_traceparent, new_body);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.review_waiter(of_waiter uuid, may_deadlock boolean) RETURNS text LANGUAGE plpgsql
+AS $function$
+declare
+  w ingestion.open_waits;
+  culprit uuid;
+begin
+  select * into w from ingestion.open_waits where waiter = of_waiter;
+  if not found or may_deadlock then perform ingestion.forget_waits(array[of_waiter]); end if;
+  if w.id is null then return 'none'; end if;
+  if may_deadlock then perform ingestion.follow_replacements(w.id); end if;
+  -- Children tend to end in order, so this usually stops at its first row.
+  perform from ingestion.awaited_states where wait_id = w.id group by nth having not bool_or(has_ended) order by nth desc limit 1;
+  if found then
+    if may_deadlock then culprit := ingestion.find_deadlock(w); end if;
+    if culprit is null then return 'waits'; end if;
+  end if;
+  perform from ingestion.messages where message_id = of_waiter for update skip locked;
+  if not found then return 'locked'; end if;
+  if not exists (select from ingestion.open_waits where id = w.id) then return 'none'; end if;
+  return case when ingestion.end_wait(w.id, culprit is not null, culprit) then 'woken' else 'changed' end;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.review_waits() RETURNS text LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  quota constant integer := 200;
+  taken integer;
+  ended_ids uuid[];
+  queued_ids uuid[];
+  ends_at timestamptz;
+  is_complete boolean;
+  has_more boolean;
+  w record;
+  verdict text;
+  woken uuid[];
+  again uuid[];
+begin
+  if not pg_try_advisory_xact_lock(hashtextextended('ingestion.waits', 0)) then return 'done'; end if;
+  select * into taken, ended_ids, queued_ids from ingestion.take_wait_changes(quota);
+  if taken = 0 then return case when pg_relation_size('ingestion.waits') > 0 then 'quiet' else 'unused' end; end if;
+  has_more := taken = quota;
+  -- A wait for a replaced message begins anew, with the replacement.
+  queued_ids := queued_ids || array(
+    select message_id from ingestion.awaited where message_id = any (ended_ids) and ingestion.replacement_of(message_id) is not null);
+
+  for w in
+    select waiter, bool_or(is_queued) as is_queued from (values (ended_ids, false), (queued_ids, true)) c (ids, is_queued), lateral (
+      select waiter from ingestion.waits where waiter = any (ids)
+       union all
+      select waiter from ingestion.waits where id = any (array(select wait_id from ingestion.awaited where message_id = any (ids)))
+    ) affected group by waiter
+  loop
+    if ends_at is null then
+      -- Any number of messages can wait for one event, so a review has a time limit.
+      ends_at := clock_timestamp() + interval '250 ms';
+      is_complete := pg_try_advisory_xact_lock(hashtextextended('ingestion.unreported', 0));
+    end if;
+    verdict := case when clock_timestamp() < ends_at then ingestion.review_waiter(w.waiter, w.is_queued) else 'skipped' end;
+    has_more := has_more or verdict = 'skipped';
+    if verdict = 'woken' then
+      woken := array_append(woken, w.waiter);
+    elsif verdict in ('skipped', 'locked', 'changed') or verdict = 'waits' and not is_complete then
+      again := array_append(again, w.waiter);
+    end if;
+  end loop;
+  -- Short rows keep the next review within its quota.
+  insert into ingestion.wait_changes (queued) select again[n : n + 9] from generate_series(1, cardinality(again), 10) n;
+  if woken is not null then perform ingestion.wake_waiters(woken); end if;
+  return case when has_more then 'more' else 'done' end;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.run_message_now(id uuid, seen_cycle integer, seen_attempt integer, actor text, of_issued bigint, own_lane text) RETURNS text LANGUAGE plpgsql
+AS $function$
+declare
+  result text := ingestion.note_command(id, 'run_now', of_issued);
+  m ingestion.messages;
+  has_effect boolean := false;
+begin
+  if result is not null then return result; end if;
+  select * into m from ingestion.messages where message_id = id for update;
+  if ingestion.phase_of(m.state, m.reason, m.error_kind, m.attempt) = 'begun' then
+    if (m.cycle, m.attempt) is distinct from (seen_cycle, seen_attempt) then
+      -- The message has just run, and may have begun a wait that the caller has not seen.
+      update ingestion.commands set outcome = 'due' where message_id = id and action = 'run_now' and issued = of_issued;
+      return 'due';
+    end if;
+    perform ingestion.end_wait(w.id, true, null) from ingestion.open_waits w where w.waiter = m.message_id;
+  end if;
+  if m.state = 'waiting' and m.debounce is not null then
+    -- Its wait may not have begun yet.
+    update ingestion.messages set debounce = debounce::jsonb - 'maxWait' || '{"wait": 0}' where message_id = id;
+  end if;
+  if m.state = 'waiting' and m.group_key <> '' then
+    has_effect := ingestion.wake_group(ingestion.lock_any_lane(m.lane), m.group_key collate "default");
+  end if;
+  -- A retry outside the scheduler joins it, which turns its ticket into a wake-up. It stays outside if that ticket may be about to start it.
+  if m.due_at > clock_timestamp() + (case when m.lane is null then interval '5 s' else '0' end)
+     and (m.lane is not null or (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) then
+    -- Without the lock, a poll could ignore the new entry because the message is leased, and release that lease with the old due time.
+    perform ingestion.lock_any_lane(coalesce(m.lane, own_lane));
+    update ingestion.messages
+       set due_at = now(), lane = coalesce(lane, own_lane), group_key = coalesce(group_key, ''),
+           -- After an attempt, this column must keep the time at which the attempt ended.
+           changed_at = case when attempt = 0 then now() else changed_at end
+     where message_id = id;
+    perform ingestion.look_again(array[id]);
+    has_effect := true;
+  elsif m.state = 'waiting' and m.group_key <> '' and not exists (select from ingestion.line where message_id = id) then
+    -- The message became due while this command waited in the intake queue. It still goes before those that were sent after the command.
+    perform ingestion.look_again(array[id]);
+  end if;
+  if has_effect then
+    insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));
+    -- This lets `runMessageNow` recognize a repeated click.
+    perform ingestion.note_command(id, 'made_due', (extract(epoch from now()) * 1000000)::bigint);
+  end if;
+
+  result := case when m.state is null then 'unknown' when m.state = 'waiting' then 'due' else 'too_late' end;
+  update ingestion.commands set outcome = result where message_id = id and action = 'run_now' and issued = of_issued;
+  return result;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.runnable_messages(lane_name text) RETURNS integer LANGUAGE plpgsql SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  c ingestion.cursors;
+  l ingestion.lanes;
+  expired integer;
+begin
+  if lane_name = '*' then
+    return (select coalesce(max(greatest(ingestion.runnable_messages(a.name), w.queued)), 0) from ingestion.lanes a
+              left join ingestion.waiting_work w on w.place = 'depth' and w.name = a.name and w.seen_at > now() - interval '1 minute'
+             where a.paused_at is null);
+  end if;
+  c := ingestion.cursor_of(lane_name);
+  select * into l from ingestion.lanes where name = lane_name;
+  -- Earlier charts ask for `primary`, which has no kinds in a system that began without a broker. They get its busiest lane.
+  if lane_name = 'primary' and coalesce(l.kinds, '{}') = '{}' and exists (table ingestion.ran_alone) then
+    return (select coalesce(max(ingestion.runnable_messages(name)), 0) from ingestion.lanes where name <> lane_name);
+  end if;
+  if l.paused_at is not null then return 0; end if;
+  expired := (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, now()));
+  return expired + (select count(*) from (
+    select from ingestion.due_entries(c, now())
+    union all
+    select from ingestion.unplaced_kinds() kind cross join lateral ingestion.unplaced_entries(kind)
+     where (select lane from ingestion.kinds where name = kind) = lane_name
+    union all
+    select from (
+      select key, spans, greatest(0, least(
+               100000,
+               ingestion.group_width(l, key, held_since is not null) - (select count(*) from ingestion.leases_of_group(c, key)),
+               case when key <> '' then ingestion.spare_starts(rate_used_until, l.group_spacing) end)) as most
+        from ingestion.groups where lane = c.lane and ready_at between c.ready_from and now() order by ready_at
+    ) g cross join lateral ingestion.first_waiting(c.lane, g.key, g.spans, g.most)
+    limit greatest(0, least(100000, ingestion.free_slots(l, c), ingestion.spare_starts(c.rate_used_until, l.spacing)))
+  ) runnable);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.running_jobs(kinds text[], of_group text) RETURNS TABLE(id uuid, at timestamp with time zone) LANGUAGE sql STABLE
+AS $function$
+  select j.id, coalesce(j.due_at, j.started_at) from ingestion.running r cross join lateral (select * from ingestion.jobs where id = r.message_id limit 1) j
+   where j.state = 'running' and (kinds is null or j.kind = any (kinds))
+     and (of_group is null or (select group_key from ingestion.messages where message_id = j.id) = of_group)
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.schedule_of(group_key text, debounce json) RETURNS uuid LANGUAGE sql IMMUTABLE
+AS $function$
+  select case when debounce -> 'ownGroup' is not null then debounce ->> 'key'
+              when ingestion.is_schedule(group_key) then substring(group_key from ' ([0-9a-f]{8}(?:-[0-9a-f]{4}){4}[0-9a-f]{8})$') end::uuid
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.send_in(kind text, messages text, keys integer) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  calls constant text := concat('0', current_setting('ingestion.calls', true))::integer + 1;
+  ignored text;
+begin
+  -- Without its triggers, the commit would succeed and lose or miscount the messages. `enable trigger all` resets them to 'O'.
+  if not exists (select from pg_catalog.pg_trigger where tgrelid = 'ingestion.sends'::regclass and tgname = 'accept_sent' and tgenabled in ('O', 'A')) then
+    raise object_not_in_prerequisite_state using message = 'trigger accept_sent on ingestion.sends is disabled or missing. Run: order-ingestion migrate';
+  elsif current_setting('session_replication_role') = 'replica' then
+    if exists (select from pg_catalog.pg_trigger
+                where tgrelid in ('ingestion.sends'::regclass, 'ingestion.messages'::regclass, 'ingestion.arrivals'::regclass)
+                  and tgname in ('accept_sent', 'count_new', 'count_changed', 'label_new', 'label_changed') and tgenabled <> 'A') then
+      raise object_not_in_prerequisite_state using
+        message = 'our triggers have lost "enable always", which session_replication_role = replica requires. Run: order-ingestion migrate';
+    end if;
+  end if;
+  ignored := set_config('ingestion.calls', 'inserting', true);
+  insert into ingestion.sends values (kind, messages, keys > 0);
+  -- A rollback to a savepoint restores this count along with the table.
+  ignored := set_config('ingestion.calls', calls, true);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.send_job(kind text, data anycompatible DEFAULT '{}'::text, key text DEFAULT NULL::text, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS uuid LANGUAGE plpgsql
+AS $function$
+declare
+  -- MAX_BODY_BYTES in messages/body.ts, without the envelope.
+  largest constant integer := 256 * 1024 - 118;
+  id uuid := gen_random_uuid();
+  alias uuid;
+  written bytea := convert_to(coalesce(
+    case when pg_typeof(data) in ('text', 'varchar') then data::text::json else to_json(data) end::text, 'null'), 'UTF8');
+begin
+  if (octet_length(kind) between 1 and 255) is not true then
+    raise invalid_parameter_value using message = 'ingestion.send_job: kind must be the name of a kind';
+  elsif key = '' then
+    raise invalid_parameter_value using message = 'ingestion.send_job: key must not be empty. Pass null for a job without a key';
+  elsif run_at > clock_timestamp() + interval '367 days' then
+    raise invalid_parameter_value using message = 'ingestion.send_job: run_at is more than a year ahead. Choose an earlier time';
+  end if;
+  if key is not null then select * into id, alias from ingestion.ids_of_key(kind, key); end if;
+  if octet_length(written) > largest then
+    written := written || format(',"refused_by_source":"the data has %s bytes, but the limit is %s"', octet_length(written), largest)::bytea;
+  end if;
+  -- `is_uncommitted` searches for the ID in exactly this form.
+  perform ingestion.send_in(kind, format('[{"id":"%s","alias":%s,"at":%s,"debounce":{"unplaced":true},"body":%s}]',
+    id, coalesce(to_json(alias), 'null'), coalesce(to_json(run_at), 'null'),
+    to_json(encode(format('{"message_id":"%s","origin":{"system":"ingestion:send-in"},"unchecked":true,"data":', id)::bytea || written || '}', 'base64'))
+  ), (key is not null)::integer);
+  return id;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.spare_starts(used_until timestamp with time zone, spacing interval) RETURNS bigint LANGUAGE sql STABLE
+RETURN CASE WHEN ((used_until > now()) AND (spacing IS NOT NULL)) THEN (0)::double precision ELSE ceil(((10)::double precision / date_part('epoch'::text, spacing))) END;
+
+CREATE OR REPLACE FUNCTION ingestion.state_of_key(id uuid) RETURNS text LANGUAGE plpgsql
+AS $function$
+declare
+  m record;
+begin
+  select state, reason into m from ingestion.messages where message_id = id;
+  if not found then return 'unused'; end if;
+  if m.reason = 'canceled' then
+    select state, reason into m from ingestion.messages where message_id = id for update;
+  elsif m.state = 'waiting' and current_setting('transaction_isolation') <> 'read committed' then
+    -- The snapshot may hide a cancel. This raises a serialization failure in that case, instead of dropping the new message.
+    perform from ingestion.messages where message_id = id for share skip locked;
+  end if;
+  return case when m.state is null then 'unused' when m.reason = 'canceled' then 'canceled' else 'taken' end;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.storable(quoted text) RETURNS text LANGUAGE plpgsql STABLE STRICT
+AS $function$
+begin
+  -- Most strings have no escapes, and need no subtransaction.
+  if strpos(quoted, E'\\') = 0 then return btrim(quoted, '"'); end if;
+  begin
+    return quoted::json #>> '{}';
+  exception when untranslatable_character or feature_not_supported then
+    return regexp_replace(substr(quoted, 2, length(quoted) - 2), E'\\\\([\\\\"])', E'\\1', 'g');
+  end;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.stored_id(id uuid, other uuid) RETURNS uuid LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET enable_seqscan TO 'off'
+AS $function$
+begin
+  if exists (select from ingestion.messages where message_id = id) then return id; end if;
+  if other is null then select message_id into other from ingestion.follow_ups where alias = id; end if;
+  return coalesce((select message_id from ingestion.messages where message_id = other and source = 'follow-up'), id);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.stream_of(at timestamp with time zone, group_key text, priority integer, debounce json) RETURNS integer LANGUAGE sql IMMUTABLE
+RETURN ((((((CASE WHEN (group_key <> ''::text) THEN (1 + (hashtext(group_key) & 63)) ELSE 0 END * 4) + (((debounce IS NOT NULL))::integer * 2)) + ((at > '-infinity'::timestamp with time zone))::integer) * 65536) + 32768) - COALESCE(priority, 0));
+
+CREATE OR REPLACE FUNCTION ingestion.sum_up_calls(created uuid[], unused uuid[], reused uuid[], taken bigint) RETURNS jsonb LANGUAGE plpgsql
+AS $function$
+declare
+  received constant integer := coalesce(cardinality(created), 0);
+  lost constant integer := coalesce(cardinality(unused), 0) - received;
+begin
+  if unused is null and reused is null and taken = 0 then return null; end if;
+  insert into ingestion.received_totals values ('ingestion:send-in', nextval('ingestion.send_slots'), received, taken + lost, 0);
+  if reused is not null then
+    perform ingestion.detach_entries(reused, current_setting('ingestion.old_lanes')::text[]);
+  elsif created is null then
+    return null;
+  elsif lost = 0 then
+    return '{}';
+  end if;
+  return (select jsonb_object_agg(id, true) from (select unnest(unused) where lost > 0 except all select unnest(created) union all select unnest(reused)) s (id));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.take_wait_changes(quota integer, OUT taken integer, OUT ended_ids uuid[], OUT queued_ids uuid[]) RETURNS record LANGUAGE plpgsql
+AS $function$
+declare
+  saved record;
+  expires timestamptz := now() + interval '5 min';
+  next_xid xid8 := '0';
+  open_xids xid8[] := '{}';
+  last_xid xid8;
+  seen pg_snapshot;
+begin
+  select c.*, c.xmin = c.written_by::xid and c.expires_at > now() as is_valid into saved from ingestion.wait_cursor c order by n desc limit 1;
+  if saved.is_valid then
+    expires := saved.expires_at;
+    next_xid := saved.next_xid;
+    open_xids := saved.open_xids;
+  end if;
+  with changes as (
+    delete from ingestion.wait_changes where ctid = any (array(
+      select ctid from ingestion.unseen_xids(open_xids, next_xid, '18446744073709551615') cross join lateral (
+        select ctid, xid, n from ingestion.wait_changes where xid between low and high order by xid, n limit quota
+      ) c order by xid, n limit quota))
+    returning *
+  )
+  select count(*), array(select unnest(ended) from changes), array(select unnest(queued) from changes), max(xid), pg_current_snapshot()
+    into taken, ended_ids, queued_ids, last_xid, seen from changes;
+  -- An idle review writes nothing, except to renew a cursor that has expired.
+  if taken = 0 and saved.is_valid is not false then return; end if;
+
+  next_xid := least(pg_snapshot_xmax(seen), case when taken = quota then greatest(next_xid, last_xid) end);
+  open_xids := array(
+    select xid from (
+      select pg_snapshot_xip(seen) union select pg_current_xact_id_if_assigned()
+       union select xid from unnest(open_xids) xid where taken = quota and xid >= last_xid
+    ) o (xid) where xid < next_xid);
+  delete from ingestion.wait_cursor where n = saved.n;
+  insert into ingestion.wait_cursor values (coalesce(saved.n + 1, 0), next_xid, open_xids, pg_current_xact_id(), expires);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.turn(lane_name text, room integer, lease_time interval, takes_back boolean, counts_lapses_until timestamp with time zone, kept uuid[], kept_leases bigint[], done uuid[], done_leases bigint[], hold_services text[], hold_delays bigint[], returned uuid[], returned_leases bigint[], OUT new_lease bigint, OUT taken uuid[], OUT taken_lapses integer[], OUT taken_again boolean[], OUT renewed uuid[], OUT moment timestamp with time zone, OUT wake_in double precision) RETURNS record LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  l ingestion.lanes := ingestion.lock_lane(lane_name);
+  -- A sender that is committing may be silent. Check before reading the entries, and unlock at once, or all senders would have to notify.
+  sending constant bigint := hashtextextended('ingestion.sending ' || lane_name, 0);
+  has_senders constant boolean := case when pg_try_advisory_lock(sending) then not pg_advisory_unlock(sending) else true end;
+  c ingestion.cursors := ingestion.cursor_of(lane_name);
+  saved constant ingestion.cursors := c;
+  admitted record;
+  slots integer;
+  allowed integer;
+begin
+  moment := clock_timestamp();
+  if moment < c.polled_at then
+    -- The clock was set back.
+    perform ingestion.reset_cursor(lane_name);
+    c := ingestion.cursor_of(lane_name);
+  elsif moment + lease_time < c.leases_from then
+    -- This poll's leases will end below the cursor. Lower it and save it now, because `refresh_groups` reads the saved one.
+    c.leases_from := moment + lease_time;
+    c.n := (ingestion.advance_cursor(c, moment, c.leases_from)).n;
+  end if;
+  if cardinality(kept) > 0 then
+    renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
+  end if;
+  renewed := renewed || ingestion.poll_placeholders(
+    l, c, moment, moment + lease_time, takes_back, kept, kept_leases, done || returned, done_leases || returned_leases);
+  -- Admission may grant leases only if the lane has no pause or shared limit, and no lease is given back or may have expired.
+  admitted := ingestion.admit_arrivals(l, c, moment, case
+    when (l.paused_at, l.concurrency, l.spacing) is null and cardinality(returned) = 0 and c.leases_from > moment then room end, moment + lease_time);
+  l := admitted.l;
+  c := admitted.c;
+  if admitted.taken is not null then
+    taken := admitted.taken;
+    taken_lapses := array_fill(0, array[cardinality(taken)]);
+    taken_again := array_fill(false, array[cardinality(taken)]);
+  end if;
+  if cardinality(hold_services) > 0 then
+    perform ingestion.hold_groups(c, moment, done, done_leases, hold_services, hold_delays);
+    c.held_from := least(c.held_from, moment);
+  end if;
+  if cardinality(done) > 0 and c.held_from is not null then
+    perform ingestion.pass_probes(c, done, done_leases);
+  end if;
+  if cardinality(done) > 0 or admitted.changed is not null then
+    perform ingestion.release_leases(l, moment, done, done_leases, admitted.changed);
+  end if;
+  if cardinality(returned) > 0 then
+    perform ingestion.requeue_leases(l, moment, array(select spot from ingestion.find_leases(l.name, returned, returned_leases)), false);
+  end if;
+  if takes_back and c.leases_from < moment then
+    perform ingestion.requeue_leases(
+      l, moment, array(select spot from ingestion.leases_of_lane(c.lane, c.leases_from, moment)), (moment <= counts_lapses_until) is true);
+  end if;
+
+  -- During a backlog, lease less than the quota. Otherwise, lower priorities would start before the rest of a higher one is admitted.
+  slots := least(room, ingestion.free_slots(l, c), case when admitted.has_more then 1000 end);
+  allowed := least(slots, ingestion.rate_allowance(c.rate_used_until, l.spacing, l.burst, moment)) - coalesce(cardinality(taken), 0);
+  if allowed > 0 and ingestion.has_ready_group(c, moment) then
+    select taken || ids, taken_lapses || lapse_counts, taken_again || redeliveries into taken, taken_lapses, taken_again
+      from ingestion.grant_leases(l, c, moment, allowed, moment + lease_time);
+  end if;
+  if taken is not null then
+    new_lease := ingestion.turn_number();
+    -- A rate is charged when the lease is granted, so that there is no burst after a pause or a restart.
+    c.rate_used_until := coalesce(greatest(c.rate_used_until, moment) + cardinality(taken) * l.spacing, c.rate_used_until);
+  end if;
+
+  if admitted.debounces > 0 then c.debounced_from := ingestion.advance_debounced(c.debounced_from, admitted.debounces); end if;
+  if pg_current_xact_id_if_assigned() is not null or c is distinct from saved then
+    c := ingestion.advance_cursor(c, moment, moment + lease_time);
+  end if;
+  wake_in := least(case when has_senders then 20 end, case when admitted.has_more then 0 else
+    date_part('epoch', greatest(ingestion.next_turn_at(l, c, slots > coalesce(cardinality(taken), 0)), moment) - moment) * 1000 end);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.turn_number() RETURNS bigint LANGUAGE sql
+RETURN (((EXTRACT(epoch FROM statement_timestamp()) * (1000000)::numeric))::bigint % '1000000000000000'::bigint);
+
+CREATE OR REPLACE FUNCTION ingestion.unplaced_kinds() RETURNS SETOF text LANGUAGE plpgsql STABLE SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  parked text collate "C" := '!';
+begin
+  loop
+    parked := (select lane from ingestion.arrivals where lane > parked and lane < '"' order by lane limit 1);
+    exit when parked is null;
+    if exists (select from ingestion.unplaced_entries(substr(parked, 2))) then return next substr(parked, 2); end if;
+  end loop;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.unquoted(value json) RETURNS json LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN ((value #>> '{}'::text[]))::json;
+
+CREATE OR REPLACE FUNCTION ingestion.unquoted(value anyelement) RETURNS anyelement LANGUAGE sql IMMUTABLE PARALLEL SAFE
+AS $function$select value$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.unquoted(value jsonb) RETURNS jsonb LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN ((value #>> '{}'::text[]))::jsonb;
+
+CREATE OR REPLACE FUNCTION ingestion.unseen_xids(open_xids xid8[], next_xid xid8, last_xid xid8) RETURNS TABLE(low xid8, high xid8) LANGUAGE sql IMMUTABLE
+AS $function$select xid, xid from unnest(open_xids) xid where xid < next_xid union all select next_xid, last_xid$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.wake_waiters(ids uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  of_lane text;
+begin
+  -- Lock the lanes for the same reason as in `run_message_now`.
+  for of_lane in select distinct lane collate "C" from ingestion.messages where message_id = any (ids) and lane is not null order by 1 loop
+    perform ingestion.lock_any_lane(of_lane), pg_notify('ingestion_sent', of_lane);
+  end loop;
+  delete from ingestion.arrivals where ctid = any (array(
+    select a.ctid from (select distinct lane, due_at from ingestion.messages where message_id = any (ids)) m,
+           lateral (select ctid, * from ingestion.arrivals where lane = m.lane collate "C" and at = m.due_at offset 0) a
+     where (a.message_id in (select unnest(ids))) is true));
+  update ingestion.messages set due_at = least(due_at, now()) where message_id = any (ids);
+  perform ingestion.look_again(ids);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.with_outcomes(kept json, refs json, kept_at timestamp with time zone) RETURNS json LANGUAGE plpgsql STABLE SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  parts text[] := string_to_array(kept::text, '"ingestion:outcome":null');
+  r record;
+  fields text;
+  path jsonb;
+begin
+  for r in
+    select n, ref -> 'hidden' as hidden, j.result_not_kept as not_kept,
+           -- A message that has ended since then has other content. This also keeps references from forming a circle.
+           case when ref ? 'result' and j.ended_at < kept_at then j.result end as result,
+           case when ref ? 'error' then j.error end as error
+      from jsonb_array_elements(refs::jsonb) with ordinality as e (ref, n)
+      left join lateral (select * from ingestion.jobs where id = (ref ->> 'id')::uuid and created_at < kept_at) j on true
+     where n < cardinality(parts)
+  loop
+    fields := concat('{"result":', coalesce(r.result, 'null'), ',"error":', coalesce(to_json(r.error), 'null'),
+                     ',"resultNotKept":' || to_json(r.not_kept), '}');
+    for path in select jsonb_array_elements(r.hidden) loop
+      fields := jsonb_set(fields::jsonb, array(select jsonb_array_elements_text(path)), '"[hidden]"', false);
+    end loop;
+    parts[r.n] := parts[r.n] || substr(left(fields, -1), 2);
+  end loop;
+  return array_to_string(parts, '');
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.words_of(title text) RETURNS text[] LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN array_remove(regexp_split_to_array(lower("left"(title, 256)), '[^[:alnum:]]+'::text), ''::text);
+
+CREATE OR REPLACE FUNCTION ingestion.words_query(words text) RETURNS tsquery LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN ((SELECT string_agg((quote_literal(word.word) || ':*'::text), ' & '::text) AS string_agg FROM unnest(ingestion.words_of(words_query.words)) word(word)))::tsquery;
+
+CREATE TYPE ingestion.stretch AS (stream integer, at timestamp with time zone, n bigint, last_stream integer);
+
+CREATE TABLE ingestion.activity (
+  kind text NOT NULL, consumer text NOT NULL, rate double precision NOT NULL, succeeded integer NOT NULL,
+  retrying integer NOT NULL, dead integer NOT NULL, active_at timestamp with time zone, in_flight integer NOT NULL,
+  oldest_at timestamp with time zone, seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT activity_pkey PRIMARY KEY (kind, consumer)
+) WITH (fillfactor=50);
+
+CREATE TABLE ingestion.acts (
+  operation uuid NOT NULL, message_id uuid NOT NULL, at timestamp with time zone NOT NULL DEFAULT now(),
+  cycle integer NOT NULL, attempt integer NOT NULL, reason text, error_kind text, error_message text,
+  died_at timestamp with time zone, body_before bytea,
+  CONSTRAINT acts_pkey PRIMARY KEY (operation, message_id)
+);
+CREATE INDEX acts_by_message ON ingestion.acts USING btree (message_id, at);
+
+CREATE TABLE ingestion.api_tokens (
+  hash bytea NOT NULL, name text NOT NULL, role text NOT NULL,
+  created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), expires_at timestamp with time zone NOT NULL,
+  revoked_at timestamp with time zone, last_used_at timestamp with time zone,
+  CONSTRAINT api_tokens_pkey PRIMARY KEY (hash),
+  CONSTRAINT api_tokens_name_check CHECK ((name ~ '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$'::text)),
+  CONSTRAINT api_tokens_role_check CHECK ((role = ANY (ARRAY['sender'::text, 'viewer'::text, 'operator'::text])))
+);
+CREATE UNIQUE INDEX api_tokens_by_name ON ingestion.api_tokens USING btree (lower(name)) WHERE (revoked_at IS NULL);
+
+CREATE TABLE ingestion.arrivals (
+  lane text COLLATE "C" NOT NULL, at timestamp with time zone NOT NULL DEFAULT '-infinity'::timestamp with time zone,
+  n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, message_id uuid NOT NULL, sent_at timestamp with time zone,
+  xid xid8 DEFAULT pg_current_xact_id(), stream integer NOT NULL, debounce_hash integer,
+  CONSTRAINT arrivals_pkey PRIMARY KEY (lane, at, n)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
+CREATE INDEX arrivals_by_debounce ON ingestion.arrivals USING btree (debounce_hash, at, n) WHERE (debounce_hash IS NOT NULL);
+CREATE INDEX arrivals_by_stream ON ingestion.arrivals USING btree (lane COLLATE "POSIX", stream, at, n) WHERE (stream >= 0);
+CREATE INDEX arrivals_by_xid ON ingestion.arrivals USING btree (lane COLLATE "POSIX", xid) WHERE (xid IS NOT NULL);
+CREATE TRIGGER label_changed BEFORE UPDATE ON ingestion.arrivals FOR EACH ROW EXECUTE FUNCTION ingestion.label_entry();
+CREATE TRIGGER label_new BEFORE INSERT ON ingestion.arrivals FOR EACH ROW WHEN ((new.stream IS NULL)) EXECUTE FUNCTION ingestion.label_entry();
+CREATE TRIGGER refuse_older_releases AFTER INSERT ON ingestion.arrivals REFERENCING NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.refuse_older_releases();
+
+CREATE TABLE ingestion.audit (
+  id bigint NOT NULL GENERATED ALWAYS AS IDENTITY, at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
+  actor text NOT NULL, action text NOT NULL, detail jsonb NOT NULL DEFAULT '{}'::jsonb,
+  CONSTRAINT audit_pkey PRIMARY KEY (id)
+);
+CREATE INDEX audit_refusals ON ingestion.audit USING btree (at) WHERE (action = ANY (ARRAY['refused'::text, 'login_refused'::text]));
+
+CREATE TABLE ingestion.awaited (
+  wait_id uuid NOT NULL, nth integer NOT NULL, choice integer NOT NULL, message_id uuid NOT NULL, kind text, key text,
+  state text, attempt integer, progress real, due_at timestamp with time zone, result json, result_not_kept text,
+  error text, reason text, is_deleted boolean,
+  CONSTRAINT awaited_pkey PRIMARY KEY (wait_id, nth, choice)
+);
+CREATE INDEX awaited_by_message ON ingestion.awaited USING btree (message_id);
+
+CREATE TABLE ingestion.chunks (
+  message_id uuid NOT NULL, version bigint NOT NULL, start integer NOT NULL, bytes bytea NOT NULL,
+  CONSTRAINT chunks_pkey PRIMARY KEY (message_id, version, start)
+);
+
+CREATE TABLE ingestion.claims (
+  consumer uuid NOT NULL, attempts text[] NOT NULL, disconnected text[] NOT NULL, backend integer NOT NULL,
+  seen_at timestamp with time zone NOT NULL, until timestamp with time zone NOT NULL,
+  CONSTRAINT claims_pkey PRIMARY KEY (consumer)
+);
+ALTER TABLE ingestion.claims SET UNLOGGED;
+
+CREATE TABLE ingestion.commands (
+  message_id uuid NOT NULL, action text NOT NULL, issued bigint NOT NULL, outcome text,
+  frees_key boolean NOT NULL DEFAULT false,
+  CONSTRAINT commands_pkey PRIMARY KEY (message_id, action, issued)
+);
+
+CREATE TABLE ingestion.configs (
+  id uuid NOT NULL, summary text NOT NULL, seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT configs_pkey PRIMARY KEY (id)
+);
+
+CREATE TABLE ingestion.created_objects (
+  schema name COLLATE "C" NOT NULL, name name COLLATE "C" NOT NULL, follows_row_security boolean NOT NULL DEFAULT true,
+  CONSTRAINT created_objects_pkey PRIMARY KEY (schema, name)
+);
+
+CREATE TABLE ingestion.cursors (
+  lane text COLLATE "C" NOT NULL, n bigint NOT NULL, rate_used_until timestamp with time zone, written_by xid8,
+  polled_at timestamp with time zone, unseen xid8[], unseen_from xid8, next_at timestamp with time zone,
+  backlog ingestion.stretch[], first_n bigint, first_at timestamp with time zone, first_timed_n bigint,
+  leases_from timestamp with time zone, placeholders_from timestamp with time zone, ready_from timestamp with time zone,
+  busy_from timestamp with time zone, held_from timestamp with time zone, debounced_from bigint,
+  CONSTRAINT cursors_pkey PRIMARY KEY (lane, n)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000, vacuum_index_cleanup=on);
+
+CREATE TABLE ingestion.debounced (
+  message_id uuid NOT NULL, key uuid NOT NULL, n bigint NOT NULL GENERATED ALWAYS AS IDENTITY,
+  since timestamp with time zone NOT NULL, place bigint, moved_to bigint,
+  CONSTRAINT debounced_pkey PRIMARY KEY (message_id)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
+CREATE INDEX debounced_by_age ON ingestion.debounced USING btree (((COALESCE(moved_to, n) + 0)));
+CREATE INDEX debounced_keys ON ingestion.debounced USING btree (key, COALESCE(moved_to, n));
+
+CREATE TABLE ingestion.declined (
+  message_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL, steps text[] NOT NULL,
+  since timestamp with time zone NOT NULL DEFAULT now(), seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT declined_pkey PRIMARY KEY (message_id, cycle, attempt)
+);
+
+CREATE TABLE ingestion.descriptions (
+  id text NOT NULL, source text NOT NULL, table_name text NOT NULL, kind text NOT NULL, description json NOT NULL,
+  first_received_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
+  sent_at timestamp with time zone NOT NULL, applied_to text, found_in text, applied_at timestamp with time zone,
+  CONSTRAINT descriptions_pkey PRIMARY KEY (id)
+);
+CREATE INDEX descriptions_by_copy ON ingestion.descriptions USING btree (applied_to);
+CREATE INDEX descriptions_by_kind ON ingestion.descriptions USING btree (kind);
+
+CREATE TABLE ingestion.erasures (
+  message_id uuid NOT NULL, cycle integer NOT NULL, request bigint NOT NULL, has_died boolean NOT NULL,
+  due_at timestamp with time zone NOT NULL DEFAULT now(), is_cleaned boolean NOT NULL DEFAULT false, problem text,
+  CONSTRAINT erasures_pkey PRIMARY KEY (message_id, cycle, request)
+);
+CREATE INDEX erasures_due ON ingestion.erasures USING btree (due_at);
+
+CREATE TABLE ingestion.follow_ups (
+  message_id uuid NOT NULL, parent_id uuid, cycle integer NOT NULL, attempt integer NOT NULL, call integer NOT NULL,
+  deleted_ancestors uuid[], deleted_groups uuid[], follows_row boolean, alias uuid,
+  CONSTRAINT follow_ups_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX follow_ups_by_alias ON ingestion.follow_ups USING btree (alias) WHERE (alias IS NOT NULL);
+CREATE INDEX follow_ups_of_parent ON ingestion.follow_ups USING btree (parent_id, cycle, attempt, call);
+CREATE TRIGGER drop_repeated BEFORE INSERT ON ingestion.follow_ups FOR EACH ROW WHEN ((current_setting('ingestion.knows_aliases'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION ingestion.drop_repeated_follow_up();
+
+CREATE TABLE ingestion.forgotten (
+  kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, messages bigint NOT NULL,
+  CONSTRAINT forgotten_kind_source_state_attempt_reason_key UNIQUE NULLS NOT DISTINCT (kind, source, state, attempt, reason)
+);
+ALTER TABLE ingestion.forgotten REPLICA IDENTITY FULL;
+
+CREATE TABLE ingestion.groups (
+  lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
+  rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone,
+  held_for text, held_in_turn bigint, failed_probes integer, probe_lease bigint,
+  spans int8multirange NOT NULL DEFAULT '{[-9000000000000000000,9000000000000000000)}'::int8multirange,
+  stamp timestamp with time zone NOT NULL DEFAULT 'infinity'::timestamp with time zone,
+  CONSTRAINT groups_pkey PRIMARY KEY (lane, key, stamp)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
+CREATE INDEX groups_busy ON ingestion.groups USING btree (lane, stamp) WHERE (ready_at IS NULL);
+CREATE INDEX groups_held ON ingestion.groups USING btree (lane, held_since) WHERE (held_since IS NOT NULL);
+CREATE INDEX groups_ready ON ingestion.groups USING btree (lane, ready_at) WHERE (ready_at IS NOT NULL);
+
+CREATE TABLE ingestion.heartbeats (
+  source text NOT NULL, at timestamp with time zone NOT NULL,
+  CONSTRAINT heartbeats_pkey PRIMARY KEY (source)
+);
+
+CREATE TABLE ingestion.history (
+  kind text NOT NULL, minutes integer NOT NULL, since timestamp with time zone NOT NULL, succeeded integer NOT NULL,
+  failed integer NOT NULL, dead integer NOT NULL, durations bigint[] NOT NULL, waits bigint[] NOT NULL,
+  CONSTRAINT history_pkey PRIMARY KEY (kind, minutes, since)
+) WITH (fillfactor=80);
+
+CREATE TABLE ingestion.horizons (
+  lane text NOT NULL, source text NOT NULL, rounds timestamp with time zone[] NOT NULL,
+  CONSTRAINT horizons_pkey PRIMARY KEY (lane, source)
+);
+
+CREATE TABLE ingestion.installed_functions (
+  signature text NOT NULL, definition bytea NOT NULL, postgres integer NOT NULL, version integer NOT NULL,
+  sources text NOT NULL,
+  CONSTRAINT installed_functions_pkey PRIMARY KEY (signature)
+);
+
+CREATE TABLE ingestion.kept_data (
+  message_id uuid NOT NULL, kind text NOT NULL, stored_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT kept_data_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX kept_data_by_age ON ingestion.kept_data USING btree (kind, stored_at);
+
+CREATE TABLE ingestion.keyed_schedules (
+  id uuid NOT NULL, kind text NOT NULL, key text COLLATE "C" NOT NULL, cron text NOT NULL, time_zone text NOT NULL,
+  body bytea NOT NULL, group_key text, since timestamp with time zone NOT NULL,
+  next_at timestamp with time zone NOT NULL, check_at timestamp with time zone NOT NULL,
+  last_at timestamp with time zone, last_id uuid,
+  CONSTRAINT keyed_schedules_pkey PRIMARY KEY (id)
+);
+CREATE INDEX keyed_schedules_by_key ON ingestion.keyed_schedules USING btree (kind, key);
+CREATE INDEX keyed_schedules_by_time ON ingestion.keyed_schedules USING btree (kind, next_at);
+CREATE INDEX keyed_schedules_due ON ingestion.keyed_schedules USING btree (kind, check_at);
+
+CREATE TABLE ingestion.kinds (
+  name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone, first_name text,
+  CONSTRAINT kinds_pkey PRIMARY KEY (name)
+);
+
+CREATE TABLE ingestion.lane_holds (
+  lane text NOT NULL, consumer text NOT NULL, service text NOT NULL, since timestamp with time zone NOT NULL,
+  seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT lane_holds_pkey PRIMARY KEY (lane, consumer)
+);
+
+CREATE TABLE ingestion.lanes (
+  name text NOT NULL, paused_at timestamp with time zone, paused_by text, kinds text[] NOT NULL DEFAULT '{}'::text[],
+  backlog_at timestamp with time zone, checkpoint integer NOT NULL DEFAULT 0,
+  reached_by text[] NOT NULL DEFAULT '{}'::text[], primary_kind text, ordered boolean NOT NULL DEFAULT false,
+  dead_blocks boolean NOT NULL DEFAULT true, concurrency integer, spacing interval, burst integer,
+  group_concurrency integer, group_spacing interval, group_burst integer, rate_used_until timestamp with time zone,
+  order_confirmed_at timestamp with time zone, limits_confirmed_at timestamp with time zone,
+  has_intake boolean NOT NULL DEFAULT false, intake_lags_until timestamp with time zone,
+  intake_reached timestamp with time zone,
+  CONSTRAINT lanes_pkey PRIMARY KEY (name)
+);
+
+CREATE TABLE ingestion.letter_readers (
+  kind text NOT NULL, reader uuid NOT NULL, stored_until timestamp with time zone NOT NULL,
+  seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT letter_readers_pkey PRIMARY KEY (kind, reader)
+);
+
+CREATE TABLE ingestion.letter_sends (
+  message_id uuid NOT NULL, operation uuid, delivery_hash uuid,
+  started_at timestamp with time zone NOT NULL DEFAULT now(), sent_at timestamp with time zone,
+  delivered_at timestamp with time zone, expires_at timestamp with time zone, watch_until timestamp with time zone,
+  ended_at timestamp with time zone, retry_due_at timestamp with time zone, cycle integer NOT NULL,
+  attempt integer NOT NULL, canary_detour integer, seems_republished boolean, origin text NOT NULL,
+  state text COLLATE "C" NOT NULL, kind text COLLATE "C" NOT NULL, queue text COLLATE "C" NOT NULL,
+  dead_letter_queue text COLLATE "C" NOT NULL, why text,
+  CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
+);
+CREATE INDEX letter_sends_failed ON ingestion.letter_sends USING btree (operation) WHERE (state = ANY (ARRAY['not_sent'::text, 'unknown'::text]));
+CREATE INDEX letter_sends_given_back ON ingestion.letter_sends USING btree (delivery_hash) WHERE (state = 'given_back'::text);
+CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (kind, queue, COALESCE(delivered_at, started_at)) WHERE (origin = 'retry'::text);
+CREATE INDEX letter_sends_open ON ingestion.letter_sends USING btree (kind, dead_letter_queue, queue, state, COALESCE(watch_until, delivered_at, sent_at)) WHERE (state = ANY (ARRAY['queued'::text, 'delivered'::text, 'watching'::text]));
+
+CREATE TABLE ingestion.line (
+  message_id uuid NOT NULL, lane text COLLATE "C" NOT NULL, group_key text COLLATE "C" NOT NULL,
+  place bigint NOT NULL GENERATED BY DEFAULT AS IDENTITY, lease bigint, until timestamp with time zone,
+  redelivered boolean NOT NULL DEFAULT false, lapses integer NOT NULL DEFAULT 0, job_lease bigint, job_cycle integer,
+  job_attempt integer, job_started_at timestamp with time zone, job_progress real, detached_at timestamp with time zone,
+  ahead_lease bigint, abandoned_lease bigint, recalled_lease bigint, unused_lease bigint,
+  CONSTRAINT line_pkey PRIMARY KEY (message_id)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
+CREATE INDEX line_expiries ON ingestion.line USING btree (lane, ( CASE WHEN (lease IS NOT NULL) THEN until ELSE NULL::timestamp with time zone END)) WHERE ( CASE WHEN (lease IS NOT NULL) THEN until ELSE NULL::timestamp with time zone END IS NOT NULL);
+CREATE INDEX line_leases ON ingestion.line USING btree (lane, group_key, until) WHERE (lease IS NOT NULL);
+CREATE INDEX line_placeholders ON ingestion.line USING btree (lane, detached_at) WHERE (detached_at IS NOT NULL);
+CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place) WHERE (lease IS NULL);
+
+CREATE TABLE ingestion.locks (
+  name text NOT NULL, owner uuid NOT NULL, expires_at timestamp with time zone NOT NULL,
+  CONSTRAINT locks_pkey PRIMARY KEY (name)
+);
+
+CREATE TABLE ingestion.losses (
+  server text NOT NULL, noticed_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT losses_pkey PRIMARY KEY (server),
+  CONSTRAINT losses_server_check CHECK ((server = ANY (ARRAY['broker'::text, 'destination'::text])))
+);
+
+CREATE TABLE ingestion.message_bodies (
+  message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
+  kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone, life bigint,
+  CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
+);
+
+CREATE TABLE ingestion.messages (
+  message_id uuid NOT NULL, kind text NOT NULL, source text NOT NULL, state text NOT NULL,
+  cycle integer NOT NULL DEFAULT 0, attempt integer NOT NULL DEFAULT 0, revision integer NOT NULL DEFAULT 0,
+  deaths integer NOT NULL DEFAULT 0, due_at timestamp with time zone, died_at timestamp with time zone, reason text,
+  error_kind text, error_message text, cause_key uuid, title text, operation uuid, owner text, request_hash uuid,
+  first_seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
+  row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
+  erased_cycle integer, priority integer, debounce json, replaced_by uuid, freed_at timestamp with time zone,
+  died_in text, died_of text, canceled_by text, was_aborted boolean, not_retried text,
+  CONSTRAINT messages_pkey PRIMARY KEY (message_id),
+  CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
+  CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),
+  CONSTRAINT messages_state_check CHECK ((state = ANY (ARRAY['waiting'::text, 'stored'::text, 'deleted'::text, 'dead'::text, 'discarded'::text])))
+);
+CREATE INDEX messages_by_freed_key ON ingestion.messages USING btree ((((debounce ->> 'key'::text))::uuid), freed_at) WHERE (freed_at IS NOT NULL);
+CREATE INDEX messages_by_group ON ingestion.messages USING btree (group_key, kind, ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at)) WHERE (group_key <> ''::text);
+CREATE INDEX messages_by_phase ON ingestion.messages USING btree (kind COLLATE "C", ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at));
+CREATE INDEX messages_dead ON ingestion.messages USING btree (died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_by_cause ON ingestion.messages USING btree (cause_key, state, died_at, message_id) INCLUDE (source) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_by_kind ON ingestion.messages USING btree (kind, died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_by_queue ON ingestion.messages USING btree (died_in, died_at, message_id) INCLUDE (state, source, cause_key, died_of) WHERE ((died_at IS NOT NULL) AND (died_in IS NOT NULL));
+CREATE INDEX messages_dead_by_word ON ingestion.messages USING gin (array_to_tsvector(ingestion.words_of(title))) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, died_at, message_id) WHERE ((state = 'dead'::text) AND (group_key <> ''::text));
+CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));
+CREATE INDEX messages_deferred ON ingestion.messages USING btree (kind, due_at, message_id) INCLUDE (source) WHERE ingestion.is_deferred(lane, version, attempt, due_at, changed_at);
+CREATE INDEX messages_due ON ingestion.messages USING btree (due_at) WHERE (due_at IS NOT NULL);
+CREATE INDEX messages_due_outside ON ingestion.messages USING btree (due_at) WHERE ((due_at IS NOT NULL) AND (lane IS NULL));
+CREATE INDEX messages_of_owner ON ingestion.messages USING btree (owner, first_seen_at, message_id) WHERE (owner IS NOT NULL);
+CREATE TRIGGER count_changed AFTER UPDATE ON ingestion.messages REFERENCING OLD TABLE AS old_rows NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
+CREATE TRIGGER count_gone AFTER DELETE ON ingestion.messages REFERENCING OLD TABLE AS old_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
+CREATE TRIGGER count_new AFTER INSERT ON ingestion.messages REFERENCING NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
+CREATE TRIGGER look_at_deleted AFTER DELETE ON ingestion.messages FOR EACH ROW WHEN (((old.lane IS NOT NULL) AND (old.state = ANY (ARRAY['waiting'::text, 'dead'::text])))) EXECUTE FUNCTION ingestion.look_at_deleted();
+CREATE TRIGGER no_truncate BEFORE TRUNCATE ON ingestion.messages FOR EACH STATEMENT EXECUTE FUNCTION ingestion.refuse_truncate();
+
+CREATE TABLE ingestion.notification_channels (
+  name text NOT NULL, looked_at timestamp with time zone NOT NULL DEFAULT now(), deaths_until timestamp with time zone,
+  not_before timestamp with time zone NOT NULL DEFAULT now(), lease uuid, failures integer NOT NULL DEFAULT 0,
+  problem text,
+  CONSTRAINT notification_channels_pkey PRIMARY KEY (name)
+);
+
+CREATE TABLE ingestion.operations (
+  id uuid NOT NULL, act text NOT NULL, state text NOT NULL DEFAULT 'running'::text, waits_for text, actor text NOT NULL,
+  comment text, filter jsonb, message_ids uuid[], body bytea, rate integer, max_dead_share double precision,
+  canary_step integer, canary_taken integer NOT NULL DEFAULT 0, canary_dead integer NOT NULL DEFAULT 0,
+  ordered_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), finished_at timestamp with time zone,
+  until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
+  taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
+  kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
+  redirected integer NOT NULL DEFAULT 0,
+  CONSTRAINT operations_pkey PRIMARY KEY (id),
+  CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
+  CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),
+  CONSTRAINT operations_rate_check CHECK ((rate > 0)),
+  CONSTRAINT operations_state_check CHECK ((state = ANY (ARRAY['running'::text, 'paused'::text, 'stopped'::text, 'cancelled'::text, 'done'::text]))),
+  CONSTRAINT redrive_to_needs_a_release_after_1_7_0 CHECK (((to_queue IS NULL) OR (redirected = taken)))
+);
+CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at, id);
+CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);
+CREATE INDEX operations_with_body ON ingestion.operations USING gin (message_ids) WHERE (body IS NOT NULL);
+
+CREATE TABLE ingestion.pairing (
+  single boolean NOT NULL DEFAULT true, marker uuid, prefix text NOT NULL, database_id text NOT NULL,
+  running_id text NOT NULL, addresses text[] NOT NULL, written_by xid8 NOT NULL,
+  CONSTRAINT pairing_pkey PRIMARY KEY (single),
+  CONSTRAINT pairing_single_check CHECK (single)
+);
+
+CREATE TABLE ingestion.pauses (
+  names text[] NOT NULL, lanes text[] NOT NULL, paused_at timestamp with time zone NOT NULL, paused_by text,
+  CONSTRAINT pauses_pkey PRIMARY KEY (names)
+);
+
+CREATE TABLE ingestion.process_reports (
+  id uuid NOT NULL, process text NOT NULL, reason text, since timestamp with time zone NOT NULL,
+  seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT process_reports_pkey PRIMARY KEY (id)
+);
+
+CREATE TABLE ingestion.processes (
+  id uuid NOT NULL, process text NOT NULL, has_broker boolean NOT NULL, lanes text[] NOT NULL,
+  seen_at timestamp with time zone NOT NULL, format integer, backend integer, backend_start timestamp with time zone,
+  config uuid, started_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT processes_pkey PRIMARY KEY (id)
+);
+CREATE TRIGGER admit_older_consumer BEFORE INSERT OR UPDATE OF seen_at ON ingestion.processes FOR EACH ROW WHEN (((new.format IS NULL) AND (new.process ~~ 'consumer %'::text))) EXECUTE FUNCTION ingestion.admit_older_consumer();
+
+CREATE TABLE ingestion.queue_readers (
+  source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,
+  CONSTRAINT queue_readers_pkey PRIMARY KEY (source)
+);
+
+CREATE TABLE ingestion.rabbitmq_prefix (
+  only_row boolean NOT NULL DEFAULT true, prefix text NOT NULL,
+  CONSTRAINT rabbitmq_prefix_pkey PRIMARY KEY (only_row),
+  CONSTRAINT rabbitmq_prefix_only_row_check CHECK (only_row)
+);
+
+CREATE TABLE ingestion.ran_alone (
+  single boolean NOT NULL,
+  CONSTRAINT ran_alone_pkey PRIMARY KEY (single),
+  CONSTRAINT ran_alone_single_check CHECK (single)
+);
+
+CREATE TABLE ingestion.received_totals (
+  source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
+  ignored bigint NOT NULL, ignored_types jsonb,
+  CONSTRAINT received_totals_pkey PRIMARY KEY (source, slot)
+);
+
+CREATE TABLE ingestion.replaced_keys (
+  source text NOT NULL, kind text NOT NULL, table_name text NOT NULL, version bigint NOT NULL,
+  CONSTRAINT replaced_keys_pkey PRIMARY KEY (source, kind)
+);
+
+CREATE TABLE ingestion.results (
+  message_id uuid NOT NULL, cycle integer NOT NULL, result json, not_kept text, kind text NOT NULL,
+  hidden integer NOT NULL DEFAULT 0, stored_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), refs json,
+  CONSTRAINT results_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX results_by_age ON ingestion.results USING btree (kind, hidden, stored_at);
+
+CREATE TABLE ingestion.retention (
+  rules uuid NOT NULL, part text NOT NULL, page bigint NOT NULL, due_at timestamp with time zone NOT NULL,
+  ended_at timestamp with time zone,
+  CONSTRAINT retention_pkey PRIMARY KEY (rules)
+);
+
+CREATE TABLE ingestion.running (
+  message_id uuid NOT NULL, consumer uuid NOT NULL, kind text NOT NULL, source text NOT NULL, title text,
+  cycle integer NOT NULL, attempt integer NOT NULL, started_at timestamp with time zone NOT NULL,
+  until timestamp with time zone NOT NULL,
+  CONSTRAINT running_pkey PRIMARY KEY (message_id)
+) WITH (fillfactor=50, autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
+
+CREATE TABLE ingestion.schedules (
+  id uuid NOT NULL DEFAULT gen_random_uuid(), names text[] NOT NULL, cron text NOT NULL, time_zone text NOT NULL,
+  since timestamp with time zone NOT NULL, confirmed_at timestamp with time zone NOT NULL,
+  next_at timestamp with time zone NOT NULL, last_at timestamp with time zone, last_id uuid,
+  CONSTRAINT schedules_pkey PRIMARY KEY (id)
+);
+
+CREATE TABLE ingestion.seen_queues (
+  id uuid NOT NULL, reader_seen_at timestamp with time zone, use_seen_at timestamp with time zone,
+  ours_until timestamp with time zone, listed_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT seen_queues_pkey PRIMARY KEY (id)
+);
+
+CREATE TABLE ingestion.sends (
+  kind text NOT NULL, messages text NOT NULL, has_keys boolean NOT NULL
+);
+ALTER TABLE ingestion.sends SET UNLOGGED;
+CREATE CONSTRAINT TRIGGER accept_sent AFTER INSERT ON ingestion.sends DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION ingestion.accept_sent();
+
+CREATE TABLE ingestion.sent_letters (
+  message_id uuid NOT NULL, cycle integer NOT NULL, body_hash uuid NOT NULL, id_hash uuid, death_hash uuid NOT NULL,
+  route bytea NOT NULL, queue_hash uuid, retried_at timestamp with time zone, came_back boolean, repeated integer[],
+  CONSTRAINT sent_letters_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX sent_letters_by_body ON ingestion.sent_letters USING btree (body_hash, queue_hash) WHERE (queue_hash IS NOT NULL);
+CREATE INDEX sent_letters_by_id ON ingestion.sent_letters USING btree (id_hash, body_hash) WHERE (id_hash IS NOT NULL);
+CREATE INDEX sent_letters_by_queue ON ingestion.sent_letters USING btree (queue_hash, retried_at) WHERE (retried_at IS NOT NULL);
+CREATE INDEX sent_letters_repeated ON ingestion.sent_letters USING btree (message_id) WHERE (repeated IS NOT NULL);
+
+CREATE TABLE ingestion.spot_checks (
+  source text NOT NULL, history text NOT NULL, missing_version bigint NOT NULL, doubted_at timestamp with time zone,
+  CONSTRAINT spot_checks_pkey PRIMARY KEY (source)
+);
+
+CREATE TABLE ingestion.store_format (
+  single boolean NOT NULL DEFAULT true, format integer NOT NULL, opens_from integer NOT NULL, release text NOT NULL,
+  CONSTRAINT store_format_pkey PRIMARY KEY (single),
+  CONSTRAINT store_format_single_check CHECK (single)
+);
+
+CREATE TABLE ingestion.successors (
+  message_id uuid NOT NULL, noted_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
+  CONSTRAINT successors_pkey PRIMARY KEY (message_id)
+);
+
+CREATE TABLE ingestion.totals (
+  kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, cause_key uuid,
+  operation uuid, messages bigint NOT NULL, amount numeric NOT NULL,
+  CONSTRAINT totals_kind_source_state_attempt_reason_cause_key_operation_key UNIQUE NULLS NOT DISTINCT (kind, source, state, attempt, reason, cause_key, operation)
+);
+ALTER TABLE ingestion.totals REPLICA IDENTITY FULL;
+
+CREATE TABLE ingestion.totals_changes (
+  kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, cause_key uuid,
+  operation uuid, messages bigint NOT NULL DEFAULT 0, amount numeric NOT NULL DEFAULT 0
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000);
+ALTER TABLE ingestion.totals_changes REPLICA IDENTITY FULL;
+
+CREATE TABLE ingestion.unrecorded (
+  message_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL,
+  ended_at timestamp with time zone NOT NULL, due_at timestamp with time zone NOT NULL, error_kind text,
+  error_message text,
+  CONSTRAINT unrecorded_pkey PRIMARY KEY (message_id, cycle, attempt)
+);
+
+CREATE TABLE ingestion.untrusted (
+  message_id uuid NOT NULL, publisher bytea NOT NULL, body_hash bytea NOT NULL,
+  noted_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT untrusted_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX untrusted_by_publisher ON ingestion.untrusted USING btree (publisher, noted_at);
+
+CREATE TABLE ingestion.users (
+  name text NOT NULL, password_hash text NOT NULL, role text NOT NULL,
+  created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), disabled_at timestamp with time zone,
+  CONSTRAINT users_pkey PRIMARY KEY (name),
+  CONSTRAINT users_name_check CHECK ((name ~ '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$'::text)),
+  CONSTRAINT users_role_check CHECK ((role = ANY (ARRAY['customer'::text, 'viewer'::text, 'operator'::text])))
+);
+CREATE INDEX users_by_name ON ingestion.users USING btree (lower(name));
+
+CREATE TABLE ingestion.verifications (
+  source text NOT NULL, table_name text NOT NULL, began_at timestamp with time zone NOT NULL,
+  ended_at timestamp with time zone NOT NULL DEFAULT now(), result jsonb NOT NULL, kind text NOT NULL DEFAULT ''::text,
+  CONSTRAINT verifications_pkey PRIMARY KEY (source, table_name, kind)
+);
+
+CREATE TABLE ingestion.virtual_hosts (
+  id uuid NOT NULL, name text NOT NULL, marker text, address text NOT NULL, cluster text NOT NULL,
+  CONSTRAINT virtual_hosts_pkey PRIMARY KEY (id)
+);
+
+CREATE TABLE ingestion.wait_changes (
+  xid xid8 NOT NULL DEFAULT pg_current_xact_id(), n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, ended uuid[],
+  queued uuid[],
+  CONSTRAINT wait_changes_pkey PRIMARY KEY (xid, n)
+) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
+
+CREATE TABLE ingestion.wait_cursor (
+  n bigint NOT NULL, next_xid xid8 NOT NULL, open_xids xid8[] NOT NULL, written_by xid8 NOT NULL,
+  expires_at timestamp with time zone NOT NULL,
+  CONSTRAINT wait_cursor_pkey PRIMARY KEY (n)
+);
+
+CREATE TABLE ingestion.waiting_work (
+  place text NOT NULL, name text NOT NULL, progress text NOT NULL, queued bigint NOT NULL, allowed interval NOT NULL,
+  since timestamp with time zone NOT NULL DEFAULT now(), seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT waiting_work_pkey PRIMARY KEY (place, name)
+);
+
+CREATE TABLE ingestion.waits (
+  id uuid NOT NULL, waiter uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL, size integer NOT NULL,
+  passes_dead boolean NOT NULL, timed_out boolean, deadlocked_by uuid, deadline timestamp with time zone,
+  CONSTRAINT waits_pkey PRIMARY KEY (id)
+) WITH (autovacuum_vacuum_threshold=0);
+CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
+
+CREATE TABLE ingestion.watermarks (
+  kind text NOT NULL, queue text NOT NULL, up_at timestamp with time zone NOT NULL,
+  read_until timestamp with time zone NOT NULL, delivered bigint, fetched bigint,
+  CONSTRAINT watermarks_pkey PRIMARY KEY (kind, queue)
+);
+
+CREATE TABLE ingestion.letter_origins (
+  kind text NOT NULL, virtual_host uuid NOT NULL, replaces uuid[] NOT NULL, used_at timestamp with time zone,
+  CONSTRAINT letter_origins_pkey PRIMARY KEY (kind),
+  CONSTRAINT letter_origins_virtual_host_fkey FOREIGN KEY (virtual_host) REFERENCES ingestion.virtual_hosts(id)
+);
+
+CREATE TABLE ingestion.notifications (
+  channel text NOT NULL, place bigint NOT NULL GENERATED ALWAYS AS IDENTITY, id uuid NOT NULL DEFAULT gen_random_uuid(),
+  created_at timestamp with time zone NOT NULL DEFAULT now(), content jsonb NOT NULL,
+  rejections integer NOT NULL DEFAULT 0,
+  CONSTRAINT notifications_pkey PRIMARY KEY (channel, place),
+  CONSTRAINT notifications_channel_fkey FOREIGN KEY (channel) REFERENCES ingestion.notification_channels(name) ON DELETE CASCADE
+);
+
+CREATE TABLE ingestion.notified_troubles (
+  channel text NOT NULL, key text NOT NULL, state jsonb NOT NULL,
+  CONSTRAINT notified_troubles_pkey PRIMARY KEY (channel, key),
+  CONSTRAINT notified_troubles_channel_fkey FOREIGN KEY (channel) REFERENCES ingestion.notification_channels(name) ON DELETE CASCADE
+);
+
+CREATE TABLE ingestion.sessions (
+  id uuid NOT NULL, user_name text NOT NULL, issued_at timestamp with time zone NOT NULL,
+  expires_at timestamp with time zone NOT NULL, renewable_until timestamp with time zone NOT NULL,
+  revoked_at timestamp with time zone,
+  CONSTRAINT sessions_pkey PRIMARY KEY (id),
+  CONSTRAINT sessions_user_name_fkey FOREIGN KEY (user_name) REFERENCES ingestion.users(name) ON DELETE CASCADE
+);
+CREATE INDEX sessions_by_end ON ingestion.sessions USING btree (expires_at);
+CREATE INDEX sessions_of_user ON ingestion.sessions USING btree (user_name);
+
+CREATE VIEW ingestion.awaited_states AS SELECT a.wait_id,
+    a.nth,
+    a.choice,
+    a.message_id,
+    m.state,
+    m.version,
+    (
+        CASE
+            WHEN (m.state IS NULL) THEN (a.is_deleted OR ((a.key IS NULL) AND ( SELECT true
+               FROM ingestion.follow_ups
+              WHERE (follow_ups.message_id = a.message_id))))
+            ELSE ((m.state <> 'waiting'::text) AND ((m.state <> 'dead'::text) OR ( SELECT waits.passes_dead
+               FROM ingestion.waits
+              WHERE (waits.id = a.wait_id))))
+        END IS TRUE) AS has_ended
+   FROM (ingestion.awaited a
+     LEFT JOIN LATERAL ( SELECT messages.state,
+            messages.version
+           FROM ingestion.messages
+          WHERE (messages.message_id = a.message_id)
+         LIMIT 1) m ON (true));
+
+CREATE VIEW ingestion.jobs AS SELECT id,
+    kind,
+        CASE
+            WHEN (started_at IS NOT NULL) THEN 'running'::text
+            WHEN ((phase = 'new'::text) AND (due_at > statement_timestamp())) THEN 'scheduled'::text
+            WHEN (phase = ANY (ARRAY['new'::text, 'begun'::text])) THEN 'waiting'::text
+            ELSE phase
+        END AS state,
+    (attempt + ((started_at IS NOT NULL))::integer) AS attempt,
+        CASE
+            WHEN (started_at IS NOT NULL) THEN ( SELECT e.job_progress
+               FROM ingestion.line e
+              WHERE ((e.message_id = m.id) AND (e.lease = e.job_lease) AND ((e.job_cycle = m.cycle) AND (e.job_attempt = m.attempt))))
+            WHEN (phase = 'begun'::text) THEN ( SELECT
+                    CASE
+                        WHEN (NOT w.timed_out) THEN (1)::real
+                        ELSE ((( SELECT count(DISTINCT awaited_states.nth) AS count
+                           FROM ingestion.awaited_states
+                          WHERE ((awaited_states.wait_id = w.id) AND awaited_states.has_ended)))::real / (w.size)::real)
+                    END AS "case"
+               FROM ingestion.waits w
+              WHERE ((w.waiter = m.id) AND ((w.cycle = m.cycle) AND (w.attempt = m.attempt)))
+             LIMIT 1)
+            ELSE NULL::real
+        END AS progress,
+    due_at,
+        CASE
+            WHEN (phase = 'stored'::text) THEN ( SELECT
+                    CASE
+                        WHEN (r.refs IS NULL) THEN r.result
+                        ELSE ingestion.with_outcomes(r.result, r.refs, r.stored_at)
+                    END AS with_outcomes
+               FROM ingestion.results r
+              WHERE ((r.message_id = m.id) AND (r.cycle = m.cycle)))
+            ELSE NULL::json
+        END AS result,
+        CASE
+            WHEN ((phase = 'stored'::text) AND (erased_cycle = cycle)) THEN 'erased'::text
+            WHEN (phase = 'stored'::text) THEN ( SELECT r.not_kept
+               FROM ingestion.results r
+              WHERE ((r.message_id = m.id) AND (r.cycle = m.cycle)))
+            ELSE NULL::text
+        END AS result_not_kept,
+    error_message AS error,
+    reason,
+    title,
+    source,
+    created_at,
+    started_at,
+        CASE
+            WHEN (phase = ANY (ARRAY['stored'::text, 'replaced'::text, 'dead'::text, 'discarded'::text])) THEN changed_at
+            ELSE NULL::timestamp with time zone
+        END AS ended_at,
+    replaced_by
+   FROM ( SELECT u.id,
+            u.kind,
+            u.source,
+            u.title,
+            u.cycle,
+            u.attempt,
+            u.phase,
+            u.due_at,
+            u.reason,
+            u.error_message,
+            u.created_at,
+            u.changed_at,
+            u.erased_cycle,
+            u.replaced_by,
+            u.has_row,
+                CASE
+                    WHEN (u.phase = ANY (ARRAY['new'::text, 'begun'::text, 'retrying'::text])) THEN ( SELECT r.started_at
+                       FROM ingestion.running r
+                      WHERE ((r.message_id = u.id) AND ((r.cycle = u.cycle) AND (r.attempt = u.attempt)) AND (r.until > statement_timestamp())))
+                    ELSE NULL::timestamp with time zone
+                END AS started_at
+           FROM ( SELECT messages.message_id AS id,
+                    messages.kind,
+                    messages.source,
+                    messages.title,
+                    messages.cycle,
+                    messages.attempt,
+                    ingestion.phase_of(messages.state, messages.reason, messages.error_kind, messages.attempt) AS phase,
+                    messages.due_at,
+                    messages.reason,
+                    messages.error_message,
+                    messages.first_seen_at AS created_at,
+                    messages.changed_at,
+                    messages.erased_cycle,
+                    messages.replaced_by,
+                    true AS has_row
+                   FROM ingestion.messages
+                UNION ALL
+                 SELECT running.message_id,
+                    running.kind,
+                    running.source,
+                    running.title,
+                    running.cycle,
+                    running.attempt,
+                    'new'::text AS text,
+                    NULL::timestamp with time zone AS timestamptz,
+                    NULL::text AS text,
+                    NULL::text AS text,
+                    running.started_at,
+                    NULL::timestamp with time zone AS timestamptz,
+                    NULL::integer AS int4,
+                    NULL::uuid AS uuid,
+                    false
+                   FROM ingestion.running) u) m
+  WHERE (has_row OR ((started_at IS NOT NULL) AND (NOT (EXISTS ( SELECT
+           FROM ingestion.messages
+          WHERE (messages.message_id = m.id)
+         OFFSET 0)))));
+
+CREATE VIEW ingestion.open_waits AS SELECT w.id,
+    w.waiter,
+    w.size,
+    w.passes_dead,
+    m.kind,
+    m.lane,
+    m.group_key,
+    m.debounce,
+    m.due_at
+   FROM (ingestion.waits w
+     CROSS JOIN LATERAL ( SELECT messages.message_id,
+            messages.kind,
+            messages.source,
+            messages.state,
+            messages.cycle,
+            messages.attempt,
+            messages.revision,
+            messages.deaths,
+            messages.due_at,
+            messages.died_at,
+            messages.reason,
+            messages.error_kind,
+            messages.error_message,
+            messages.cause_key,
+            messages.title,
+            messages.operation,
+            messages.owner,
+            messages.request_hash,
+            messages.first_seen_at,
+            messages.changed_at,
+            messages.reused_as,
+            messages.version,
+            messages.content,
+            messages.row_key,
+            messages.error_stack,
+            messages.follows_failure,
+            messages.lane,
+            messages.group_key,
+            messages.failures,
+            messages.erased_cycle,
+            messages.priority,
+            messages.debounce
+           FROM ingestion.messages
+          WHERE (messages.message_id = w.waiter)
+         LIMIT 1) m)
+  WHERE ((w.timed_out IS NULL) AND ((m.state = 'waiting'::text) AND (m.cycle = w.cycle) AND (m.attempt = w.attempt)));
+
+CREATE OR REPLACE FUNCTION ingestion.admit_arrivals(INOUT l ingestion.lanes, INOUT c ingestion.cursors, moment timestamp with time zone, room integer, lease_end timestamp with time zone, OUT taken uuid[], OUT changed uuid[], OUT has_more boolean, OUT debounces integer) RETURNS record LANGUAGE plpgsql
+AS $function$
+declare
+  quota constant integer := 2000;
+  chosen constant record := ingestion.choose_pending(l, c, moment, quota);
+  spots constant tid[] := chosen.spots;
+  of_lane text collate "C" := l.name;
+  ids uuid[];
+  times timestamptz[];
+  keys text[];
+  places bigint[];
+  others json;
+  prioritized uuid[];
+  debounced uuid[];
+  ignored uuid[];
+  runs uuid[];
+  run_places bigint[];
+  new_lease bigint;
+begin
+  c := chosen.c;
+  if spots is null then return; end if;
+  if chosen.lags_until is not null then
+    l.intake_lags_until := chosen.lags_until;
+    update ingestion.lanes set intake_lags_until = greatest(intake_lags_until, l.intake_lags_until) where name = l.name;
+  end if;
+  -- Trick: full join.
+  with gone as (delete from ingestion.arrivals where ctid = any (spots) returning ctid as spot, message_id, at)
+  select array_agg(message_id order by nth), array_agg(at order by nth) into ids, times
+    from gone full join unnest(spots) with ordinality as s (spot, nth) using (spot);
+  if c.backlog is not null then c := ingestion.trim_backlog(c, moment); end if;
+  -- Otherwise, the backlog is waiting for the intake queue or for jobs from SQL, and another poll would not help.
+  has_more := c.backlog is not null and cardinality(spots) >= case when l.ordered then quota else 1 end;
+  if ids is null then return; end if;
+
+  if cardinality(ids) <= room and c.backlog is null and not ingestion.has_ready_group(c, moment) then
+    new_lease := ingestion.turn_number();
+  end if;
+  places := ingestion.new_places(cardinality(ids));
+  with seen as materialized (
+    select a.id, a.nth, places[a.nth] as new_place, m.group_key, m.due_at, m.priority, coalesce(e.lane, m.lane) as lane,
+           case when coalesce(e.lane, m.lane) <> of_lane then 'elsewhere'
+                when e.lease is null and not e.redelivered then 'changed'
+                -- If the message is leased or awaits a redelivery, its release will check it.
+                when e.place is not null or m.lane is null or m.state <> 'waiting' then 'ignored'
+                -- The message was postponed or replaced after this entry was added.
+                when a.at > '-infinity' and (m.due_at > moment or m.revision > 0 and m.due_at > a.at) then 'early'
+                when m.debounce -> 'ownGroup' is not null
+                  or ingestion.is_schedule(m.group_key) and ingestion.has_run_elsewhere(c, m.group_key) then 'run'
+                when m.debounce is not null then 'debounced'
+                else 'new' end as verdict
+      from unnest(ids, times) with ordinality as a (id, at, nth)
+      left join lateral (select lane, place, lease, redelivered from ingestion.line where message_id = a.id limit 1) e on true
+      left join lateral (
+        select lane, state, group_key, due_at, priority, revision, debounce from ingestion.messages where message_id = a.id limit 1) m on true
+  ), added as (
+    insert into ingestion.line (message_id, lane, group_key, place, lease, until)
+    select id, of_lane, group_key, ingestion.place_of(l, group_key, priority, new_place),
+           case when group_key = '' then new_lease end, case when group_key = '' and new_lease is not null then lease_end end
+      from seen where verdict = 'new' order by nth
+    on conflict do nothing returning message_id, group_key, place, lease
+  )
+  select array_agg(message_id order by place) filter (where lease is not null),
+         array_agg(group_key) filter (where lease is null), array_agg(place) filter (where lease is null),
+         (select json_agg(seen) from seen where verdict <> 'new') into taken, keys, places, others from added;
+  if keys is not null then perform ingestion.refresh_groups(l, moment, keys, places, null); end if;
+  -- Starting a statement costs more than running it for one message, so the rare verdicts have their own.
+  if others is null then return; end if;
+
+  with seen as (
+    select * from json_to_recordset(others) as s (id uuid, nth bigint, new_place bigint, due_at timestamptz, priority integer, lane text, verdict text)
+  ), passed_on as (
+    insert into ingestion.arrivals (lane, at, message_id)
+    select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
+     where verdict in ('elsewhere', 'early') order by nth
+  )
+  select array_agg(id) filter (where verdict = 'changed'), array_agg(id) filter (where verdict = 'ignored'),
+         array_agg(id) filter (where verdict = 'changed' and priority is not null),
+         array_agg(id order by nth) filter (where verdict in ('debounced', 'run')),
+         array_agg(id order by nth) filter (where verdict = 'run'), array_agg(new_place order by nth) filter (where verdict = 'run')
+    into changed, ignored, prioritized, debounced, runs, run_places from seen;
+  if prioritized is not null then perform ingestion.reposition(l, moment, prioritized); end if;
+  if ignored is not null then perform ingestion.free_debounce_keys(l.name, ignored); end if;
+  if runs is not null then perform ingestion.line_up_runs(c, moment, runs, run_places); end if;
+  if debounced is not null then perform ingestion.debounce(l, c, moment, debounced, chosen.cut_hash); end if;
+  debounces := cardinality(debounced);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.advance_cursor(c ingestion.cursors, moment timestamp with time zone, lease_end timestamp with time zone) RETURNS ingestion.cursors LANGUAGE plpgsql
+AS $function$
+begin
+  -- Renew the old stamps of busy groups. Otherwise, a job that runs for hours would hold `busy_from` back for that long.
+  if c.busy_from < moment - interval '5 s' then
+    update ingestion.groups set stamp = moment where ctid = any (array(
+      select ctid from ingestion.groups
+       where lane = c.lane and ready_at is null and stamp between c.busy_from and moment - interval '4 s' order by stamp));
+  end if;
+  select least(lease_end, (select until from ingestion.leases_of_lane(c.lane, c.leases_from, lease_end) limit 1)),
+         least(moment, (select detached_at from ingestion.line where lane = c.lane and detached_at >= c.placeholders_from order by 1 limit 1)),
+         least(moment, (select ready_at from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by 1 limit 1)),
+         least(moment, (select stamp from ingestion.groups where lane = c.lane and ready_at is null and stamp >= c.busy_from order by 1 limit 1)),
+         (select held_since from ingestion.groups where lane = c.lane and held_since >= c.held_from order by 1 limit 1)
+    into c.leases_from, c.placeholders_from, c.ready_from, c.busy_from, c.held_from;
+  c.n := coalesce(c.n + 1, 0);
+  c.polled_at := moment;
+  c.written_by := pg_current_xact_id();
+  with old as (delete from ingestion.cursors where lane = c.lane and n = c.n - 1)
+  insert into ingestion.cursors select (c).*;
+  return c;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.apply_rules(wanted ingestion.lanes, may_loosen boolean) RETURNS void LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  l ingestion.lanes := ingestion.lock_lane(wanted.name);
+  moment constant timestamptz := clock_timestamp();
+  of_lane text collate "C" := l.name;
+begin
+  if l.ordered and not may_loosen then
+    wanted.dead_blocks := l.dead_blocks or wanted.ordered and wanted.dead_blocks;
+    wanted.ordered := true;
+  end if;
+  update ingestion.lanes
+     set ordered = wanted.ordered, dead_blocks = wanted.dead_blocks, concurrency = wanted.concurrency, spacing = wanted.spacing,
+         burst = wanted.burst, group_concurrency = wanted.group_concurrency, group_spacing = wanted.group_spacing,
+         group_burst = wanted.group_burst, limits_confirmed_at = moment
+   where name = l.name;
+  -- Every consumer calls this when it starts, so a restart also finds rows that were edited by hand.
+  perform ingestion.reset_cursor(l.name);
+  -- If the rate was raised, starts that were charged at the old rate must not delay new ones.
+  update ingestion.cursors set rate_used_until = moment + wanted.burst * wanted.spacing
+   where lane = of_lane and rate_used_until > moment + coalesce(wanted.burst * wanted.spacing, '0');
+  if (l.ordered, l.dead_blocks, l.group_concurrency, l.group_spacing, l.group_burst) is not distinct from
+     (wanted.ordered, wanted.dead_blocks, wanted.group_concurrency, wanted.group_spacing, wanted.group_burst) then
+    return;
+  end if;
+  update ingestion.groups set rate_used_until = moment + wanted.group_burst * wanted.group_spacing
+   where lane = of_lane and rate_used_until > moment + coalesce(wanted.group_burst * wanted.group_spacing, '0');
+  -- Retries and dead letters that have kept their places may have to leave.
+  perform ingestion.release_leases(wanted, moment, null, null, array(
+    select message_id from ingestion.line where lane = of_lane and lease is null and until is not null));
+  perform ingestion.refresh_groups(wanted, moment, array(select key from ingestion.groups where lane = of_lane), null, null);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.before_unplaced(l ingestion.lanes, spots tid[]) RETURNS tid[] LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  return array(
+    with of_lane as materialized (
+      select name, coalesce(first_name, name) as first_name, served_at > max(served_at) over () - interval '1 min' as is_served
+        from ingestion.kinds where lane = l.name
+    ), oldest as materialized (
+      select array(select name from of_lane where first_name = k.first_name) as names, e.n,
+             coalesce(e.sent_at, (select first_seen_at from ingestion.messages where message_id = e.message_id)) as at
+        from of_lane k cross join lateral (select * from ingestion.unplaced_entries(k.name) limit 1) e where k.is_served
+    )
+    select s.spot from unnest(spots) s (spot) cross join lateral (select * from ingestion.arrivals where ctid = s.spot limit 1) a
+     where not ingestion.has_group_or_key(a.stream) or not exists (
+       select from oldest o where (a.n > o.n or a.at > o.at)
+          and (l.ordered or (select kind from ingestion.messages where message_id = a.message_id) = any (o.names)) offset 0));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.choose_pending(l ingestion.lanes, INOUT c ingestion.cursors, moment timestamp with time zone, quota integer, OUT spots tid[], OUT cut_hash integer, OUT lags_until timestamp with time zone) RETURNS record LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  seen integer;
+  has_timed boolean;
+  earliest timestamptz;
+  has_unplaced boolean;
+  allowed tid[];
+  -- This limits the search for `next_at`. Waits that end early leave many deleted entries further ahead.
+  horizon constant timestamptz := moment + interval '5 min';
+begin
+  select count(*), array_agg(spot order by at = '-infinity', at, n) filter (where at <= moment),
+         bool_or(at > '-infinity' and at <= moment), min(at) filter (where at > moment),
+         case when c.backlog is not null or count(*) = quota or ingestion.has_group_or_key(max(stream)) then exists (
+           select from ingestion.arrivals where lane = any (array(select '!' || name from ingestion.kinds where lane = l.name))) end
+    into seen, spots, has_timed, earliest, has_unplaced from (select * from ingestion.unseen_entries(c, moment) limit quota) e;
+  if seen = quota or c.backlog is not null or l.ordered and has_timed then
+    c := ingestion.extend_backlog(c, moment);
+    if l.ordered then
+      lags_until := ingestion.expect_intake_lag(l, c.first_at, moment);
+      l.intake_lags_until := coalesce(lags_until, l.intake_lags_until);
+      spots := ingestion.merge_pending(l, c, moment, quota);
+    else
+      select w.spots, w.cut_hash into spots, cut_hash from ingestion.with_whole_keys(c, moment, quota, ingestion.share_quota(c, moment, quota)) w;
+    end if;
+  end if;
+  if has_unplaced and spots is not null then
+    allowed := ingestion.before_unplaced(l, spots);
+    -- The other entries wait in the backlog.
+    if allowed <> spots and c.backlog is null then c := ingestion.extend_backlog(c, moment); end if;
+    spots := allowed;
+  end if;
+
+  if seen = quota or c.next_at <= moment then
+    c.next_at := coalesce((select at from ingestion.arrivals where lane = c.lane and at > moment and at < horizon order by at limit 1), horizon);
+  end if;
+  c.next_at := least(c.next_at, earliest);
+  -- If nothing was unseen, the old snapshot is still right. Keeping it spares an idle poll a write.
+  if seen > 0 or c.unseen_from is null then
+    c.unseen := array(select pg_snapshot_xip(pg_current_snapshot()));
+    c.unseen_from := pg_snapshot_xmax(pg_current_snapshot());
+  end if;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.cursor_of(of_lane text) RETURNS ingestion.cursors LANGUAGE plpgsql STABLE SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET enable_sort TO 'off'
+AS $function$
+declare
+  last record;
+  c ingestion.cursors;
+begin
+  select s as saved, s.xmin = s.written_by::xid as is_valid into last from ingestion.cursors s where lane = of_lane collate "C" order by n desc limit 1;
+  if last.is_valid then return last.saved; end if;
+  c.lane := of_lane;
+  c.n := (last.saved).n;
+  c.rate_used_until := (last.saved).rate_used_until;
+  select start, start, start, start, start, start, 0 from (values (timestamptz '-infinity')) v (start)
+    into c.next_at, c.leases_from, c.placeholders_from, c.ready_from, c.busy_from, c.held_from, c.debounced_from;
+  return c;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.debounce(l ingestion.lanes, c ingestion.cursors, moment timestamp with time zone, ids uuid[], cut_hash integer) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  of_lane text collate "C" := l.name;
+  first_new bigint;
+  keys uuid[];
+  replacements jsonb;
+  replaced uuid[];
+  postponed uuid[];
+  group_keys text[];
+  places bigint[];
+begin
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.debounced', 0));
+  with given as (
+    select i.id, i.nth, m.due_at, m.changed_at, (m.debounce ->> 'key')::uuid as key, ingestion.is_unique(m.debounce) as is_unique
+      from unnest(ids) with ordinality as i (id, nth) cross join lateral (select * from ingestion.messages where message_id = i.id limit 1) m
+  ), added as (
+    insert into ingestion.debounced (message_id, key, since)
+    select id, key, moment from given where key is not null
+     -- Orders delayed messages among the others by due time. The running maximum keeps the order of admission within each of the two sets.
+     order by case when not is_unique then max(due_at) over (partition by due_at > changed_at order by nth) end, nth
+        on conflict do nothing returning n
+  )
+  select (select min(n) from added), array_agg(distinct key) filter (where is_unique) into first_new, keys from given;
+  if first_new is not null and keys is not null then perform ingestion.drop_repeats(c, moment, keys, first_new); end if;
+  keys := array(select distinct d.key from unnest(ids) as i (id) cross join lateral (select * from ingestion.debounced where message_id = i.id limit 1) d);
+
+  -- Locked messages are skipped. At worst, one runs early, or runs before the one that would have replaced it.
+  with unstarted as materialized (
+    select d.message_id, d.key, d.n, d.n = max(d.n) over of_key as is_last,
+           first_value(d.message_id) over (of_key order by d.n desc) as last_id,
+           min(d.since) over of_key as since, min(coalesce(e.place, d.place)) over of_key as place
+      from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
+      left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
+     cross join lateral (
+       select from ingestion.messages
+        where message_id = d.message_id and e.lease is null and e.redelivered is not true and not ingestion.is_unique(debounce)
+          and ingestion.schedule_of(group_key, debounce) is null
+          -- A redriven dead letter has old data, and an operator wants it to run. So it neither replaces nor is replaced.
+          and state = 'waiting' and attempt = 0 and operation is null and lane = l.name limit 1 for update skip locked) m
+    window of_key as (partition by d.key)
+  ), inherited as (
+    -- The last message inherits the earliest `since` and place of its key. Trick: update by conflict.
+    insert into ingestion.debounced (message_id, key, since, place)
+    select message_id, key, since, place from unstarted where is_last and n >= first_new and since < moment
+        on conflict (message_id) do update set since = excluded.since, place = excluded.place
+  )
+  select jsonb_object_agg(message_id, last_id) filter (where not is_last), array_agg(message_id) filter (where is_last and n >= first_new)
+    into replacements, postponed from unstarted;
+
+  if replacements is not null then replaced := ingestion.mark_replaced(replacements); end if;
+  update ingestion.messages m
+     set due_at = least(moment + (debounce ->> 'wait')::float8 * interval '1 ms',
+                        (select since from ingestion.debounced where message_id = m.message_id) + (debounce ->> 'maxWait')::float8 * interval '1 ms')
+   where message_id = any (postponed) and debounce ->> 'wait' <> '0';
+
+  places := ingestion.new_places(cardinality(keys));
+  with firsts as materialized (
+    select m.message_id, m.lane, m.group_key, m.due_at, m.priority, m.debounce, d.n, d.place,
+           m.due_at <= moment and m.lane = l.name and (ingestion.debounce_hash(m.debounce) = cut_hash) is not true as is_ready
+      from unnest(keys) as k (key)
+     cross join lateral (select * from ingestion.debounced_of(c, k.key) limit 1) d
+     cross join lateral (select * from ingestion.messages where message_id = d.message_id limit 1) m
+      left join lateral (select * from ingestion.line where message_id = d.message_id limit 1) e on true
+     where m.state = 'waiting' and m.lane is not null and e.place is null
+  ), timed as (
+    insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
+    select lane, due_at, message_id, ingestion.stream_of(due_at, group_key, priority, debounce), ingestion.debounce_hash(debounce)
+      from firsts where not is_ready order by n
+  ), added as (
+    -- A message takes the place of the one that it has replaced. Otherwise, a key that keeps changing would never get through a backlog.
+    insert into ingestion.line (message_id, lane, group_key, place)
+    select message_id, of_lane, group_key, ingestion.place_of(l, group_key, priority, coalesce(
+             case when not (l.ordered and group_key <> '') or ingestion.schedule_of(group_key, debounce) is not null then place end,
+             places[row_number() over (order by n)]))
+      from firsts where is_ready order by n returning group_key, place
+  )
+  select array_agg(group_key), array_agg(place) into group_keys, places from added;
+  perform ingestion.refresh_groups(l, moment, group_keys, places, null);
+  if replaced is not null then
+    perform ingestion.release_leases(l, moment, null, null, replaced);
+  end if;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.debounced_of(c ingestion.cursors, of_key uuid) RETURNS SETOF ingestion.debounced LANGUAGE sql STABLE
+AS $function$
+  select * from ingestion.debounced where key = of_key and coalesce(moved_to, n) >= c.debounced_from order by n
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.drop_repeats(c ingestion.cursors, moment timestamp with time zone, keys uuid[], first_new bigint) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  replacements jsonb;
+  locked uuid[];
+begin
+  with members as materialized (
+    select d.message_id, d.key, d.n, m.is_new,
+           (select message_id from ingestion.messages
+             where m.is_new and (debounce ->> 'key')::uuid = d.key and freed_at > m.first_seen_at order by freed_at limit 1) as ended_id
+      from unnest(keys) as k (key) cross join lateral ingestion.debounced_of(c, k.key) d
+     cross join lateral (
+       select first_seen_at, d.n >= first_new and attempt = 0 and operation is null and ingestion.is_unique(debounce) as is_new
+         from ingestion.messages where message_id = d.message_id and state = 'waiting' limit 1) m
+  ), repeats as materialized (
+    select message_id, other,
+           exists (select from ingestion.messages where message_id = j.message_id and state = 'waiting' for update skip locked) as is_ours
+      from (select *, coalesce(ended_id, first_value(message_id) over (partition by key order by ended_id is not null, is_new, n)) as other
+              from members) j
+     where is_new and other <> message_id
+  )
+  select jsonb_object_agg(message_id, other) filter (where is_ours), array_agg(message_id) filter (where not is_ours)
+    into replacements, locked from repeats;
+  if replacements is not null then perform ingestion.mark_replaced(replacements); end if;
+  if locked is null then return; end if;
+  -- These rows are locked, so a later poll has to decide.
+  delete from ingestion.debounced where message_id = any (locked);
+  insert into ingestion.arrivals (lane, at, message_id, stream)
+  select c.lane, moment + interval '250 ms', id, ingestion.stream_of(moment, '', null, '{}') from unnest(locked) id;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.due_entries(c ingestion.cursors, moment timestamp with time zone) RETURNS TABLE(spot tid, n bigint, message_id uuid) LANGUAGE sql STABLE
+AS $function$
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n order by at, n)
+  union all
+  (select ctid, n, message_id from ingestion.arrivals where lane = c.lane and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment order by at, n)
+  union all
+  select spot, n, message_id from ingestion.unseen_entries(c, moment)
+   where at <= moment and (at = '-infinity' and n >= c.first_n or (at, n) >= (c.first_at, c.first_timed_n)) is not true
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.entries_in(of_lane text, s ingestion.stretch, moment timestamp with time zone) RETURNS TABLE(spot tid, stream integer, at timestamp with time zone, n bigint) LANGUAGE sql STABLE
+AS $function$
+  (select ctid, stream, at, n from ingestion.arrivals
+    where lane collate "POSIX" = of_lane and stream >= 0 and stream = s.stream and (at, n) >= (s.at, s.n) and at <= moment order by stream, at, n)
+  union all
+  (select ctid, stream, at, n from ingestion.arrivals
+    where lane collate "POSIX" = of_lane and stream >= 0 and stream > s.stream and stream <= s.last_stream and at <= moment order by stream, at, n)
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.expect_intake_lag(l ingestion.lanes, oldest timestamp with time zone, moment timestamp with time zone) RETURNS timestamp with time zone LANGUAGE sql STABLE
+RETURN CASE WHEN ((l).has_intake AND ((oldest >= COALESCE((l).intake_lags_until, '-infinity'::timestamp with time zone)) AND (oldest <= (moment - '00:00:03'::interval)))) THEN (moment + '00:00:05'::interval) ELSE NULL::timestamp with time zone END;
+
+CREATE OR REPLACE FUNCTION ingestion.extend_backlog(c ingestion.cursors, moment timestamp with time zone) RETURNS ingestion.cursors LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  -- These limits bound the time of a poll. Beyond either, the backlog gets one stretch for each section instead of each stream.
+  most_entries constant integer := 50000;
+  most_stretches constant integer := 500;
+  fresh record;
+begin
+  select sum(size) as size, min(immediate_n) as first_n, min(timed_at) filter (where is_due) as first_at,
+         array_agg((stream, at, n, stream)::ingestion.stretch) filter (where is_due) as stretches
+    into fresh from (
+      select stream, at <= moment as is_due, count(*) as size, min(at) as at, min(n) as n,
+             min(n) filter (where at = '-infinity') as immediate_n, min(at) filter (where at > '-infinity') as timed_at
+        from (select * from ingestion.unseen_entries(c, moment) limit most_entries) e group by 1, 2) s;
+  if fresh.size = most_entries then
+    c.backlog := array(select (s, '-infinity', 0, s + 65535)::ingestion.stretch from generate_series(0, 259 * 65536, 65536) s);
+    select 0, '4713-01-01 BC', 0 into c.first_n, c.first_at, c.first_timed_n;
+    return ingestion.trim_backlog(c, moment);
+  end if;
+
+  c.first_n := least(c.first_n, fresh.first_n);
+  if fresh.first_at <= coalesce(c.first_at, 'infinity') then
+    c.first_at := fresh.first_at;
+    c.first_timed_n := 0;
+  end if;
+  c.backlog := array(select distinct on (s.stream, s.last_stream) s from unnest(c.backlog || fresh.stretches) s order by s.stream, s.last_stream, s);
+  if cardinality(c.backlog) > most_stretches then
+    c.backlog := array(select distinct on (stream >> 16) (stream, at, n, stream | 65535)::ingestion.stretch
+                         from unnest(c.backlog) order by stream >> 16, stream, at, n);
+  end if;
+  return c;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.extend_waits(ids uuid[], uptime interval) RETURNS SETOF ingestion.waits LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+begin
+  ids := array(
+    select w.id from ingestion.waits w,
+           lateral (select coalesce(w.deadline, due_at) as at from ingestion.open_waits where id = w.id limit 1) deadline
+     where w.id = any (ids) and exists (
+       select from ingestion.awaited a left join lateral (select * from ingestion.messages where message_id = a.message_id limit 1) m on true
+        where a.wait_id = w.id and a.key is not null and case
+          -- If the deadline passed while consumers were down, the event may be on its way from the broker or from another handler.
+          when m.state is null then uptime < interval '5 s' and deadline.at < now() - uptime
+          else m.first_seen_at <= deadline.at and ingestion.is_pending_event(m, w.waiter, deadline.at) end offset 0));
+  if cardinality(ids) = 0 then return; end if;
+  perform ingestion.lock_waits();
+  return query update ingestion.waits w set deadline = coalesce(deadline, (select due_at from ingestion.messages where message_id = w.waiter))
+                where id = any (ids) and timed_out is null returning *;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_deadlock(w ingestion.open_waits) RETURNS uuid LANGUAGE plpgsql
+AS $function$
+begin
+  if coalesce(w.group_key, '') = '' and w.debounce is null and not exists (select from ingestion.awaited where message_id = w.waiter) then
+    return null;
+  end if;
+  return (
+    with recursive reached (entry, wait_id) as (
+      select null::uuid, w.id
+       union
+      select coalesce(r.entry, a.message_id), o.id from reached r,
+             lateral (select *, bool_or(has_ended) over (partition by nth) as is_over from ingestion.awaited_states where wait_id = r.wait_id) a,
+             lateral (select id from ingestion.open_waits where waiter = any (ingestion.holders_of(a.message_id)) offset 0) o
+       where a.state = 'waiting' and not a.is_over
+    )
+    select entry from reached where wait_id = w.id and entry is not null limit 1);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_group(c ingestion.cursors, of_key text) RETURNS TABLE(spot tid, stamp timestamp with time zone, spans int8multirange, ready_at timestamp with time zone, rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone, held_for text, failed_probes integer, probe_lease bigint) LANGUAGE sql STABLE
+AS $function$
+  select ctid, stamp, spans, ready_at, rate_used_until, held_since, held_until, held_for, failed_probes, probe_lease from ingestion.groups
+   where lane = c.lane and key = of_key and stamp >= least(c.ready_from, c.busy_from) order by stamp desc limit 1
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.find_schedules(kinds text[], first_key text, most integer, with_bodies boolean) RETURNS SETOF ingestion.keyed_schedules LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path TO 'pg_catalog', 'pg_temp' SET enable_seqscan TO 'off'
+AS $function$
+begin
+  if not (case when with_bodies then ingestion.caller_may('select', 'ingestion.message_bodies')
+               else ingestion.caller_may('insert', 'ingestion.sends') or ingestion.caller_may('select', 'ingestion.jobs') end) then
+    raise insufficient_privilege using message = 'permission denied for table keyed_schedules';
+  end if;
+  return query select id, kind, key, cron, time_zone, case when with_bodies then body end, null::text, since, next_at, check_at, last_at, last_id
+    from unnest(kinds) name, lateral (select * from ingestion.keyed_schedules where kind = name and key >= first_key order by key limit most) s
+   order by key limit most;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.free_slots(l ingestion.lanes, c ingestion.cursors) RETURNS integer LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  if l.paused_at is not null then return 0; end if;
+  if l.concurrency is null then return null; end if;
+  return l.concurrency - (select count(*) from ingestion.leases_of_lane(c.lane, c.leases_from, 'infinity'));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.grant_leases(l ingestion.lanes, c ingestion.cursors, moment timestamp with time zone, most integer, lease_end timestamp with time zone, OUT ids uuid[], OUT lapse_counts integer[], OUT redeliveries boolean[]) RETURNS record LANGUAGE plpgsql
+AS $function$
+declare
+  keys text[];
+  starts integer[];
+begin
+  with picked as materialized (
+    select ctid as group_spot, *, ingestion.group_width(l, key, held_since is not null) as width
+      from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by ready_at limit most
+  ), shares as materialized (
+    -- A group gets no more than its share, its free slots and its rate allow.
+    select *, greatest(0, least(
+             (select ceil(most::float8 / count(*))::integer from picked),
+             p.width - (select count(*) from ingestion.leases_of_group(c, p.key) where p.width is not null),
+             case when p.key <> '' then ingestion.rate_allowance(p.rate_used_until, l.group_spacing, l.group_burst, moment) end)) as share
+      from picked p
+  ), chosen as materialized (
+    select e.spot, p.group_spot, p.width = 1 as fills_group from shares p
+     cross join lateral (select spot, row_number() over () as nth from ingestion.first_waiting(c.lane, p.key, p.spans, p.share)) e
+     order by e.nth, p.ready_at limit most
+  ), leased as (
+    update ingestion.line set lease = (select ingestion.turn_number()), until = lease_end
+     where ctid = any (array(select spot from chosen)) returning *
+  ), filled as (
+    -- A group with a single slot is now busy. Unless it has a rate, setting that here saves the cost of a refresh.
+    update ingestion.groups set ready_at = null, stamp = moment, probe_lease = case when held_since is not null then (select ingestion.turn_number()) end
+     where ctid = any (array(select group_spot from chosen where fills_group)) returning key
+  ), others as (
+    -- Groups that were picked and got nothing are refreshed too, which deletes those that are empty.
+    select * from (select group_key as key, 1 as n from leased union all select key, 0 from picked) t
+     where l.group_spacing is not null or key not in (table filled)
+  )
+  select * into ids, lapse_counts, redeliveries, keys, starts
+    from (select array_agg(message_id), array_agg(lapses), array_agg(redelivered) from (select * from leased order by place) e) granted,
+         (select array_agg(key), array_agg(n) from others) refreshed;
+  perform ingestion.refresh_groups(l, moment, keys, null, starts);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.group_width(l ingestion.lanes, key text, is_held boolean) RETURNS integer LANGUAGE sql IMMUTABLE
+RETURN CASE WHEN (key = ''::text) THEN NULL::integer WHEN ((l).ordered OR is_held OR ingestion.is_schedule(key)) THEN 1 ELSE (l).group_concurrency END;
+
+CREATE OR REPLACE FUNCTION ingestion.has_ready_group(c ingestion.cursors, moment timestamp with time zone) RETURNS boolean LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  perform from ingestion.groups where lane = c.lane and ready_at between c.ready_from and moment order by ready_at limit 1;
+  return found;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.has_run_elsewhere(c ingestion.cursors, own_group text) RETURNS boolean LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  return exists (select from ingestion.debounced_of(c, ingestion.schedule_of(own_group, null)));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.has_work(l ingestion.lanes) RETURNS boolean LANGUAGE plpgsql STABLE SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  c constant ingestion.cursors := ingestion.cursor_of(l.name);
+begin
+  return (c.backlog is not null
+    or (select bool_or(at <= now()) or count(*) = 100 from (select at from ingestion.unseen_entries(c, now()) limit 100) e)
+    or l.paused_at is null and ingestion.has_ready_group(c, now())
+    or (select true from ingestion.leases_of_lane(c.lane, c.leases_from, now()) limit 1)) is true;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.hold_groups(c ingestion.cursors, moment timestamp with time zone, ids uuid[], leases bigint[], services text[], delays bigint[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  with asked as (
+    select e.group_key as key, array_agg(e.lease) as numbers, max(services[nth]) as service,
+           -- An operator may have made the retry due since its attempt was settled.
+           max(case when m.attempt > 0 and m.due_at <= moment then 0 else delays[nth] end) as delay
+      from ingestion.find_leases(c.lane, ids, leases) e left join lateral (select * from ingestion.messages where message_id = e.id limit 1) m on true
+     where e.group_key <> '' and (services[nth] is not null or delays[nth] is not null) group by 1
+  ), known as (
+    select a.*, g.stamp, g.held_since, g.held_until, g.held_for, g.failed_probes,
+           g.held_since is not null and (g.probe_lease = any (a.numbers)) is not true as was_running
+      from asked a left join lateral ingestion.find_group(c, a.key) g on true
+  ), counted as (
+    select *, case when was_running then failed_probes else coalesce(failed_probes + 1, 0) end as failures from known
+  )
+  insert into ingestion.groups (lane, key, stamp, spans, held_since, held_until, held_for, failed_probes)
+  select c.lane, key, coalesce(stamp, moment), '{}', coalesce(held_since, moment),
+         greatest(held_until, moment + delay * interval '1 ms',
+                  -- As in a lane that is held, the intervals between probes double from 1 s to 30 s.
+                  case when service is not null and not was_running
+                       then moment + least(2 ^ least(failures, 5), 30) * interval '1 s' end),
+         case when was_running then coalesce(service, held_for) else service end, failures
+    from counted
+  on conflict (lane, key, stamp) do update
+     set held_since = excluded.held_since, held_until = excluded.held_until, held_for = excluded.held_for,
+         probe_lease = null, failed_probes = excluded.failed_probes;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.is_ahead(e ingestion.line) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN ((((e).ahead_lease = (e).lease) AND ((e).job_lease IS DISTINCT FROM (e).lease)) IS TRUE);
+
+CREATE OR REPLACE FUNCTION ingestion.is_pending_event(m ingestion.messages, waiter uuid, deadline timestamp with time zone) RETURNS boolean LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  return m.state = 'waiting'
+     and case when m.attempt = 0 then m.lane is null or m.due_at <= deadline
+              when m.error_kind is not null then m.due_at <= m.changed_at + interval '1 min'
+              else m.due_at <= m.changed_at end
+     and not exists (select from ingestion.follow_ups where message_id = m.message_id and parent_id = waiter)
+     and not exists (select from ingestion.line where message_id = m.message_id and job_started_at < deadline);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.leases_of_group(c ingestion.cursors, of_key text) RETURNS SETOF ingestion.line LANGUAGE sql STABLE
+AS $function$
+  select * from ingestion.line where lane = c.lane and group_key = of_key and lease is not null and until >= c.leases_from
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.line_up_runs(c ingestion.cursors, moment timestamp with time zone, ids uuid[], places bigint[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.debounced', 0));
+  insert into ingestion.debounced (message_id, key, since, place)
+  select r.message_id, m.key, moment, r.place from unnest(ids, places) with ordinality as i (id, place, nth)
+   cross join lateral (select ingestion.schedule_of(group_key, debounce) as key, (debounce ->> 'ownGroup') collate "C" as own_group
+                         from ingestion.messages where message_id = i.id limit 1) m
+   cross join lateral (
+     (select message_id, place from ingestion.line where lane = c.lane and group_key = m.own_group and lease is not null offset 0)
+     union all (select message_id, place from ingestion.line where lane = c.lane and group_key = m.own_group and lease is null offset 0)
+     union all select i.id, i.place) r
+   where m.key is not null order by i.nth, r.message_id = i.id
+      on conflict do nothing;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lock_any_lane(lane_name text) RETURNS ingestion.lanes LANGUAGE plpgsql
+AS $function$
+begin
+  insert into ingestion.lanes (name) select lane_name where not exists (select from ingestion.lanes where name = lane_name)
+  on conflict do nothing;
+  return ingestion.lock_lane(lane_name);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.lock_lane(lane_name text) RETURNS ingestion.lanes LANGUAGE plpgsql
+AS $function$
+declare
+  l ingestion.lanes;
+begin
+  perform pg_advisory_xact_lock(hashtextextended('ingestion.turn ' || lane_name, 0));
+  select * into strict l from ingestion.lanes where name = lane_name;
+  return l;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.mark_canceled(m ingestion.messages, actor text, error_text text, cause uuid, new_title text, has_started boolean) RETURNS void LANGUAGE plpgsql
+AS $function$
+begin
+  update ingestion.messages
+     set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = error_text, cause_key = cause, error_stack = null,
+         attempt = attempt + has_started::integer, deaths = 0, title = new_title, canceled_by = actor, was_aborted = has_started,
+         due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
+   where message_id = m.message_id;
+  insert into ingestion.audit (actor, action, detail) values (actor, 'cancel_message', jsonb_build_object('message_id', m.message_id, 'kind', m.kind));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.may_lease_ahead(l ingestion.lanes) RETURNS boolean LANGUAGE sql IMMUTABLE
+RETURN (((l).paused_at IS NULL) AND ((l).concurrency IS NULL) AND ((l).spacing IS NULL));
+
+CREATE OR REPLACE FUNCTION ingestion.merge_pending(l ingestion.lanes, c ingestion.cursors, moment timestamp with time zone, quota integer) RETURNS tid[] LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  immediate constant tid[] := array(
+    select ctid from ingestion.arrivals where lane = c.lane and at = '-infinity' and n >= c.first_n order by at, n limit quota);
+  timed constant tid[] := array(
+    select ctid from ingestion.arrivals where lane = c.lane and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment order by at, n limit quota);
+  accepted_until constant timestamptz := case when l.intake_lags_until > moment then l.intake_reached else moment end;
+begin
+  if timed = '{}' then return immediate; end if;
+  return array(
+    with entries as materialized (
+      select a.spot, a.n, a.at > '-infinity' as is_timed, m.group_key,
+             -- A redrive or retry has no send time. Using its due time would let timed entries pass messages that are still in the intake queue.
+             coalesce(nullif(a.at, '-infinity'), a.sent_at, case when m.operation is null and m.attempt = 0 then m.due_at end, a.at) as at
+        from (select ctid as spot, * from ingestion.arrivals where ctid = any (timed || immediate)) a
+        left join lateral (select * from ingestion.messages where message_id = a.message_id limit 1) m on true
+    ), cut as (
+      -- If timed entries exceed the quota, the rest may belong before later immediate ones. So each group stops at `first_waiting`.
+      select *, min(n) filter (where not is_timed and at >= (select max(at) from entries where is_timed having count(*) = quota))
+                  over (partition by group_key) as first_waiting
+        from entries
+    ), merged as (
+      select *, min(n) filter (where not is_timed) over (partition by group_key order by at desc) as next_in_group,
+             count(*) filter (where not is_timed) over () = quota as has_more_immediate
+        from cut where is_timed or (n >= first_waiting) is not true
+    )
+    select spot from merged
+     where not is_timed or group_key = '' or next_in_group is not null or at <= accepted_until and not has_more_immediate
+     -- A timed entry never passes an immediate one that was added before it.
+     order by case when not is_timed or next_in_group < n then n else next_in_group end nulls last, is_timed desc, at, n);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.next_turn_at(l ingestion.lanes, c ingestion.cursors, has_room boolean) RETURNS timestamp with time zone LANGUAGE plpgsql
+AS $function$
+declare
+  first_at constant timestamptz := least(c.next_at, (
+    select min(at) from (select at from ingestion.arrivals where lane collate "POSIX" = c.lane and xid = c.written_by offset 0) own));
+begin
+  return least(
+    -- Overdue entries may be waiting for the intake queue or for jobs from SQL. Retry after 250 ms, instead of in a busy loop.
+    case when c.backlog is not null then clock_timestamp() + interval '250 ms' end,
+    greatest(first_at, least(coalesce(l.intake_lags_until, first_at), clock_timestamp() + interval '250 ms')),
+    (select greatest(ready_at, c.rate_used_until - (l.burst - 1) * l.spacing) from ingestion.groups
+      where lane = c.lane and ready_at between c.ready_from and c.next_at and has_room order by ready_at limit 1));
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.pass_probes(c ingestion.cursors, ids uuid[], leases bigint[]) RETURNS SETOF text LANGUAGE plpgsql
+AS $function$
+begin
+  return query update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
+   where ctid = any (array(
+     select g.spot from ingestion.find_leases(c.lane, ids, leases) e, ingestion.find_group(c, e.group_key) g where e.lease = g.probe_lease))
+   returning key;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.place_of(l ingestion.lanes, group_key text, priority integer, place bigint) RETURNS bigint LANGUAGE sql IMMUTABLE
+RETURN ((place & (((1)::bigint << 48) - 1)) - CASE WHEN ((l).ordered AND (group_key <> ''::text)) THEN (0)::bigint ELSE ((COALESCE(priority, 0))::bigint << 48) END);
+
+CREATE OR REPLACE FUNCTION ingestion.poll_placeholders(l ingestion.lanes, c ingestion.cursors, moment timestamp with time zone, new_end timestamp with time zone, takes_back boolean, kept uuid[], kept_leases bigint[], ended uuid[], ended_leases bigint[]) RETURNS uuid[] LANGUAGE plpgsql
+AS $function$
+declare
+  e ingestion.line;
+  original uuid;
+  renewed uuid[];
+begin
+  for e in select * from ingestion.line where lane = c.lane and detached_at >= c.placeholders_from loop
+    select id into original from unnest(kept, kept_leases) as k (id, lease) where ingestion.placeholder_id(id, lease) = e.message_id;
+    if found then
+      perform ingestion.renew_leases(l, new_end, array[e.message_id], array[e.lease]);
+      renewed := renewed || original;
+    elsif e.lease is null or takes_back and e.until < moment
+       or e.message_id in (select ingestion.placeholder_id(id, lease) from unnest(ended, ended_leases) as k (id, lease)) then
+      perform ingestion.release_leases(l, moment, array[e.message_id], array[e.lease], null);
+    end if;
+  end loop;
+  return renewed;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.read_leased(ids uuid[]) RETURNS TABLE(message ingestion.messages, content ingestion.message_bodies) LANGUAGE plpgsql STRICT SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off'
+AS $function$
+begin
+  return query
+    select m, b from unnest(ids) as i (id)
+     cross join lateral (select m from ingestion.messages m where message_id = i.id limit 1) m
+     cross join lateral (select b from ingestion.message_bodies b
+                          where message_id = i.id and octet_length(body) <= 16000 / cardinality(ids) and progress is null limit 1) b;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.refresh_groups(l ingestion.lanes, moment timestamp with time zone, keys text[], places bigint[], new_leases integer[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  c ingestion.cursors;
+begin
+  if keys is null then return; end if;
+  c := ingestion.cursor_of(l.name);
+  -- A clock that was set back must not put a group below the cursor.
+  moment := greatest(moment, c.polled_at);
+  with touched as (
+    -- A span reaches from the first place of a priority to its last possible one.
+    select key, coalesce(range_agg(int8range(place, (band + 1) << 48)) filter (where place is not null), '{}') as spans, sum(n)::integer as starts
+      from (select key collate "C", place >> 48 as band, min(place) as place, coalesce(sum(n), 0) as n
+              from unnest(keys, places, new_leases) as u (key, place, n) group by 1, 2 order by 1) b group by 1
+  ), facts as materialized (
+    select t.key, t.starts, first.place as head, first.until as earliest_start, w.width,
+           g.spot, g.stamp, g.spans as old_spans, g.ready_at as old_ready_at, g.rate_used_until as old_used_until, g.held_until,
+           case when first.place is null then '{}'
+                -- With over a thousand priorities, rewriting the spans would cost more than they save.
+                when pg_column_size(w.spans) > 32000 then int8multirange(int8range(first.place, upper(w.spans)))
+                else w.spans * int8multirange(int8range(first.place, null)) end as spans,
+           case when t.starts > 0 and t.key <> '' then greatest(g.rate_used_until, moment) + t.starts * l.group_spacing
+                when g.rate_used_until > moment then g.rate_used_until end as used_until,
+           -- Count the leases only if the group has a limit, and a waiting message or a hold.
+           case when w.width is not null and (first.place is not null or g.held_since is not null) then
+             (select count(*) from ingestion.leases_of_group(c, t.key))
+           end as leases
+      from touched t
+      left join lateral ingestion.find_group(c, t.key) g on true
+     cross join lateral (select ingestion.group_width(l, t.key, g.held_since is not null) as width, coalesce(g.spans + t.spans, t.spans) as spans offset 0) w
+      left join lateral ingestion.first_waiting(c.lane, t.key, w.spans, 1) first on true
+  ), derived as (
+    select *,
+           -- An empty group keeps its row while its rate, its hold or its probe lasts.
+           head is null and used_until is null and (held_until > moment or leases > 0) is not true as is_over,
+           case when head is null then greatest(used_until, case when held_until > moment then held_until end)
+                when leases >= width then null
+                else greatest(
+                  -- A group that was just served goes to the back. The others keep their position.
+                  case when starts > 0 then moment + interval '1 us' else least(old_ready_at, moment) end,
+                  earliest_start, held_until, used_until - (l.group_burst - 1) * l.group_spacing)
+           end as ready_at
+      from facts
+  ), gone as (
+    delete from ingestion.groups where ctid = any (array(select spot from derived where is_over))
+  )
+  insert into ingestion.groups (lane, key, stamp, head, spans, ready_at, rate_used_until)
+  select c.lane, key, coalesce(stamp, ready_at, moment), head, spans, ready_at, used_until from derived
+   where not is_over and (spans, ready_at, used_until) is distinct from (old_spans, old_ready_at, old_used_until)
+  on conflict (lane, key, stamp) do update
+     set stamp = coalesce(excluded.ready_at, moment), head = excluded.head, spans = excluded.spans, ready_at = excluded.ready_at,
+         rate_used_until = excluded.rate_used_until;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.release_leases(l ingestion.lanes, moment timestamp with time zone, ids uuid[], leases bigint[], changed uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  keys text[];
+  places bigint[];
+  deletions uuid[];
+  finished integer;
+begin
+  -- The success of an ordinary job only removes it from the queue. This spares most polls the large statement below.
+  delete from ingestion.line where ctid = any (array(
+    select spot from ingestion.find_leases(l.name, ids, leases) e
+     where group_key = '' and (select state from ingestion.messages where message_id = e.id) = 'stored'
+       and (select n from ingestion.debounced where message_id = e.id) is null));
+  get diagnostics finished = row_count;
+  if finished = cardinality(ids) and changed is null then return; end if;
+  with looked as materialized (
+    select e.ctid as spot, e.message_id, e.group_key, e.place, e.lease, m.lane, m.state, m.reason, m.due_at, m.group_key as new_key, m.priority, m.debounce,
+           case when ingestion.is_schedule(e.group_key) then m.state = 'waiting'
+                else l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks) end is true as stays,
+           -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
+           (d.lease is null and m.due_at <= clock_timestamp() and m.lane = l.name
+              and (m.group_key = e.group_key or not l.ordered)) is true as is_ready
+      from (select * from unnest(ids, leases) union select unnest(changed), null) as d (id, lease)
+     cross join lateral (select ctid, * from ingestion.line where message_id = d.id limit 1) e
+      -- A message that was deleted and sent again may no longer use the scheduler.
+      left join lateral (select * from ingestion.messages where message_id = d.id limit 1) m on m.lane is not null
+     -- A consumer that is late must not release the lease of its successor.
+     where e.lease is not distinct from d.lease and e.lane = l.name
+  ), stayed as (
+    update ingestion.line e
+       set lease = null, redelivered = false, lapses = 0,
+           until = coalesce((select due_at from ingestion.messages where message_id = e.message_id), 'infinity')
+     where ctid = any (array(select spot from looked where stays and not is_ready))
+  ), readied as (
+    update ingestion.line e set until = null, group_key = (select group_key from ingestion.messages where message_id = e.message_id)
+     where ctid = any (array(select spot from looked where is_ready))
+  ), gone as (
+    delete from ingestion.line where ctid = any (array(select spot from looked where not (stays or is_ready)))
+  ), retried as (
+    insert into ingestion.arrivals (lane, at, message_id, stream, debounce_hash)
+    select lane, due_at, message_id, ingestion.stream_of(due_at, new_key, priority, debounce), ingestion.debounce_hash(debounce)
+      from looked where state = 'waiting' and not (stays or is_ready)
+  )
+  select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
+         array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
+         array_agg(message_id) filter (where state = 'deleted' and reason is null and new_key <> '')
+    into keys, places, deletions from looked
+   -- Releasing a message without a group frees no group's slot, so it needs no refresh.
+   where group_key <> '' or new_key <> '' or lease is null;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+  perform ingestion.free_debounce_keys(l.name, ids || changed);
+  if deletions is not null then
+    -- A group key comes from the data of a row, so it must not outlive the deletion. See DELETED_ROWS in messages/placement.ts.
+    update ingestion.messages set group_key = '(deleted rows)' where message_id = any (array(
+      select message_id from ingestion.messages where message_id = any (deletions) and state = 'deleted' for update skip locked));
+  end if;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.renew_leases(l ingestion.lanes, new_end timestamp with time zone, ids uuid[], leases bigint[]) RETURNS uuid[] LANGUAGE sql
+AS $function$
+  with extended as (
+    update ingestion.line set until = new_end where ctid = any (array(select spot from ingestion.find_leases(l.name, ids, leases))) returning message_id
+  ) select array_agg(message_id) from extended
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.reposition(l ingestion.lanes, moment timestamp with time zone, ids uuid[]) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  keys text[];
+  places bigint[];
+begin
+  update ingestion.line e set place = ingestion.place_of(l, group_key, (select priority from ingestion.messages where message_id = e.message_id), place)
+   where message_id = any (ids) and not (l.ordered and group_key <> '');
+  select array_agg(group_key), array_agg(place) into keys, places from ingestion.line where message_id = any (ids);
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.requeue_leases(l ingestion.lanes, moment timestamp with time zone, spots tid[], counts boolean) RETURNS void LANGUAGE plpgsql
+AS $function$
+declare
+  keys text[];
+  places bigint[];
+begin
+  with ended as (
+    update ingestion.line e set lease = null, until = null, redelivered = true,
+           -- Releases up to 1.7.0 abandon a lease by negating it in `job_lease`.
+           lapses = lapses + (counts and not ingestion.is_ahead(e) and (lease in (abandoned_lease, -job_lease)) is not true)::integer
+     where ctid = any (spots) returning group_key, place
+  )
+  select array_agg(group_key), array_agg(place) into keys, places from ended;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.share_quota(c ingestion.cursors, moment timestamp with time zone, quota integer) RETURNS tid[] LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  section record;
+  share integer;
+  spots tid[] := '{}';
+begin
+  for section in
+    select array_agg(s order by s) as stretches, row_number() over (order by min(s.n)) as remaining
+      from unnest(c.backlog) s group by s.stream >> 16 order by remaining desc
+  loop
+    share := (quota - cardinality(spots)) / section.remaining;
+    spots := spots || array(
+      select e.spot from unnest(section.stretches) s cross join lateral (select * from ingestion.entries_in(c.lane, s, moment) limit share) e
+       limit share);
+  end loop;
+  return spots;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.trim_backlog(c ingestion.cursors, moment timestamp with time zone) RETURNS ingestion.cursors LANGUAGE plpgsql STABLE
+AS $function$
+begin
+  select array_agg((e.stream, e.at, e.n, s.last_stream)::ingestion.stretch) into c.backlog
+    from unnest(c.backlog) s cross join lateral (select * from ingestion.entries_in(c.lane, s, moment) limit 1) e;
+  select n into c.first_n from ingestion.arrivals
+   where lane = c.lane and at = '-infinity' and n >= c.first_n and c.backlog is not null order by at, n limit 1;
+  select at, n into c.first_at, c.first_timed_n from ingestion.arrivals
+   where lane = c.lane and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment and c.backlog is not null order by at, n limit 1;
+  return c;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.unplaced_entries(of_kind text) RETURNS SETOF ingestion.arrivals LANGUAGE sql STABLE
+AS $function$
+  select * from ingestion.arrivals where lane = '!' || of_kind collate "C" and (sent_at > now()) is not true order by at, n
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.unseen_entries(c ingestion.cursors, moment timestamp with time zone) RETURNS TABLE(spot tid, stream integer, at timestamp with time zone, n bigint, message_id uuid) LANGUAGE sql STABLE
+AS $function$
+  (select ctid, stream, at, n, message_id from ingestion.arrivals where lane = c.lane and at between c.next_at and moment order by at)
+  union all
+  -- The last range has an end, because restored entries can have IDs from the future.
+  select e.* from ingestion.unseen_xids(array_remove(c.unseen, c.written_by) || c.written_by, c.unseen_from,
+                                        greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id_if_assigned())) cross join lateral (
+    select ctid, stream, at, n, message_id from ingestion.arrivals where lane collate "POSIX" = c.lane and xid between low and high offset 0
+  ) e where at not between c.next_at and moment
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.wake_group(l ingestion.lanes, of_key text) RETURNS boolean LANGUAGE plpgsql SET plan_cache_mode TO 'force_generic_plan' SET enable_seqscan TO 'off' SET enable_bitmapscan TO 'off' SET jit TO 'off'
+AS $function$
+declare
+  moment constant timestamptz := clock_timestamp();
+  was_waiting boolean;
+begin
+  update ingestion.groups set held_until = moment where lane = l.name collate "C" and key = of_key and held_until > moment;
+  was_waiting := found;
+  perform ingestion.refresh_groups(l, moment, array[of_key], null, null);
+  return was_waiting;
+end
+$function$;
+
+CREATE OR REPLACE FUNCTION ingestion.with_whole_keys(c ingestion.cursors, moment timestamp with time zone, quota integer, INOUT spots tid[], OUT cut_hash integer) RETURNS record LANGUAGE plpgsql STABLE
+AS $function$
+declare
+  hash integer;
+  of_key tid[];
+  debounced tid[] := '{}';
+begin
+  for hash in
+    select a.debounce_hash from unnest(spots) with ordinality as s (spot, nth)
+     cross join lateral (select * from ingestion.arrivals where ctid = s.spot limit 1) a
+     where a.debounce_hash is not null group by 1 order by min(s.nth)
+  loop
+    of_key := array(
+      (select ctid from ingestion.arrivals
+        where debounce_hash = hash and at = '-infinity' and n >= c.first_n and lane collate "POSIX" = c.lane order by at, n limit quota)
+      union all
+      (select ctid from ingestion.arrivals
+        where debounce_hash = hash and (at, n) >= (c.first_at, c.first_timed_n) and at <= moment and lane collate "POSIX" = c.lane
+        order by at, n limit quota));
+    debounced := debounced || of_key;
+    if cardinality(of_key) >= quota then cut_hash := hash; end if;
+    exit when cardinality(debounced) >= quota;
+  end loop;
+  spots := array(select ctid from (
+    select ctid, at, n from ingestion.arrivals where ctid = any (spots) and debounce_hash is null
+    union all select ctid, at, n from ingestion.arrivals where ctid = any (debounced)) a order by at = '-infinity', at, n);
+end
+$function$;
+
+CREATE TABLE ingestion.migrations (id serial PRIMARY KEY, name varchar(255) NOT NULL, run_on timestamp NOT NULL);
+
+ALTER TABLE ingestion.migrations DISABLE TRIGGER USER;
+INSERT INTO ingestion.migrations OVERRIDING SYSTEM VALUE VALUES
+('1', '0001_endput', '2027-01-06 06:00:19.860207'),
+('2', '0002_format', '2027-01-06 06:00:19.860207'),
+('3', '0003_repeated_requests', '2027-01-06 06:00:19.860207'),
+('4', '0004_schema', '2027-01-06 06:00:19.860207'),
+('5', '0005_lanes', '2027-01-06 06:00:19.860207'),
+('6', '0006_versions', '2027-01-06 06:00:19.860207'),
+('7', '0007_lane_use', '2027-01-06 06:00:19.860207'),
+('8', '0008_verifications', '2027-01-06 06:00:19.860207'),
+('9', '0009_error_stacks', '2027-01-06 06:00:19.860207'),
+('10', '0010_primary_kind', '2027-01-06 06:00:19.860207'),
+('11', '0011_received', '2027-01-06 06:00:19.860207'),
+('12', '0012_sent_letters', '2027-01-06 06:00:19.860207'),
+('13', '0013_rabbitmq_prefix', '2027-01-06 06:00:19.860207'),
+('14', '0014_descriptions', '2027-01-06 06:00:19.860207'),
+('15', '0016_filtered_rows', '2027-01-06 06:00:19.860207'),
+('16', '0017_kept_bodies', '2027-01-06 06:00:19.860207'),
+('17', '0018_direct_versions', '2027-01-06 06:00:19.860207'),
+('18', '0019_verified_kinds', '2027-01-06 06:00:19.860207'),
+('19', '0020_line', '2027-01-06 06:00:19.860207'),
+('20', '0021_later', '2027-01-06 06:00:19.860207'),
+('21', '0022_follow_ups', '2027-01-06 06:00:19.860207'),
+('22', '0023_waiting_messages', '2027-01-06 06:00:19.860207'),
+('23', '0025_intake', '2027-01-06 06:00:19.860207'),
+('24', '0026_api_tokens', '2027-01-06 06:00:19.860207'),
+('25', '0027_by_kind', '2027-01-06 06:00:19.860207'),
+('26', '0028_failed_attempts', '2027-01-06 06:00:19.860207'),
+('27', '0029_notifications', '2027-01-06 06:00:19.860207'),
+('28', '0030_retention', '2027-01-06 06:00:19.860207'),
+('29', '0031_erasure', '2027-01-06 06:00:19.860207'),
+('30', '0032_sent_bodies', '2027-01-06 06:00:19.860207'),
+('31', '0033_retention_horizons', '2027-01-06 06:00:19.860207'),
+('32', '0034_erasure_rules', '2027-01-06 06:00:19.860207'),
+('33', '0035_claims', '2027-01-06 06:00:19.860207'),
+('34', '0036_kinds', '2027-01-06 06:00:19.860207'),
+('35', '0037_ignored_types', '2027-01-06 06:00:19.860207'),
+('36', '0038_own_sources', '2027-01-06 06:00:19.860207'),
+('37', '0039_rebuilt_copies', '2027-01-06 06:00:19.860207'),
+('38', '0040_chunks_and_successors', '2027-01-06 06:00:19.860207'),
+('39', '0041_scheduler', '2027-01-06 06:00:19.860207'),
+('40', '0042_generated_functions', '2027-01-06 06:00:19.860207'),
+('41', '0043_generated_functions', '2027-01-06 06:00:19.860207'),
+('42', '0044_priority_and_debounce', '2027-01-06 06:00:19.860207'),
+('43', '0045_send_in', '2027-01-06 06:00:19.860207'),
+('44', '0046_schedules', '2027-01-06 06:00:19.860207'),
+('45', '0047_running_jobs', '2027-01-06 06:00:19.860207'),
+('46', '0048_generated_functions', '2027-01-06 06:00:19.860207'),
+('47', '0049_replica_identity', '2027-01-06 06:00:19.860207'),
+('48', '0050_recovery', '2027-01-06 06:00:19.860207'),
+('49', '0053_status', '2027-01-06 06:00:19.860207'),
+('50', '0054_untrusted', '2027-01-06 06:00:19.860207'),
+('51', '0055_waits', '2027-01-06 06:00:19.860207'),
+('52', '0056_generated_functions', '2027-01-06 06:00:19.860207'),
+('53', '0057_jobs', '2027-01-06 06:00:19.860207'),
+('54', '0058_messages_by_phase', '2027-01-06 06:00:21.950819'),
+('55', '0059_messages_by_group', '2027-01-06 06:00:22.156382'),
+('56', '0060_generated_functions', '2027-01-06 06:00:22.267481'),
+('57', '0061_messages_due_outside', '2027-01-06 06:00:22.347299'),
+('58', '0062_cursors', '2027-01-06 06:00:22.451362'),
+('59', '0063_arrivals_by_xid', '2027-01-06 06:00:22.552955'),
+('60', '0064_arrivals_by_stream', '2027-01-06 06:00:22.707519'),
+('61', '0065_arrivals_by_debounce', '2027-01-06 06:00:22.94359'),
+('62', '0066_line_leases', '2027-01-06 06:00:23.137702'),
+('63', '0067_line_expiries', '2027-01-06 06:00:23.335758'),
+('64', '0068_line_placeholders', '2027-01-06 06:00:23.522262'),
+('65', '0069_groups_by_stamp', '2027-01-06 06:00:23.788611'),
+('66', '0070_groups_busy', '2027-01-06 06:00:23.958026'),
+('67', '0071_debounced_by_age', '2027-01-06 06:00:24.132334'),
+('68', '0072_debounced_keys', '2027-01-06 06:00:24.406858'),
+('69', '0073_use_cursors', '2027-01-06 06:00:24.57538'),
+('70', '0074_generated_functions', '2027-01-06 06:00:24.57538'),
+('71', '0075_streams', '2027-01-06 06:00:24.57538'),
+('72', '0076_installed_functions', '2027-01-06 06:00:24.57538'),
+('73', '0077_steps', '2027-01-06 06:00:24.57538'),
+('74', '0078_configs', '2027-01-06 06:00:24.57538'),
+('75', '0079_shared_keys', '2027-01-06 06:00:24.57538'),
+('76', '0080_follow_ups_by_alias', '2027-01-06 06:00:24.987634'),
+('77', '0081_locks', '2027-01-06 06:00:25.138752'),
+('78', '0082_wait_cursor', '2027-01-06 06:00:25.138752'),
+('79', '0083_replica_role', '2027-01-06 06:00:25.138752'),
+('80', '0084_descriptions_by_copy', '2027-01-06 06:00:25.272188'),
+('81', '0085_descriptions_by_kind', '2027-01-06 06:00:25.508246'),
+('82', '0086_unique_jobs', '2027-01-06 06:00:25.610489'),
+('83', '0087_messages_by_freed_key', '2027-01-06 06:00:25.683289'),
+('84', '0088_retried_letters', '2027-01-06 06:00:25.821184'),
+('85', '0089_sent_letters_by_body', '2027-01-06 06:00:25.904206'),
+('86', '0090_sent_letters_by_queue', '2027-01-06 06:00:26.077798'),
+('87', '0091_sent_letters_repeated', '2027-01-06 06:00:26.24065'),
+('88', '0092_queue_of_death', '2027-01-06 06:00:26.385609'),
+('89', '0093_messages_dead_by_queue', '2027-01-06 06:00:26.475005'),
+('90', '0094_keyed_schedules', '2027-01-06 06:00:26.574307'),
+('91', '0095_codes_for_texts', '2027-01-06 06:00:26.574307'),
+('92', '0096_evidence', '2027-01-06 06:00:26.574307'),
+('93', '0097_named_leases', '2027-01-06 06:00:26.574307'),
+('94', '0098_keyed_schedules_by_time', '2027-01-06 06:00:26.780274'),
+('95', '0099_letter_sends', '2027-01-06 06:00:26.870313'),
+('96', '0100_redrive_to', '2027-01-06 06:00:26.870313');
+ALTER TABLE ingestion.migrations ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.activity DISABLE TRIGGER USER;
+INSERT INTO ingestion.activity OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', 'host:31587:36d5f1f2-64fa-47a8-b4f3-6c66420bffea', '0', '0', '0', '0', NULL, '0', NULL, '2027-01-06 06:00:28.52946+00'),
+('dead-letters', 'host:31587:f98aa9d3-d98b-4d7f-b9a0-38753ef8f76d', '0', '0', '0', '0', '2027-01-06 06:01:36.664+00', '0', NULL, '2027-01-06 06:01:37.115492+00'),
+('dead-letters@release-1.8.0-staging', 'host:31587:f98aa9d3-d98b-4d7f-b9a0-38753ef8f76d', '0', '0', '0', '0', '2027-01-06 06:01:37.802+00', '0', NULL, '2027-01-06 06:01:39.12461+00'),
+('dead-letters', 'host:31587:05fb3da6-5545-496a-9d23-67b014e9fce0', '0', '1', '0', '0', '2027-01-06 06:01:26.296+00', '0', NULL, '2027-01-06 06:01:28.622537+00'),
+('dead-letters@release-1.8.0-staging', 'host:31587:05fb3da6-5545-496a-9d23-67b014e9fce0', '0', '1', '0', '0', '2027-01-06 06:01:26.744+00', '0', NULL, '2027-01-06 06:01:28.622537+00');
+ALTER TABLE ingestion.activity ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.acts DISABLE TRIGGER USER;
+INSERT INTO ingestion.acts OVERRIDING SYSTEM VALUE VALUES
+('4caf20cc-7d36-4c4e-8855-ea8752de9eed', 'b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', '2027-01-06 06:01:10.547548+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:09.748127+00', NULL),
+('59503d4c-4923-4971-a709-7874104046b7', '17b65448-68a5-831c-bde9-7e19ad91f3ba', '2027-01-06 06:01:10.758178+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:09.776683+00', NULL),
+('41e94650-fcfa-4e63-95a0-a9438105f92b', '67dab625-8ef1-8b3f-b7ed-3c664a77188c', '2027-01-06 06:01:15.462536+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:15.137275+00', NULL),
+('ffdef653-f89a-43ee-adca-45f8d80571ef', '11aea4aa-ab32-8e7a-8ade-7e40a0919367', '2027-01-06 06:01:15.656389+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:15.169577+00', NULL),
+('ba4742a3-3a8c-4a2d-b423-a5e0478ce257', 'e479fdb0-18c4-8c43-a59b-c838950dba68', '2027-01-06 06:01:22.419514+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:21.526593+00', NULL),
+('b09d4d3e-0cef-4200-a194-eebc4e621ad5', '32b9b3f7-26b2-845d-b43b-bf49ca726150', '2027-01-06 06:01:23.041012+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:22.868422+00', NULL),
+('c8edbb43-aa0d-45b9-8fa8-d8dccedb4638', 'b3c93681-926d-8cb6-a622-22e7661f5202', '2027-01-06 06:01:23.986183+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:23.487355+00', E'\\x7b226d6573736167655f6964223a2262336339333638312d393236642d386362362d613632322d323265373636316635323032222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a22656469746564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2265396136313936372d383130372d383933342d626434612d396233663931646263616330222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2263316665643232342d346434632d383635392d613332332d633964326337393238643538227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597377686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6c5a476c305a57513d222c226279746573223a2265794a755957316c496a6f695a5752706447566b496e303d227d7d'),
+('ff6e3e45-e6ea-4952-822b-2cbb0255cb2d', '9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', '2027-01-06 06:01:24.639286+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:23.966583+00', E'\\x7b226d6573736167655f6964223a2239633134356435622d666339392d386262362d613265612d346563653031373066393966222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22656469746564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2265396136313936372d383130372d383933342d626434612d396233663931646263616330222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2263316665643232342d346434632d383635392d613332332d633964326337393238643538227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597377686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6c5a476c305a57513d222c226279746573223a2265794a755957316c496a6f695a5752706447566b496e303d227d7d'),
+('bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6', '20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', '2027-01-06 06:01:25.887684+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:25.577006+00', NULL),
+('dcf7a04a-69a9-4c94-b2de-b9d6d88c5240', 'cd153db9-e90f-8f5c-bece-583c24f85c4c', '2027-01-06 06:01:26.359486+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:25.851072+00', NULL),
+('e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a', '448df2ae-3c29-828c-8f65-55e1938eaf64', '2027-01-06 06:01:27.416406+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue retired rejected it', '2027-01-06 06:01:27.149825+00', NULL),
+('7a2409c4-adae-462b-9062-5518796f9919', '3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc', '2027-01-06 06:01:27.621399+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue retired in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:27.506353+00', NULL),
+('f20a8a25-d64b-4eb7-a840-e1ba751e3b10', '2fc6ed36-dc31-8efc-9edc-529335dd9900', '2027-01-06 06:01:31.34331+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue audit rejected it', '2027-01-06 06:01:31.010516+00', NULL),
+('f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa', 'af43ce69-20c1-8d63-90e3-8149c4d257ce', '2027-01-06 06:01:31.343386+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue audit in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:30.822842+00', NULL),
+('594a5a9f-a1f9-4b8e-8c1c-ee6815479a52', 'b64de1dd-fc96-8566-8acd-6ebc075aa384', '2027-01-06 06:01:34.049702+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue busy rejected it', '2027-01-06 06:01:33.886556+00', NULL),
+('7ea6e46f-26d3-4f44-b7a2-544a053d75f1', 'e8c754d2-ec5f-8184-8b76-017c95f8d671', '2027-01-06 06:01:35.094748+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue slow rejected it', '2027-01-06 06:01:34.577262+00', NULL),
+('efd90d60-8b1d-4575-8bfe-d19c31ba4396', 'b2a287c8-8f8a-815b-b5e3-7f52ebee5149', '2027-01-06 06:01:35.314656+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue busy in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:34.998536+00', NULL),
+('867a0019-8317-48ad-a100-c8898162adab', '66caef57-04b8-83e8-8711-bdc14fde9941', '2027-01-06 06:01:36.369338+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', '2027-01-06 06:01:36.041836+00', NULL),
+('7d83d27e-2fb6-402f-a518-41d7de4ba460', '9db0aee6-3803-8cd1-b5af-3b8d3868b115', '2027-01-06 06:01:36.379046+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue slow in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:36.053871+00', NULL),
+('0353be21-7f22-40b7-8879-d760cc3f3c6f', 'f30d13e9-4e71-8526-8b12-9de2a24f0e83', '2027-01-06 06:01:37.630396+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:37.527035+00', NULL),
+('340d65a3-2a53-4f92-a3c1-6564c0649848', '9fe07257-ef0f-8da2-bccf-36c729b29d57', '2027-01-06 06:01:38.687627+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue refunds in virtual host release-1.8.0-staging rejected it', '2027-01-06 06:01:38.519845+00', NULL),
+('5a003455-d561-4a60-b061-c0fac035047d', '4667bad3-da36-83da-a336-c6838fc388ee', '2027-01-06 06:01:38.884011+00', '0', '0', 'attempts_exhausted', 'transient', 'a consumer of queue refunds rejected it', '2027-01-06 06:01:38.568079+00', NULL);
+ALTER TABLE ingestion.acts ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.arrivals DISABLE TRIGGER USER;
+INSERT INTO ingestion.arrivals OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', '2027-01-06 06:02:10.27935+00', '5', 'ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, '2245', '9011201', NULL),
+('dead-letters', '2027-01-06 06:02:10.27935+00', '6', '631ac35d-e661-8b29-a01c-b1b509fff6f9', NULL, '2245', '9011201', NULL),
+('dead-letters', '2027-01-06 06:02:10.373511+00', '7', '227593a7-c8e4-8a86-9453-ba245f9d4e7a', NULL, '2247', '14254081', NULL),
+('dead-letters', '2027-01-06 06:02:10.373511+00', '8', 'ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, '2247', '14254081', NULL),
+('dead-letters', '2027-01-06 18:01:07.442+00', '9', '631ac35d-e661-8b29-a01c-b1b509fff6f9', NULL, '2248', '9011202', NULL),
+('dead-letters', '2027-01-06 18:01:07.442+00', '10', 'ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, '2248', '9011202', NULL),
+('dead-letters', '2027-01-06 18:01:07.561+00', '11', '227593a7-c8e4-8a86-9453-ba245f9d4e7a', NULL, '2254', '14254082', NULL),
+('dead-letters', '2027-01-06 18:01:07.561+00', '12', 'ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, '2254', '14254082', NULL),
+('dead-letters', '2027-01-06 06:02:11.681798+00', '15', 'ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, '2274', '9011202', NULL),
+('dead-letters', '2027-01-06 06:02:11.692506+00', '16', 'ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, '2275', '14254082', NULL),
+('dead-letters', '2027-01-06 06:02:20.049722+00', '25', '67dab625-8ef1-8b3f-b7ed-3c664a77188c', NULL, '2386', '14778368', NULL),
+('dead-letters', '2027-01-06 06:02:20.284776+00', '26', '11aea4aa-ab32-8e7a-8ade-7e40a0919367', NULL, '2391', '884736', NULL),
+('dead-letters', '2027-01-06 06:02:27.493332+00', '28', 'b3c93681-926d-8cb6-a622-22e7661f5202', NULL, '2478', '884736', NULL),
+('dead-letters', '2027-01-06 06:02:28.238987+00', '31', '9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', NULL, '2494', '14778368', NULL),
+('dead-letters', '2027-01-06 06:02:29.299536+00', '34', '20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', NULL, '2513', '622592', NULL),
+('dead-letters', '2027-01-06 06:02:29.747104+00', '37', 'cd153db9-e90f-8f5c-bece-583c24f85c4c', NULL, '2527', '13991936', NULL),
+('dead-letters', '2027-01-06 06:03:31.70153+00', '43', '2fc6ed36-dc31-8efc-9edc-529335dd9900', NULL, '2609', '8224768', NULL),
+('dead-letters', '2027-01-06 06:03:31.804959+00', '44', 'af43ce69-20c1-8d63-90e3-8149c4d257ce', NULL, '2613', '15826944', NULL),
+('dead-letters', '2027-01-06 06:03:33.40026+00', '46', '846ab64c-5448-806a-8898-ab4d12900c0a', NULL, '2634', '2719745', NULL),
+('dead-letters', '2027-01-06 18:01:33.527+00', '47', '846ab64c-5448-806a-8898-ab4d12900c0a', NULL, '2636', '2719746', NULL),
+('dead-letters', '2027-01-06 06:03:34.115139+00', '50', '846ab64c-5448-806a-8898-ab4d12900c0a', NULL, '2662', '2719746', NULL),
+('dead-letters', '2027-01-06 06:03:34.324558+00', '52', 'b64de1dd-fc96-8566-8acd-6ebc075aa384', NULL, '2672', '10846208', NULL),
+('dead-letters', '2027-01-06 06:03:34.454188+00', '53', '5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, '2679', '3244033', NULL),
+('dead-letters', '2027-01-06 18:01:34.669+00', '54', '5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, '2683', '3244034', NULL),
+('dead-letters', '2027-01-06 06:03:35.13088+00', '57', '5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, '2710', '3244034', NULL),
+('dead-letters', '2027-01-06 06:03:35.51685+00', '59', 'e8c754d2-ec5f-8184-8b76-017c95f8d671', NULL, '2723', '1146880', NULL),
+('dead-letters', '2027-01-06 06:03:35.613288+00', '60', 'b2a287c8-8f8a-815b-b5e3-7f52ebee5149', NULL, '2728', '2981888', NULL),
+('dead-letters', '2027-01-06 06:03:36.664654+00', '63', '66caef57-04b8-83e8-8711-bdc14fde9941', NULL, '2775', '884736', NULL),
+('dead-letters', '2027-01-06 06:03:36.672118+00', '64', '9db0aee6-3803-8cd1-b5af-3b8d3868b115', NULL, '2776', '4554752', NULL),
+('dead-letters', '2027-01-06 06:03:37.805172+00', '66', 'f30d13e9-4e71-8526-8b12-9de2a24f0e83', NULL, '2812', '14778368', NULL);
+ALTER TABLE ingestion.arrivals ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.audit DISABLE TRIGGER USER;
+INSERT INTO ingestion.audit OVERRIDING SYSTEM VALUE VALUES
+('1', '2027-01-06 06:00:52.022738+00', '', 'user_added', '{"by": "setting", "name": "operator", "role": "operator"}'),
+('2', '2027-01-06 06:00:53.78486+00', 'operator', 'login', '{"role": "operator", "address": "127.0.0.1"}'),
+('3', '2027-01-06 06:00:56.252295+00', 'desk', 'give_back', '{"kinds": ["dead-letters", "dead-letters@release-1.8.0-staging"], "queues": 4}'),
+('4', '2027-01-06 06:01:02.837805+00', 'operator', 'login', '{"role": "operator", "address": "127.0.0.1"}'),
+('5', '2027-01-06 06:01:08.113259+00', 'operator', 'run_now', '{"kind": "dead-letters", "message_id": "ea95e225-d021-80a3-ad42-ce654bf52b48"}'),
+('6', '2027-01-06 06:01:08.203139+00', 'operator', 'run_now', '{"kind": "dead-letters@release-1.8.0-staging", "message_id": "ac67d4a9-efe6-8669-bf62-3095eee1c4f5"}'),
+('7', '2027-01-06 06:01:10.016095+00', 'operator', 'redrive', '{"total": 1, "operation": "4caf20cc-7d36-4c4e-8855-ea8752de9eed"}'),
+('8', '2027-01-06 06:01:10.475155+00', 'operator', 'redrive', '{"total": 1, "operation": "59503d4c-4923-4971-a709-7874104046b7"}'),
+('9', '2027-01-06 06:01:15.251815+00', 'operator', 'redrive', '{"total": 1, "operation": "41e94650-fcfa-4e63-95a0-a9438105f92b"}'),
+('10', '2027-01-06 06:01:15.40219+00', 'operator', 'redrive', '{"total": 1, "operation": "ffdef653-f89a-43ee-adca-45f8d80571ef"}'),
+('11', '2027-01-06 06:01:17.937639+00', 'operator', 'cancel_message', '{"kind": "dead-letters", "message_id": "11aea4aa-ab32-8e7a-8ade-7e40a0919367"}'),
+('12', '2027-01-06 06:01:18.211781+00', 'operator', 'cancel_message', '{"kind": "dead-letters@release-1.8.0-staging", "message_id": "67dab625-8ef1-8b3f-b7ed-3c664a77188c"}'),
+('13', '2027-01-06 06:01:21.844005+00', 'operator', 'discard', '{"total": 1, "comment": "the order was canceled", "operation": "ba4742a3-3a8c-4a2d-b423-a5e0478ce257"}'),
+('14', '2027-01-06 06:01:22.92862+00', 'operator', 'discard', '{"total": 1, "comment": "the order was canceled", "operation": "b09d4d3e-0cef-4200-a194-eebc4e621ad5"}'),
+('15', '2027-01-06 06:01:23.168567+00', 'operator', 'erase', '{"total": 1, "comment": "the customer has asked", "message_ids": ["cd2a594a-b70e-8d44-9718-f97e73568334"]}'),
+('16', '2027-01-06 06:01:23.496503+00', 'operator', 'erase', '{"total": 1, "comment": "the customer has asked", "message_ids": ["86bffcfe-21dc-885f-b368-c5126a26f425"]}'),
+('17', '2027-01-06 06:01:23.7718+00', 'operator', 'edit', '{"total": 1, "operation": "c8edbb43-aa0d-45b9-8fa8-d8dccedb4638"}'),
+('18', '2027-01-06 06:01:24.559715+00', 'operator', 'edit', '{"total": 1, "operation": "ff6e3e45-e6ea-4952-822b-2cbb0255cb2d"}'),
+('19', '2027-01-06 06:01:25.778882+00', 'operator', 'redrive', '{"to": "refunds", "total": 1, "operation": "bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6"}'),
+('20', '2027-01-06 06:01:26.226741+00', 'operator', 'redrive', '{"to": "refunds", "total": 1, "operation": "dcf7a04a-69a9-4c94-b2de-b9d6d88c5240"}'),
+('21', '2027-01-06 06:01:27.275068+00', 'operator', 'redrive', '{"total": 1, "operation": "e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a"}'),
+('22', '2027-01-06 06:01:27.570289+00', 'operator', 'redrive', '{"total": 1, "operation": "7a2409c4-adae-462b-9062-5518796f9919"}'),
+('23', '2027-01-06 06:01:30.693553+00', 'operator', 'login', '{"role": "operator", "address": "127.0.0.1"}'),
+('24', '2027-01-06 06:01:30.900151+00', 'operator', 'redrive', '{"total": 1, "operation": "f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa"}'),
+('25', '2027-01-06 06:01:31.108257+00', 'operator', 'redrive', '{"total": 1, "operation": "f20a8a25-d64b-4eb7-a840-e1ba751e3b10"}'),
+('26', '2027-01-06 06:01:33.644796+00', 'operator', 'run_now', '{"kind": "dead-letters", "message_id": "846ab64c-5448-806a-8898-ab4d12900c0a"}'),
+('27', '2027-01-06 06:01:33.937933+00', 'operator', 'redrive', '{"total": 1, "operation": "594a5a9f-a1f9-4b8e-8c1c-ee6815479a52"}'),
+('28', '2027-01-06 06:01:34.771139+00', 'operator', 'run_now', '{"kind": "dead-letters@release-1.8.0-staging", "message_id": "5e68acde-75c0-8ffd-a2af-f33040fd6c9d"}'),
+('29', '2027-01-06 06:01:35.023034+00', 'operator', 'redrive', '{"total": 2, "operation": "7ea6e46f-26d3-4f44-b7a2-544a053d75f1", "max_dead_share": 0}'),
+('30', '2027-01-06 06:01:35.155951+00', 'operator', 'redrive', '{"total": 1, "operation": "efd90d60-8b1d-4575-8bfe-d19c31ba4396"}'),
+('31', '2027-01-06 06:01:36.132283+00', 'operator', 'redrive', '{"total": 1, "operation": "867a0019-8317-48ad-a100-c8898162adab"}'),
+('32', '2027-01-06 06:01:36.246323+00', 'operator', 'redrive', '{"total": 2, "operation": "7d83d27e-2fb6-402f-a518-41d7de4ba460", "max_dead_share": 0}'),
+('33', '2027-01-06 06:01:37.595697+00', 'operator', 'redrive', '{"total": 1, "operation": "0353be21-7f22-40b7-8879-d760cc3f3c6f"}'),
+('34', '2027-01-06 06:01:38.615278+00', 'operator', 'redrive', '{"total": 1, "operation": "340d65a3-2a53-4f92-a3c1-6564c0649848"}'),
+('35', '2027-01-06 06:01:38.668043+00', 'operator', 'redrive', '{"total": 1, "operation": "5a003455-d561-4a60-b061-c0fac035047d"}');
+ALTER TABLE ingestion.audit ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.commands DISABLE TRIGGER USER;
+INSERT INTO ingestion.commands OVERRIDING SYSTEM VALUE VALUES
+('ea95e225-d021-80a3-ad42-ce654bf52b48', 'made_due', '1799215268075488', NULL, 'false'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', 'made_due', '1799215268200735', NULL, 'false'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', 'made_due', '1799215293636229', NULL, 'false'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', 'made_due', '1799215294766774', NULL, 'false');
+ALTER TABLE ingestion.commands ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.configs DISABLE TRIGGER USER;
+INSERT INTO ingestion.configs OVERRIDING SYSTEM VALUE VALUES
+('f7f6a17b-dae3-87d5-a578-f2e244d422bd', E'{"role":"consumer","schema":"public","channels":[],"kinds":[{"name":"dead-letters","names":["dead-letters"],"lane":"dead-letters","options":{"name":"\\"dead-letters\\"","lane":"\\"dead-letters\\"","order":"[false,true]","limits":"[{\\"concurrency\\":null},{\\"concurrency\\":null}]","schedule":"false","retries":"[1,null]","keep":"[{\\"stored\\":2592000000,\\"discarded\\":7776000000},{\\"data\\":0,\\"result\\":0}]","hide":"[]"},"checksHazards":true}],"audit":7776000000,"mistakes":[]}', '2027-01-06 06:01:38.784834+00'),
+('e19ced6a-eecc-8a58-9058-c0cacaca648c', E'{"role":"web","schema":"public","channels":[],"kinds":[{"name":"dead-letters","names":["dead-letters"],"lane":"dead-letters","options":{"name":"\\"dead-letters\\"","lane":"\\"dead-letters\\"","order":"[false,true]","limits":"[{\\"concurrency\\":null},{\\"concurrency\\":null}]","schedule":"false","retries":"[1,null]","keep":"[{\\"stored\\":2592000000,\\"discarded\\":7776000000},{\\"data\\":0,\\"result\\":0}]","hide":"[]"},"checksHazards":true}],"audit":7776000000,"mistakes":[]}', '2027-01-06 06:01:39.276778+00');
+ALTER TABLE ingestion.configs ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.cursors DISABLE TRIGGER USER;
+INSERT INTO ingestion.cursors OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', '60', NULL, '2919', '2027-01-06 06:01:41.453563+00', '{2850}', '2853', '2027-01-06 06:02:10.27935+00', NULL, NULL, NULL, NULL, '2027-01-06 06:02:11.453563+00', '2027-01-06 06:01:41.453563+00', '2027-01-06 06:01:41.453563+00', '2027-01-06 06:01:41.453563+00', NULL, '0');
+ALTER TABLE ingestion.cursors ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.erasures DISABLE TRIGGER USER;
+INSERT INTO ingestion.erasures OVERRIDING SYSTEM VALUE VALUES
+('cd2a594a-b70e-8d44-9718-f97e73568334', '0', '15', 'true', '2027-01-06 06:02:23.975534+00', 'true', NULL),
+('86bffcfe-21dc-885f-b368-c5126a26f425', '0', '16', 'true', '2027-01-06 06:02:23.975534+00', 'true', NULL);
+ALTER TABLE ingestion.erasures ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.history DISABLE TRIGGER USER;
+INSERT INTO ingestion.history OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', '1', '2027-01-06 06:01:00+00', '1', '0', '0', '{602,613,611,628,629,1124,600,591,608,620,1119}', '{615,575,601,588,611,600,612,614,598,596,1104,582}'),
+('dead-letters', '60', '2027-01-06 06:00:00+00', '1', '0', '0', '{602,613,611,628,629,1124,600,591,608,620,1119}', '{615,575,601,588,611,600,612,614,598,596,1104,582}'),
+('dead-letters@release-1.8.0-staging', '1', '2027-01-06 06:01:00+00', '1', '0', '0', '{610,590,615,604,605,1113,629,600,1124,1137}', '{1105,588,1111,611,1098,598,596,584,610,595}'),
+('dead-letters@release-1.8.0-staging', '60', '2027-01-06 06:00:00+00', '1', '0', '0', '{610,590,615,604,605,1113,629,600,1124,1137}', '{1105,588,1111,611,1098,598,596,584,610,595}');
+ALTER TABLE ingestion.history ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.horizons DISABLE TRIGGER USER;
+INSERT INTO ingestion.horizons OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', '', '{"2027-01-06 06:01:29.096295+00","2027-01-06 06:00:58.431342+00","2027-01-06 06:00:41.932735+00","2027-01-06 06:00:28.464741+00"}');
+ALTER TABLE ingestion.horizons ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.installed_functions DISABLE TRIGGER USER;
+INSERT INTO ingestion.installed_functions OVERRIDING SYSTEM VALUE VALUES
+('ingestion.abort_job(uuid,text,text,uuid)', E'\\x62883e81dbf2a91ff9e5baa0ba8d02005345812c9101fa7660e5de2f9129668f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.accept_calls(tid[])', E'\\x567d6f5c594d3b095196ca6b0d2c1fe294ef96e92891d203da88d4ecaa53f2b7', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.accept_sent()', E'\\xb5442257d8d2e06342a5ab3a24f462aafd2a56ca1e00ac7388c798344913a834', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.admit_arrivals(ingestion.lanes,ingestion.cursors,timestamp with time zone,integer,timestamp with time zone)', E'\\x2a1312d584c21ab5ad43f9326ac5517e83b75bfb27c4d027b3171fe83697e198', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.admit_older_consumer()', E'\\x0476c103dcc29aad88e6baad8f049ac14cc4ec8ed920ff7dcfd4d5c1483da67e', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.advance_cursor(ingestion.cursors,timestamp with time zone,timestamp with time zone)', E'\\x199577f189fa83337a200fbd0de49062c12f36ef7ea4068dec3d4f7629611e56', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.advance_debounced(bigint,integer)', E'\\x2ee3400595139747cffbabd0914f51a692d900197f179b79557f08e4c8bd2a1b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.advance_sequences()', E'\\xc35a543ce3580c1399e49f49aacc7928a2027091e9935eeb249b4296893763e9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.apply_rules(ingestion.lanes,boolean)', E'\\x67be6c4f4fe5288a18088fd004bb5dc4792190d0d9cfd5b5ba5a4f045dd8c167', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.before_unplaced(ingestion.lanes,tid[])', E'\\x60008cf9f214631d049c2b75995a1b5033ef129bf2aa00a8624ec9ba0181f82b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.caller_may(text,text)', E'\\x421339fdd154fb9473512df9865e21365050805f1076c072d5d6b7906b245eb4', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.cancel_at_commit(uuid)', E'\\x5f2db8e05e4bc12b656c9ab5d64cf85f219f5839f13152fd605cbac85845ea1c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.cancel_in(uuid,text[])', E'\\xde96920d32122f595998a9b2856a4f05bfbd90a9fae5d32e8c2c973f2d82a480', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.cancel_message(uuid,integer,integer,text,bigint,text,uuid)', E'\\xa4364f6591e2c8ec60705dde993cf90cc1f5fe93dde73c830a05352078d529d9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.change_schedule(text[],uuid,text,json)', E'\\xd6977701a0ff71dd3ded557f06f1ae7ee3fff6e5a21253e9fddcbc19fb68a7a0', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.choose_pending(ingestion.lanes,ingestion.cursors,timestamp with time zone,integer)', E'\\xa7e76dcd20123f8b3ba165f05e52abca8286ecad4fd6317dce0f91f8cc104eab', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.claim_keys(uuid[],uuid[])', E'\\x020ee213127fad68961eb10b24dc55bf1943776dfd0d575a691b8c0d42c96cd8', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.claim_sent(text,text,integer)', E'\\x52722d79eeecba0d5f33d8ac7662f37e64280269427d591b4aeddbd579d19674', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.copy_grants(regclass)', E'\\xb18b99778414ba46aa61d5de0d06065f2cf7a55919df810eb6f82916f0d296d9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.count_jobs(text[],text)', E'\\xd586b5d39eb8cf36e5c7c76716bb35994dc0ae9f07822098fa3245dfafee2fe8', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.count_messages()', E'\\xb606f0cc478419c429118538be6ba1bf15fc523cdfecd2a861187b42f6f9dc17', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.cursor_of(text)', E'\\x7677db0a177299f58640fc56d37675379e8fde2f7340ab9f61600863a03a13fb', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.debounce(ingestion.lanes,ingestion.cursors,timestamp with time zone,uuid[],integer)', E'\\x5409acc34991c05af7d08ef5262eb39f2c87e7676f254352179963e331ac0961', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.debounce_hash(json)', E'\\x397c3294c95979e84570ab670a9b2a01bac7eeb89b0aec206d92d7b2fc131571', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.debounced_of(ingestion.cursors,uuid)', E'\\xa4fc86b0a6ca52b016a1a0cb96161d60528edaf1fd914c2712bd29de6ceb9799', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.detach_entries(uuid[],text[])', E'\\x85b77d2cad514dd81e9075771f0517bf4fd24c62167617f0d531f487bd4d93a1', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.drop_repeated_follow_up()', E'\\x49e0a4fcb5f8b1bba1fb813910622ac5b08e4de5b48d925208a41e3e766bfd0c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.drop_repeats(ingestion.cursors,timestamp with time zone,uuid[],bigint)', E'\\xb7ed8074067d6be1154dd372c7f9acbd3af3ba961f3cedc01f7bcab43767e367', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.due_entries(ingestion.cursors,timestamp with time zone)', E'\\xe7508e6d223ae969e6bf82364566c789e5f189af5163511071757dc1be2623a0', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.end_wait(uuid,boolean,uuid)', E'\\x2cf5a8c28f245e9a1f8c0563c125d11451911c24a3abc153db3fd34e120a91e6', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.entries_in(text,ingestion.stretch,timestamp with time zone)', E'\\x80b8fc412dbbf38d0f5fea51adeef1255649d5a83e7f42f2088d75e7466f2057', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.entries_of_wait(uuid)', E'\\x424339ec01aa6e1931357cd88ddcaebccc25026c4a4006e7fa3ea6195de4d48a', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.exclude_older_consumers()', E'\\xbb138912d49a9037ebe8e20438e22474012d7cec4d034484fcf9b8acdd31bb4d', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.expect_intake_lag(ingestion.lanes,timestamp with time zone,timestamp with time zone)', E'\\xecc195437e5bb6958248326c7eb010256d100ad1cbd9c972c7a336891b2900b8', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.expect_lease_end(text,timestamp with time zone)', E'\\xaeef71b152422695ffe31fe57939b63a82c582a94c9c941eda7f078d8e921c1b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.extend_backlog(ingestion.cursors,timestamp with time zone)', E'\\x944c8cec66f50523cbec3c0e20e60eab2a637a52b8432491f8215e5db8f4f760', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.extend_waits(uuid[],interval)', E'\\x5c7a8b5d3136e462ae99d7eea2c6bd07b4f008df22b80d6105fb5909bad7ef01', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_damage()', E'\\x5bf2c3fd70aa43b096f6cda4f3f75bf014e31f1ac6c7ec8f4cb8814a3e50d7c9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_deadlock(ingestion.open_waits)', E'\\x0aaddad36b8bccd3839534ab579b0c875139ba066b719b498d40e2ba0eff113c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_group(ingestion.cursors,text)', E'\\x16453a2b38a1772ad8c02d928ae728822eb3a510f06e6c33d20a3842c167abcf', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_jobs(text[],text,text,integer,bigint,uuid)', E'\\xdecd728b0a0114a5e8ca8e39646aedf651179c21ad09026a3cfc77368570d08f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_leases(text,uuid[],bigint[])', E'\\x7411ab15a5bcf68d8ba575f60d02a728c3704f46996583cfe65510f451d83c59', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.find_schedules(text[],text,integer,boolean)', E'\\x8ce89d0c1158c12cfe6e0991c10b8098ecface1ab4ee14f64e3112b5c4cfcdb7', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.first_entry_at(timestamp with time zone,json)', E'\\x8ced5c5535808aab9d2ed2c94fa2274dba857e3ee746f8b7ad8476ed820891e8', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.first_waiting(text,text,int8multirange,bigint)', E'\\xfd7860ad793c99753d6ff3c18dfb45ce723c5636339d47cd7afffd0acab809fc', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.follow_replacements(uuid)', E'\\x7a26cbdae66e399ae28c70c486622f08cb2bc7ba88ea996ec50bd0f18571f76c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.forget_waits(uuid[])', E'\\xb453dc56d9b27a44f7139bc8302203d51e7d395a45e59edc984d4d6fc83563fc', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.free_debounce_keys(text,uuid[])', E'\\x9a83c8e86e1954833acd55830d563744d066670c16b1e00ae1af09e0fd958197', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.free_slots(ingestion.lanes,ingestion.cursors)', E'\\xef8fc4f55090698606750d4005486ce1b6e4a0a5ba0c642bf70843748f8891e3', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.grant_ahead(text,timestamp with time zone,interval,integer)', E'\\xb1387883eca8b23393f7e9387375f26560833f06be8a2c1d9f1ce3e36fd2823c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.grant_leases(ingestion.lanes,ingestion.cursors,timestamp with time zone,integer,timestamp with time zone)', E'\\x26ba8833aba4a948cb5e926c5746998985df960bc229128833d3786dcb1dfc6d', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.group_width(ingestion.lanes,text,boolean)', E'\\xfd02522844c5dd884178ed830bd07dfd015dd4059194bb7936c06d5d9571ce00', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.has_group_or_key(integer)', E'\\x6b8c9913a0b394094d871ee070a2f5ba196f99c176d8bebee4d813a693bebb9b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.has_ready_group(ingestion.cursors,timestamp with time zone)', E'\\x79ad5a27787499510ab37e537f9e1538f97a51ff867f90ea290eb8065bf9ab9b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.has_run_elsewhere(ingestion.cursors,text)', E'\\x2c52999aeef1be6ad82a6c6064845f41f816ac63a6d26b446e30a25eb9f2b3e7', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.has_waits()', E'\\xd535117b1bdf9165512a26e09dcb1c0c03daef48baf5e42d7314a68c74976fac', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.has_work(ingestion.lanes)', E'\\xa8bb9592cefe42128079b31673e65fc0ab7f7c7a5af8d1129b0a8ce41980c1df', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.hasten_retries(uuid[],integer[],integer[],text,timestamp with time zone,interval)', E'\\x343062e9dd9d980980810d1a9c97b30653b0bf2508bee9b3b5a03a30b921b711', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.hold_groups(ingestion.cursors,timestamp with time zone,uuid[],bigint[],text[],bigint[])', E'\\x2ab0fae84d0d3f507e0da11dd8cc34c33a705f13a600edb854e5030ca01945ba', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.holders_of(uuid)', E'\\xe1280678c132069bb23326a6c0feb6d3ee826cf0e9be624dc05f2655b7eadcf0', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.ids_of_key(text,text)', E'\\xbb4d655df8b3850cd2c4133c97ec97fdad426598c701f7a7dc04707a74d0a0f4', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.immediate_entries(text,uuid[])', E'\\x62c988d9a0cd80c4221da59e172d49b98496c50cb9802593fdbe2b591078f8e4', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_ahead(ingestion.line)', E'\\x14ea53a2344d3478abb4637c7533caa9554dc49c125121856ec0470e59c7db7a', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_deferred(text,bigint,integer,timestamp with time zone,timestamp with time zone)', E'\\xf6a1e38ee733713adf2f8320b37589199ecda803809bc6a2c2d90ef07366380f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_pending_event(ingestion.messages,uuid,timestamp with time zone)', E'\\x078037ffb27fdfa920ef925473931a67517ed91ff6fcc6ca2629d3f942f7c2b3', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_schedule(text)', E'\\x67328a18ddc2dcb9bb010a426a9450082a838a61dd32a404486e04dd9ad56c51', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_uncommitted(uuid)', E'\\xc077e7f8e088c1f6c03615e6906b5ca4af98a1883bf032108caf2d4d4a6b3638', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_unique(json)', E'\\x3d1f870ec2e77241b7d55bcb8802d534acc53605e62e71973b27bd7c39d78bda', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.is_unplaced(json)', E'\\x78850499f9c403eff774ccb26de6350514d3a743f32b996db980f78f4339cfb2', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.kinds_with_due_schedules()', E'\\x43222861392475c08b5c95981473c70ef2839c7860f9bc605f15e49ad5818383', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.label_entry()', E'\\x9a6b545d559651e1b7b2fe6744b6f5bd3d4c78e1a34808b27c877be4bd4831e3', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lane_activity(text,integer)', E'\\x17c60901251ea69e114654a64e3f03d0a25f0d4c185dd487c945e2998aa9cf85', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lane_backlog(text)', E'\\x5f0e40e2012946db85c4bb56be8681d5a65fd02a97540ca521892cee1ee3bd03', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.late_sequences()', E'\\xf4b812da79deff14ea79b7f6b965e2f032bd2741c6f9f2268a2f0ee4586f6015', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lease_ahead(text,timestamp with time zone,interval,integer)', E'\\xc735cdc14427405cfaf0bbdd4c66a6d728ea81887dcff2c2487c0108759121b0', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.leases_of_group(ingestion.cursors,text)', E'\\xcf5cf14fadccb8d62985c2a2451d27f24c8e8ae4b116c6dc09f6007dfbfe7570', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.leases_of_lane(text,timestamp with time zone,timestamp with time zone)', E'\\xfe22f34561f9f6fb63eb57ce26d97b4514ff32846da984d82df435d0505c6e1c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.leave_family(uuid)', E'\\x22066e4f91decdf39968e2a7f67a0eea1caec120a3199bc7a8a3be06b2781d5b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.line_up_runs(ingestion.cursors,timestamp with time zone,uuid[],bigint[])', E'\\x7a83d4bc4f20fd4192a0048827d313387341ddc8baa7d5cac71697c2afc230c5', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lock_any_lane(text)', E'\\x96dcf2503951c00aa8eeab2c034df61605a171fdd07319acefca4192b70bfbeb', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lock_for_store()', E'\\x64c98f57b1ebbff22cf1bfd20843d30e149712feadcb0afde5c36ce9741f7da3', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lock_lane(text)', E'\\xa7ec9e5707c5f893b1888c58afca6861d4efeabae7bb4957b729ca9bb45a2440', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.lock_waits()', E'\\xb547e7eb33595be69b5f0bdb15b94940bc8839c68f641f78d5e0564d19ad0f52', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.look_again(uuid[])', E'\\x3bef6bc834663de9440e87acad90e85141207b0ddd5f6d68adc6a0a4551e0ac9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.look_at_deleted()', E'\\x4521d5aabf120a21356789f0a5771a264e223daa46eca6afde97d59e55642819', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.mark_canceled(ingestion.messages,text,text,uuid,text,boolean)', E'\\x1901c19d0641cc0c42ba952d034e05bd9c540d4984559e9221f8e8df20123aff', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.mark_replaced(jsonb)', E'\\xaa9a447d37ab94d9e3928c1baf000194c2fe8f48f428a88b5afdddf4a4ae6880', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.may_lease_ahead(ingestion.lanes)', E'\\x5fa4b12b58a19b8ab9ab34b4615c1ffb06daa0ff0e9228e8a29d922e814e5c35', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.merge_pending(ingestion.lanes,ingestion.cursors,timestamp with time zone,integer)', E'\\xf2c3845df5d09a65839cffa4ad0758d4d647689bdd72eb2b32683dbf22d68444', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.new_places(integer)', E'\\xc358e1e0bbd424a056c87983b242c5450c728849c7a6d3c356243c060c3619be', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.next_send_slot()', E'\\x6d884888fae19fbea42e586a3a2f7671b1db50bbf8a64aefad4e02269f27f6e1', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.next_turn_at(ingestion.lanes,ingestion.cursors,boolean)', E'\\x34e7e8579fe197a82faefdede4ce3c8a667991ae159e96d5aa9d4b532336931d', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.note_command(uuid,text,bigint)', E'\\xa989c609937f630397aba79452bfa6751896eb0589509e54b7c5afe60ce6666a', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.pass_probes(ingestion.cursors,uuid[],bigint[])', E'\\x49243bc23aeb26bf5904eb7b8b3fb15780534388521ff3a70ce043db5dc293b7', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.phase_of(text,text,text,integer)', E'\\x5edf2385e2b67589cac71caedf8c279fe04dc8cf9baa310726feb64867c046f5', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.place_of(ingestion.lanes,text,integer,bigint)', E'\\x8dde544cdd266a1968eaaa232fb5a64226344ff18fed33f2f7e3998a76103656', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.placeholder_id(uuid,bigint)', E'\\xad19bb41638ad374b24eea1b1a29b03b2a8e3a8a463f5b34d844b405630b7c02', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.poll_placeholders(ingestion.lanes,ingestion.cursors,timestamp with time zone,timestamp with time zone,boolean,uuid[],bigint[],uuid[],bigint[])', E'\\x8e5e818bcf551f9a7704dde6de85b193ec2f6bb667a0cf06004866ce1d445145', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.rate_allowance(timestamp with time zone,interval,integer,timestamp with time zone)', E'\\x3644582de5fb43463d04796482298cd765b6fdcd82b94015ca170aa9823f1598', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.read_leased(uuid[])', E'\\x52d5919966a10a4dd0058080cfaac92d67a6cce7faab9b8d405064a47cd5dfb8', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.recall_job(uuid)', E'\\x1b021b35847f18de91d76a920ba12871ffe08440339e1e89234790355db8600d', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.recount_messages()', E'\\xb93a2de68b0208831f86315059114103c0fa8d91b28d17b45c897704a81a5c3e', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.refresh_groups(ingestion.lanes,timestamp with time zone,text[],bigint[],integer[])', E'\\xa7d6b2a374e49015fc31f1b00a2e9ce34f9cab2e3b4195e0ef38f33e6fcb09bc', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.refuse_older_releases()', E'\\x5ef615e5b2ddcb7fbf9e715481809593bc5f178c856d8a8a87dece3300ceed7e', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.refuse_truncate()', E'\\xa002608192b724d8587a400b3334762752b2b222cda535f41295d92d1b2ff2fd', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.registered_lane(text)', E'\\xd84b81d460ead91cd71d4daa28ee27c51a8f6ebe38b168a58d022e12b1ae2415', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.regroup(text[])', E'\\x223cfe84c26701a0570515537f4bc6a3a6917e699705b14de6b274afab96d000', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.release_group(uuid,text)', E'\\xef2a6f3977bca570d178a74e84041e63d6c8f62c0d337db400d9578e1ad27942', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.release_leases(ingestion.lanes,timestamp with time zone,uuid[],bigint[],uuid[])', E'\\xbb1543692c20db63282524f12d1e780dfa390b55a26497f9359ac39b377ce575', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.renew_leases(ingestion.lanes,timestamp with time zone,uuid[],bigint[])', E'\\xb646115b48e6d60143fc8a9947016cd0dea5d37dae4b377fdced7829d045909e', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.repair_data()', E'\\x975aba9d4c8535401ae9bde4ac65ecfe0e88a565951374321748a4baa0642bc5', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.replace_canceled(uuid,bigint,text,bytea,text,text,text,timestamp with time zone,text,integer,json)', E'\\xf670c17f8a86c0c204ce4547dcbb282e10843510782b06e0801c38a82e6d0486', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.replacement_of(uuid)', E'\\x5c683859871a8d57e98a462fe80b63d02b957f53f8c5ffeb9746467e9a06d2da', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.report_jobs(text,uuid[],bigint[],integer[],integer[],integer[],real[],boolean[])', E'\\x5ac3052ee3be7f99a26001b07149505993619ed3c886503b0826e82cf4d38255', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.reposition(ingestion.lanes,timestamp with time zone,uuid[])', E'\\x9b47d4a82fe28a20f79df392df9688a3d59016d30e93da21640d199b10bca2fc', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.requeue_leases(ingestion.lanes,timestamp with time zone,tid[],boolean)', E'\\x1353b06bb1641272003dac1fdc1bdbf61b91655fa942a9b42245f63fc9c7c70f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.reset_cursor(text)', E'\\x67d01ae4a0624bfd61b4b8605151865478358b5c522c36dce65f107276930e3b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.resolve_key(uuid,uuid)', E'\\x5a3a6390c6cf0c93a663f58d61de33d35ee11b9d28bec3d357754042ab1b2106', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.return_unused(text,uuid[],bigint[])', E'\\x78f909968f11c4dd186ee05b1978dbb6522b2021e16b054b0b754a1b6fb30a1d', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.reuse_at_commit(record,timestamp with time zone)', E'\\x043ab0b8a46c5c2e7820367d188a909d53645cfa73d985a410847172298511a9', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.reuse_id(uuid,timestamp with time zone,text,bytea,text,text,text,timestamp with time zone,text,integer,json)', E'\\xc7f9beeafe0fc873456bcf221ea3faac3d8c219c64e7a84b5754329d0a5d35de', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.review_waiter(uuid,boolean)', E'\\x26205a8d13b657ef60ccbd610e1c79af6899a02fe13ac1511945c558781b2db1', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.review_waits()', E'\\x03975cf17100fb977469b1a032e4f680f6def7010128b440ad815572b83ee60f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.run_message_now(uuid,integer,integer,text,bigint,text)', E'\\x3ca36410f76657a8f4e5e493adf47234dc7970724b3e1dbf2a50b973cf59b839', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.runnable_messages(text)', E'\\x24388eade8416ae4b1f02b2141927f18f9bbc9c9a5bd54b08e058ced57ed50e1', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.running_jobs(text[],text)', E'\\x89d1e6795d628ca9534cbcb8c1cee55d6a36ad760a1d6fd42dbc135f70ccb158', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.schedule_of(text,json)', E'\\x45cd5e1d3f3b438d9ec9a60b75e3f8533ec962acf0d5a1f8c883063f81869066', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.send_in(text,text,integer)', E'\\x08672030f98f70dedff59502f2c35eaf19f8543c6a4c3dc0d1e7218cd0363c02', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.send_job(text,anycompatible,text,timestamp with time zone)', E'\\x02d783ca700041bec4e1e53c90a15cf96374b04ed3c165094b5257f4f1ed4335', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.share_quota(ingestion.cursors,timestamp with time zone,integer)', E'\\x219ddb6f42bee7db4521606acee289f990dc4518915b877bd904201f7fe7bf8b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.spare_starts(timestamp with time zone,interval)', E'\\xd018119b6546f54e541d673a3755f412b9af3cf62de64a7bac2d9cc8e0ed3763', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.state_of_key(uuid)', E'\\x4393f7ab8dfb28136e9e476ef8a4abfdf6fef4b445ee1e52d875b66ab179320f', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.storable(text)', E'\\xa15d08cc71234acb7636e0c13a89cddd3a7980bf886bcf4e827d37459256b776', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.stored_id(uuid,uuid)', E'\\x268fe9796f4a33c513fdf0d13396a667bf37cd8d5f4ee1243d668389d0b283d6', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.stream_of(timestamp with time zone,text,integer,json)', E'\\x9835d9f8944778e39641b929db91942922aa676258f51e111ff44d79b5493ae6', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.sum_up_calls(uuid[],uuid[],uuid[],bigint)', E'\\xa414166903349ee63c41b0b6680658670d9a988dcbe850074f6747889e622a74', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.take_wait_changes(integer)', E'\\x2b80ee21fcd4532950883852e05c83eb59ea6a72cd61ac4e2349484b45532830', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.trim_backlog(ingestion.cursors,timestamp with time zone)', E'\\xe6be3c9fd015b7722de65fa5d5ccef3f26e3ca9c078a91e15ab7e692f0571ae1', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.turn(text,integer,interval,boolean,timestamp with time zone,uuid[],bigint[],uuid[],bigint[],text[],bigint[],uuid[],bigint[])', E'\\x11f235cca80cd4b182d3557d5f765148e3b8b047b3c3051fddc3dfec4e39dc07', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.turn_number()', E'\\xf5b799ed4d657bfe8e22dca258c8dc5c2403bf376ac7878b82191ad5a965c65a', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unplaced_entries(text)', E'\\x2953066f84cbe58ce00b31f7ad12f691cc5bcf69860b4cdc1b0e35bff95bf8d4', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unplaced_kinds()', E'\\x6063f8af3ba72b24af82b346e44551edd095abaef92de6cddcac7fa85fb75b52', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unquoted(json)', E'\\x929cca8bdd1bdb997a38772202863a93a86f4ef32fe5021608c6e55c471a4f36', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unquoted(anyelement)', E'\\x1789058ac6ff596587726bc391447314322ce18790dddfae52e39ee7f3c76587', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unquoted(jsonb)', E'\\x9ac3a2adda35f5f8e89acc56aa7d382018eef887179418d67af362829531ab18', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unseen_entries(ingestion.cursors,timestamp with time zone)', E'\\x0ce6178d4e0f257b5875050a9b0c5929c9535e0b1158737584e79034fbf15279', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.unseen_xids(xid8[],xid8,xid8)', E'\\x0f6c7683d5c6bfc008a4cef3e82c7e8d7920ac18218d5547492eff81391cb6c4', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.wake_group(ingestion.lanes,text)', E'\\x6c8fd4d8b39ac50ada3224fe2d63a25c6fcf2452f963b15dc40006d18b909e0e', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.wake_waiters(uuid[])', E'\\x3b0ccab3233d280f79dfc428cd780c54205d1430f0c8bf4bb50be91f28029c2c', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.with_outcomes(json,json,timestamp with time zone)', E'\\x3fbc5bdf07daa9d12f88b64d9e2e2bcb7da1fd784b5d45b6a98a559041ff8393', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.with_whole_keys(ingestion.cursors,timestamp with time zone,integer,tid[])', E'\\x3f019105581a37cb43aeb02ca4fbf5cc8669101abcba7e0e61ee9545df8df1bc', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.words_of(text)', E'\\x50f32fe39666792d53c5f22f78df556133a88c300dd69b16be983950be28149b', '18', '8', 'bea7acd59f8dea6b'),
+('ingestion.words_query(text)', E'\\x4ca1e733d2ebcd93eee5e7ae828a2b25de0595ab745c8374942fee23272ac9df', '18', '8', 'bea7acd59f8dea6b');
+ALTER TABLE ingestion.installed_functions ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.kinds DISABLE TRIGGER USER;
+INSERT INTO ingestion.kinds OVERRIDING SYSTEM VALUE VALUES
+('dead-letters@release-1.8.0-staging', 'dead-letters', 'false', '2027-01-06 06:01:18.176474+00', 'dead-letters@release-1.8.0-staging'),
+('dead-letters', 'dead-letters', 'false', '2027-01-06 06:01:28.93974+00', 'dead-letters');
+ALTER TABLE ingestion.kinds ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.lanes DISABLE TRIGGER USER;
+INSERT INTO ingestion.lanes OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', NULL, NULL, '{dead-letters}', NULL, '0', '{}', NULL, 'false', 'true', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'false', NULL, NULL);
+ALTER TABLE ingestion.lanes ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.letter_readers DISABLE TRIGGER USER;
+INSERT INTO ingestion.letter_readers OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', '32e6eb65-e9ca-4759-8b92-45d2ea900d43', '2027-01-06 06:01:42.470944+00', '2027-01-06 06:01:42.47327+00'),
+('dead-letters@release-1.8.0-staging', 'd3ec590c-ae45-4907-9b7b-45959de062f2', '2027-01-06 06:01:42.478423+00', '2027-01-06 06:01:42.484+00');
+ALTER TABLE ingestion.letter_readers ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.letter_sends DISABLE TRIGGER USER;
+INSERT INTO ingestion.letter_sends OVERRIDING SYSTEM VALUE VALUES
+('9298e279-b2cf-8ce7-9546-48d691dd15cf', NULL, 'aa1f98c2-d52a-92cd-3697-e6ba8daf3ac7', '2027-01-06 06:00:56.475341+00', '2027-01-06 06:00:56.515072+00', NULL, NULL, NULL, '2027-01-06 06:00:56.515072+00', NULL, '0', '0', NULL, NULL, 'return', 'given_back', 'dead-letters', 'refunds.dlq', '', NULL),
+('3cb133e5-08a5-85dd-9be6-9d7d5806113a', NULL, '1af661d6-5e7f-1d00-ed93-82dec5922487', '2027-01-06 06:00:56.985379+00', '2027-01-06 06:00:57.003487+00', NULL, NULL, NULL, '2027-01-06 06:00:57.003487+00', NULL, '0', '0', NULL, NULL, 'return', 'given_back', 'dead-letters@release-1.8.0-staging', 'refunds.dlq', '', NULL),
+('82f85247-3538-8564-9b8b-f140ffbba6a0', NULL, '34b9f33b-b362-4c8b-042b-9cf7444a0ee6', '2027-01-06 06:00:56.380707+00', '2027-01-06 06:00:56.423025+00', NULL, NULL, NULL, '2027-01-06 06:00:59.802431+00', NULL, '0', '0', NULL, NULL, 'return', 'taken_back', 'dead-letters', 'mail.dlq', '', NULL),
+('17edb482-3479-8265-a932-a28d16e535ce', NULL, '6aeafe43-49e8-6978-d44f-0ed0007049f8', '2027-01-06 06:00:56.947145+00', '2027-01-06 06:00:56.975555+00', NULL, NULL, NULL, '2027-01-06 06:01:00.123395+00', NULL, '0', '0', NULL, NULL, 'return', 'taken_back', 'dead-letters@release-1.8.0-staging', 'mail.dlq', '', NULL),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', NULL, NULL, '2027-01-06 06:01:07.124654+00', '2027-01-06 06:01:07.218595+00', NULL, NULL, NULL, '2027-01-06 06:01:07.46025+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters', 'billing', 'billing.dlq', NULL),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, NULL, '2027-01-06 06:01:07.124654+00', '2027-01-06 06:01:07.218595+00', NULL, NULL, NULL, '2027-01-06 06:01:07.46025+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters', 'billing', 'billing.dlq', NULL),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', NULL, NULL, '2027-01-06 06:01:07.242352+00', '2027-01-06 06:01:07.324851+00', NULL, NULL, NULL, '2027-01-06 06:01:07.605462+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters@release-1.8.0-staging', 'billing', 'billing.dlq', NULL),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, NULL, '2027-01-06 06:01:07.242352+00', '2027-01-06 06:01:07.324851+00', NULL, NULL, NULL, '2027-01-06 06:01:07.605462+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters@release-1.8.0-staging', 'billing', 'billing.dlq', NULL),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, NULL, '2027-01-06 06:01:08.625396+00', '2027-01-06 06:01:08.653899+00', NULL, NULL, NULL, '2027-01-06 06:01:08.895053+00', NULL, '2', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters', 'billing', 'billing.dlq', NULL),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, NULL, '2027-01-06 06:01:08.632491+00', '2027-01-06 06:01:08.660427+00', '2027-01-06 06:01:09.076489+00', NULL, '2027-01-06 06:01:12.076489+00', '2027-01-06 06:01:09.160066+00', NULL, '2', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters@release-1.8.0-staging', 'billing', 'billing.dlq', NULL),
+('b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', '4caf20cc-7d36-4c4e-8855-ea8752de9eed', NULL, '2027-01-06 06:01:11.060325+00', '2027-01-06 06:01:11.111513+00', '2027-01-06 06:01:11.579597+00', NULL, '2027-01-06 06:01:14.579597+00', '2027-01-06 06:01:14.634824+00', NULL, '1', '0', NULL, NULL, 'redrive', 'not_seen_again', 'dead-letters', 'mail', 'mail.dlq', NULL),
+('17b65448-68a5-831c-bde9-7e19ad91f3ba', '59503d4c-4923-4971-a709-7874104046b7', NULL, '2027-01-06 06:01:11.204737+00', '2027-01-06 06:01:11.221518+00', '2027-01-06 06:01:11.703563+00', NULL, '2027-01-06 06:01:14.703563+00', '2027-01-06 06:01:14.753844+00', NULL, '1', '0', NULL, NULL, 'redrive', 'not_seen_again', 'dead-letters@release-1.8.0-staging', 'mail', 'mail.dlq', NULL),
+('11aea4aa-ab32-8e7a-8ade-7e40a0919367', 'ffdef653-f89a-43ee-adca-45f8d80571ef', NULL, '2027-01-06 06:01:17.238855+00', '2027-01-06 06:01:17.266596+00', '2027-01-06 06:01:17.769232+00', NULL, '2027-01-06 06:01:20.769232+00', '2027-01-06 06:01:20.876242+00', NULL, '1', '0', NULL, NULL, 'redrive', 'abandoned', 'dead-letters', 'mail', 'mail.dlq', NULL),
+('67dab625-8ef1-8b3f-b7ed-3c664a77188c', '41e94650-fcfa-4e63-95a0-a9438105f92b', NULL, '2027-01-06 06:01:16.947209+00', '2027-01-06 06:01:17.00698+00', '2027-01-06 06:01:17.838351+00', NULL, '2027-01-06 06:01:20.838351+00', '2027-01-06 06:01:21.481006+00', NULL, '1', '0', NULL, NULL, 'redrive', 'abandoned', 'dead-letters@release-1.8.0-staging', 'mail', 'mail.dlq', NULL),
+('b3c93681-926d-8cb6-a622-22e7661f5202', 'c8edbb43-aa0d-45b9-8fa8-d8dccedb4638', NULL, '2027-01-06 06:01:24.425438+00', '2027-01-06 06:01:24.468964+00', NULL, NULL, NULL, '2027-01-06 06:01:24.702328+00', NULL, '1', '0', NULL, NULL, 'redrive', 'died_again', 'dead-letters', 'mail', 'mail.dlq', NULL),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', 'ff6e3e45-e6ea-4952-822b-2cbb0255cb2d', NULL, '2027-01-06 06:01:25.203735+00', '2027-01-06 06:01:25.225487+00', NULL, NULL, NULL, '2027-01-06 06:01:25.353474+00', NULL, '1', '0', NULL, NULL, 'redrive', 'died_again', 'dead-letters@release-1.8.0-staging', 'mail', 'mail.dlq', NULL),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', 'bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6', NULL, '2027-01-06 06:01:26.233967+00', '2027-01-06 06:01:26.290593+00', '2027-01-06 06:01:26.636238+00', NULL, '2027-01-06 06:01:29.636238+00', '2027-01-06 06:01:26.765108+00', NULL, '1', '0', NULL, NULL, 'redrive', 'died_again', 'dead-letters', 'refunds', 'mail.dlq', NULL),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', 'dcf7a04a-69a9-4c94-b2de-b9d6d88c5240', NULL, '2027-01-06 06:01:26.67747+00', '2027-01-06 06:01:26.741125+00', NULL, NULL, NULL, '2027-01-06 06:01:27.079019+00', NULL, '1', '0', NULL, NULL, 'redrive', 'died_again', 'dead-letters@release-1.8.0-staging', 'refunds', 'mail.dlq', NULL),
+('448df2ae-3c29-828c-8f65-55e1938eaf64', 'e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a', NULL, '2027-01-06 06:01:27.553678+00', NULL, NULL, NULL, NULL, '2027-01-06 06:01:27.553678+00', NULL, '1', '0', NULL, NULL, 'redrive', 'not_sent', 'dead-letters', '', '', 'queue retired does not exist'),
+('3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc', '7a2409c4-adae-462b-9062-5518796f9919', NULL, '2027-01-06 06:01:27.836458+00', NULL, NULL, NULL, NULL, '2027-01-06 06:01:27.836458+00', NULL, '1', '0', NULL, NULL, 'redrive', 'not_sent', 'dead-letters@release-1.8.0-staging', '', '', 'queue retired does not exist'),
+('2fc6ed36-dc31-8efc-9edc-529335dd9900', 'f20a8a25-d64b-4eb7-a840-e1ba751e3b10', NULL, '2027-01-06 06:01:31.659496+00', '2027-01-06 06:01:31.670964+00', '2027-01-06 06:01:32.377362+00', NULL, '2027-01-06 06:02:32.377362+00', '2027-01-06 06:01:32.826986+00', NULL, '1', '0', NULL, NULL, 'redrive', 'unknown', 'dead-letters', 'audit', 'audit.dlq', 'the dead-letter queue audit.dlq was deleted after we had sent the letter. Check whether its service has processed it, and then discard or redrive it'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', NULL, NULL, '2027-01-06 06:01:33.376279+00', '2027-01-06 06:01:33.39203+00', NULL, NULL, NULL, '2027-01-06 06:01:33.532352+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters', 'stopped', 'stopped.dlq', NULL),
+('af43ce69-20c1-8d63-90e3-8149c4d257ce', 'f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa', NULL, '2027-01-06 06:01:31.656985+00', '2027-01-06 06:01:31.783954+00', '2027-01-06 06:01:33.186541+00', NULL, '2027-01-06 06:02:33.186541+00', '2027-01-06 06:01:33.617509+00', NULL, '1', '0', NULL, NULL, 'redrive', 'unknown', 'dead-letters@release-1.8.0-staging', 'audit', 'audit.dlq', 'the dead-letter queue audit.dlq was deleted after we had sent the letter. Check whether its service has processed it, and then discard or redrive it'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', NULL, NULL, '2027-01-06 06:01:34.076688+00', '2027-01-06 06:01:34.099029+00', NULL, NULL, NULL, NULL, NULL, '2', '1', NULL, NULL, 'retry', 'queued', 'dead-letters', 'stopped', 'stopped.dlq', NULL),
+('b64de1dd-fc96-8566-8acd-6ebc075aa384', '594a5a9f-a1f9-4b8e-8c1c-ee6815479a52', NULL, '2027-01-06 06:01:34.298606+00', '2027-01-06 06:01:34.312945+00', NULL, NULL, NULL, NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'queued', 'dead-letters', 'busy', 'busy.dlq', NULL),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, NULL, '2027-01-06 06:01:34.439378+00', '2027-01-06 06:01:34.449096+00', NULL, NULL, NULL, '2027-01-06 06:01:34.67266+00', NULL, '1', '1', NULL, NULL, 'retry', 'died_again', 'dead-letters@release-1.8.0-staging', 'stopped', 'stopped.dlq', NULL),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, NULL, '2027-01-06 06:01:35.094836+00', '2027-01-06 06:01:35.117644+00', NULL, NULL, NULL, NULL, NULL, '2', '1', NULL, NULL, 'retry', 'queued', 'dead-letters@release-1.8.0-staging', 'stopped', 'stopped.dlq', NULL),
+('b2a287c8-8f8a-815b-b5e3-7f52ebee5149', 'efd90d60-8b1d-4575-8bfe-d19c31ba4396', NULL, '2027-01-06 06:01:35.596622+00', '2027-01-06 06:01:35.604779+00', NULL, NULL, NULL, NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'queued', 'dead-letters@release-1.8.0-staging', 'busy', 'busy.dlq', NULL),
+('e8c754d2-ec5f-8184-8b76-017c95f8d671', '7ea6e46f-26d3-4f44-b7a2-544a053d75f1', NULL, '2027-01-06 06:01:35.456371+00', '2027-01-06 06:01:35.489182+00', '2027-01-06 06:01:35.777256+00', NULL, NULL, NULL, NULL, '1', '0', '0', NULL, 'redrive', 'delivered', 'dead-letters', 'slow', 'slow.dlq', NULL),
+('9db0aee6-3803-8cd1-b5af-3b8d3868b115', '7d83d27e-2fb6-402f-a518-41d7de4ba460', NULL, '2027-01-06 06:01:36.656718+00', '2027-01-06 06:01:36.668915+00', '2027-01-06 06:01:37.129316+00', NULL, NULL, NULL, NULL, '1', '0', '0', NULL, 'redrive', 'delivered', 'dead-letters@release-1.8.0-staging', 'slow', 'slow.dlq', NULL),
+('66caef57-04b8-83e8-8711-bdc14fde9941', '867a0019-8317-48ad-a100-c8898162adab', NULL, '2027-01-06 06:01:36.644291+00', '2027-01-06 06:01:36.659102+00', '2027-01-06 06:01:37.149321+00', NULL, '2027-01-06 06:02:37.149321+00', NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'watching', 'dead-letters', 'mail', 'mail.dlq', NULL),
+('f30d13e9-4e71-8526-8b12-9de2a24f0e83', '0353be21-7f22-40b7-8879-d760cc3f3c6f', NULL, '2027-01-06 06:01:37.789809+00', '2027-01-06 06:01:37.799025+00', '2027-01-06 06:01:38.083968+00', NULL, '2027-01-06 06:02:38.083968+00', NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'watching', 'dead-letters@release-1.8.0-staging', 'mail', 'mail.dlq', NULL),
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', '340d65a3-2a53-4f92-a3c1-6564c0649848', NULL, '2027-01-06 06:01:38.871136+00', NULL, NULL, NULL, NULL, NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'sending', 'dead-letters@release-1.8.0-staging', 'refunds', 'refunds.dlq', NULL),
+('4667bad3-da36-83da-a336-c6838fc388ee', '5a003455-d561-4a60-b061-c0fac035047d', NULL, '2027-01-06 06:01:39.178945+00', NULL, NULL, NULL, NULL, NULL, NULL, '1', '0', NULL, NULL, 'redrive', 'sending', 'dead-letters', 'refunds', 'refunds.dlq', NULL);
+ALTER TABLE ingestion.letter_sends ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.line DISABLE TRIGGER USER;
+INSERT INTO ingestion.line OVERRIDING SYSTEM VALUE VALUES
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', 'dead-letters', 'refunds@release-1.8.0-staging', '35', '799215298743712', '2027-01-06 06:02:11.453563+00', 'false', '0', '799215298743712', '1', '0', NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+('4667bad3-da36-83da-a336-c6838fc388ee', 'dead-letters', 'refunds', '36', '799215298916756', '2027-01-06 06:02:11.453563+00', 'false', '0', '799215298916756', '1', '0', NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+ALTER TABLE ingestion.line ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.message_bodies DISABLE TRIGGER USER;
+INSERT INTO ingestion.message_bodies OVERRIDING SYSTEM VALUE VALUES
+('82f85247-3538-8564-9b8b-f140ffbba6a0', NULL, E'\\x7b226d6573736167655f6964223a2238326638353234372d333533382d383536342d396238622d663134306666626261366130222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a2274616b656e2d6261636b227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30303a35332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2274616b656e2d6261636b227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239663361343833392d363436352d383434362d616131302d613638353263306130623539222c226964223a2234663933333231642d386330372d386335322d396364362d303639383330303836663633222c226465617468223a2261313661333933372d393136652d616234662d353164352d366662316166616433306538227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33596c51686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4170305957746c6269316959574e72222c226279746573223a2265794a755957316c496a6f69644746725a573474596d466a61794a39227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('9298e279-b2cf-8ce7-9546-48d691dd15cf', NULL, E'\\x7b226d6573736167655f6964223a2239323938653237392d623263662d386365372d393534362d343864363931646431356366222c226f726967696e223a7b2273797374656d223a2271756575653a726566756e64732e646c71227d2c2264617461223a7b226e616d65223a2272657475726e6564227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30303a35332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22726566756e6473225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2272657475726e6564227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22726566756e6473222c226363223a5b5d2c22686173686573223a7b22626f6479223a2231633465653165372d383131652d383762612d383430312d643036396131623331343834222c226964223a2236383735326266362d323235332d386636352d396234392d626435653864393839666331222c226465617468223a2233336432646338662d383435372d343235392d363834662d643464326530643064376361227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33596c51686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a575a31626d527a466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a575a31626d527a464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4168795a585231636d356c5a413d3d222c226279746573223a2265794a755957316c496a6f69636d563064584a755a57516966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('17edb482-3479-8265-a932-a28d16e535ce', NULL, E'\\x7b226d6573736167655f6964223a2231376564623438322d333437392d383236352d613933322d613238643136653533356365222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2274616b656e2d6261636b227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30303a35342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2274616b656e2d6261636b227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239663361343833392d363436352d383434362d616131302d613638353263306130623539222c226964223a2234663933333231642d386330372d386335322d396364362d303639383330303836663633222c226465617468223a2231393466363365622d643731332d353133322d646665382d383664326161353862303261227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33596c67686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4170305957746c6269316959574e72222c226279746573223a2265794a755957316c496a6f69644746725a573474596d466a61794a39227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('3cb133e5-08a5-85dd-9be6-9d7d5806113a', NULL, E'\\x7b226d6573736167655f6964223a2233636231333365352d303861352d383564642d396265362d396437643538303631313361222c226f726967696e223a7b2273797374656d223a2271756575653a726566756e64732e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2272657475726e6564227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30303a35342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22726566756e6473225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2272657475726e6564227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22726566756e6473222c226363223a5b5d2c22686173686573223a7b22626f6479223a2231633465653165372d383131652d383762612d383430312d643036396131623331343834222c226964223a2236383735326266362d323235332d386636352d396234392d626435653864393839666331222c226465617468223a2230376564636431352d386365342d633232352d633861332d643032373835643237373361227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33596c67686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a575a31626d527a466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a575a31626d527a464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4168795a585231636d356c5a413d3d222c226279746573223a2265794a755957316c496a6f69636d563064584a755a57516966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', NULL, E'\\x7b226d6573736167655f6964223a2236333161633335642d653636312d386232392d613031632d623162353039666666366639222c226f726967696e223a7b2273797374656d223a2271756575653a62696c6c696e672e646c71227d2c2264617461223a7b226e616d65223a227265747279696e67227d2c227265636569766564223a7b227175657565223a2262696c6c696e672e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2262696c6c696e672e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262696c6c696e67222c2274696d65223a22323032372d30312d30365430363a30313a30372e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262696c6c696e67225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262696c6c696e67222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2236333161633335642d653636312d386232392d613031632d6231623530396666663666393a31227d2c2270726f70657274696573223a7b226d6573736167654964223a227265747279696e67227d2c226465617468223a7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262696c6c696e67222c226363223a5b5d2c22686173686573223a7b22626f6479223a2262643433666536662d616239612d383330302d383663342d383763623332373733626539222c226964223a2236366531313032322d643938632d386361632d616662372d666439396639656564633265222c226465617468223a2265393733303863352d643461622d633339302d353465612d353536333436383235616136227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142324a7062477870626d634564476c745a56514141414141617a33596f77686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d5577414141416469615778736157356e466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c5577414141416469615778736157356e464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6a597a4d57466a4d7a566b4c5755324e6a45744f4749794f5331684d44466a4c574978596a55774f575a6d5a6a5a6d4f546f7843484a6c64484a356157356e222c227265747279223a7b226379636c65223a322c226475654174223a313739393235383436373434327d2c226279746573223a2265794a755957316c496a6f69636d5630636e6c70626d636966513d3d227d7d', NULL, 'true', NULL, '2027-01-13 06:01:10.124654+00', NULL, NULL),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', NULL, E'\\x7b226d6573736167655f6964223a2232323735393361372d633865342d386138362d393435332d626132343566396434653761222c226f726967696e223a7b2273797374656d223a2271756575653a62696c6c696e672e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a227265747279696e67227d2c227265636569766564223a7b227175657565223a2262696c6c696e672e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2262696c6c696e672e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262696c6c696e67222c2274696d65223a22323032372d30312d30365430363a30313a30372e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262696c6c696e67225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262696c6c696e67222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2232323735393361372d633865342d386138362d393435332d6261323435663964346537613a31227d2c2270726f70657274696573223a7b226d6573736167654964223a227265747279696e67227d2c226465617468223a7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262696c6c696e67222c226363223a5b5d2c22686173686573223a7b22626f6479223a2262643433666536662d616239612d383330302d383663342d383763623332373733626539222c226964223a2236366531313032322d643938632d386361632d616662372d666439396639656564633265222c226465617468223a2230626562666636652d303332652d633532642d646265322d366566636630366564616338227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142324a7062477870626d634564476c745a56514141414141617a33596f77686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d5577414141416469615778736157356e466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c5577414141416469615778736157356e464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6a49794e7a55354d3245334c574d345a5451744f4745344e6930354e44557a4c574a684d6a51315a6a6c6b4e47553359546f7843484a6c64484a356157356e222c227265747279223a7b226379636c65223a322c226475654174223a313739393235383436373536317d2c226279746573223a2265794a755957316c496a6f69636d5630636e6c70626d636966513d3d227d7d', NULL, 'true', NULL, '2027-01-13 06:01:10.242352+00', NULL, NULL),
+('b3c93681-926d-8cb6-a622-22e7661f5202', NULL, E'\\x7b226d6573736167655f6964223a2262336339333638312d393236642d386362362d613632322d323265373636316635323032222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a22636f72726563746564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2262336339333638312d393236642d386362362d613632322d3232653736363166353230323a31227d2c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239653538653736392d316565642d383037612d386361642d616535613237323135616431222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2238356231653266302d663864642d386239312d326263662d336233623933316634353038227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414567423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597441686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6d497a597a6b7a4e6a67784c546b794e6d51744f474e694e6931684e6a49794c5449795a5463324e6a466d4e5449774d6a6f78426d566b6158526c5a413d3d222c226279746573223a2265794a755957316c496a6f6959323979636d566a6447566b496e303d227d7d', NULL, 'true', NULL, '2027-01-13 06:01:27.425438+00', NULL, NULL),
+('e0ea9e05-7e41-818f-9184-5525ae4b9d75', NULL, E'\\x7b226d6573736167655f6964223a2265306561396530352d376534312d383138662d393138342d353532356165346239643735222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a227061726b6564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6572726f72223a224572726f723a207468652063617264203437313120776173206465636c696e6564222c22782d6f726967696e616c2d7175657565223a226d61696c227d2c2270726f70657274696573223a7b226d6573736167654964223a227061726b6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a22726f7574696e674b6579222c226363223a5b5d2c22686173686573223a7b22626f6479223a2233383265353763352d333337362d383861372d616333612d373665643466386331376534222c226964223a2262626537643364322d653332382d386531662d616266642d613932306132363862323136222c226465617468223a2237613538356432332d376130352d396430622d326530642d613236323362376234373461227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414249423367745a584a7962334a544141414149555679636d39794f69423061475567593246795a4341304e7a4578494864686379426b5a574e736157356c5a4242344c57397961576470626d46734c5846315a58566c557741414141527459576c73426e4268636d746c5a413d3d222c226279746573223a2265794a755957316c496a6f69634746796132566b496e303d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', NULL, E'\\x7b226d6573736167655f6964223a2261633637643461392d656665362d383636392d626636322d333039356565653163346635222c226f726967696e223a7b2273797374656d223a2271756575653a62696c6c696e672e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2264656164227d2c227265636569766564223a7b227175657565223a2262696c6c696e672e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2262696c6c696e672e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262696c6c696e67222c2274696d65223a22323032372d30312d30365430363a30313a30382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262696c6c696e67225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262696c6c696e67222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2261633637643461392d656665362d383636392d626636322d3330393565656531633466353a32227d2c2270726f70657274696573223a7b226d6573736167654964223a2264656164227d2c226465617468223a7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262696c6c696e67222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230613364326134612d616434332d383165372d623435322d363237613833616634313632222c226964223a2232386133613565382d316431652d383839662d386566632d373062363362663731376239222c226465617468223a2232336532616633642d363963652d386566632d616661632d333063643732336662303865227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142324a7062477870626d634564476c745a56514141414141617a33597041686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d5577414141416469615778736157356e466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c5577414141416469615778736157356e464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6d466a4e6a646b4e4745354c57566d5a5459744f4459324f5331695a6a59794c544d774f54566c5a575578597a526d4e546f794247526c5957513d222c226279746573223a2265794a755957316c496a6f695a4756685a434a39227d7d', NULL, 'true', NULL, '2027-01-13 06:01:11.632491+00', NULL, NULL),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', NULL, E'\\x7b226d6573736167655f6964223a2265613935653232352d643032312d383061332d616434322d636536353462663532623438222c226f726967696e223a7b2273797374656d223a2271756575653a62696c6c696e672e646c71227d2c2264617461223a7b226e616d65223a2264656164227d2c227265636569766564223a7b227175657565223a2262696c6c696e672e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2262696c6c696e672e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262696c6c696e67222c2274696d65223a22323032372d30312d30365430363a30313a30382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262696c6c696e67225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262696c6c696e67222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2265613935653232352d643032312d383061332d616434322d6365363534626635326234383a32227d2c2270726f70657274696573223a7b226d6573736167654964223a2264656164227d2c226465617468223a7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262696c6c696e67222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230613364326134612d616434332d383165372d623435322d363237613833616634313632222c226964223a2232386133613565382d316431652d383839662d386566632d373062363362663731376239222c226465617468223a2230393134643661622d383162392d383365362d613831352d626662383166336431336436227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142324a7062477870626d634564476c745a56514141414141617a33597041686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d5577414141416469615778736157356e466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c5577414141416469615778736157356e464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6d56684f54566c4d6a49314c5751774d6a45744f4442684d7931685a4451794c574e6c4e6a5530596d59314d6d49304f446f794247526c5957513d222c226279746573223a2265794a755957316c496a6f695a4756685a434a39227d7d', NULL, 'true', NULL, '2027-01-13 06:01:11.625396+00', NULL, NULL),
+('17b65448-68a5-831c-bde9-7e19ad91f3ba', NULL, E'\\x7b226d6573736167655f6964223a2231376236353434382d363861352d383331632d626465392d376531396164393166336261222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2273746f726564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a30392e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273746f726564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2234373732376439372d343033382d386566652d616438322d376236313038313465623231222c226964223a2238376230346535382d393631662d383961392d396438352d336434303436613062356237222c226465617468223a2234383834313539612d613736332d356139342d383836662d656265396362383031336136227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597051686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a7a644739795a57513d222c226279746573223a2265794a755957316c496a6f6963335276636d566b496e303d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:01:14.204737+00', NULL, NULL),
+('b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', NULL, E'\\x7b226d6573736167655f6964223a2262393634376436662d376437302d383439352d396533302d646432633766613864376466222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a2273746f726564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a30392e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273746f726564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2234373732376439372d343033382d386566652d616438322d376236313038313465623231222c226964223a2238376230346535382d393631662d383961392d396438352d336434303436613062356237222c226465617468223a2234383834313539612d613736332d356139342d383836662d656265396362383031336136227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597051686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a7a644739795a57513d222c226279746573223a2265794a755957316c496a6f6963335276636d566b496e303d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:01:14.060325+00', NULL, NULL),
+('e479fdb0-18c4-8c43-a59b-c838950dba68', NULL, E'\\x7b226d6573736167655f6964223a2265343739666462302d313863342d386334332d613539622d633833383935306462613638222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a22646973636172646564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32312e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22646973636172646564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2263633033366263612d363133302d386133632d626561342d363462653633343763383837222c226964223a2231666363346233372d313431632d383132622d396264322d366464653962333832373464222c226465617468223a2234343865376634372d393330662d396564382d643830362d386633303036383062613132227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597351686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416c6b61584e6a59584a6b5a57513d222c226279746573223a2265794a755957316c496a6f695a476c7a593246795a47566b496e303d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('67dab625-8ef1-8b3f-b7ed-3c664a77188c', NULL, E'\\x7b226d6573736167655f6964223a2236376461623632352d386566312d386233662d623765642d336336363461373731383863222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a226162616e646f6e6564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a31342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a226162616e646f6e6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2232653830396164392d623139302d383337622d623831362d336664383033393061313964222c226964223a2232306537663535302d313232652d386534312d396465322d623664373631613437346561222c226465617468223a2230613730376333622d333635382d306334612d656139342d323935386361646237643461227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597167686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416c68596d46755a4739755a57513d222c226279746573223a2265794a755957316c496a6f6959574a68626d5276626d566b496e303d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:01:19.947209+00', NULL, NULL),
+('11aea4aa-ab32-8e7a-8ade-7e40a0919367', NULL, E'\\x7b226d6573736167655f6964223a2231316165613461612d616233322d386537612d386164652d376534306130393139333637222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a226162616e646f6e6564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a31342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a226162616e646f6e6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2232653830396164392d623139302d383337622d623831362d336664383033393061313964222c226964223a2232306537663535302d313232652d386534312d396465322d623664373631613437346561222c226465617468223a2230613730376333622d333635382d306334612d656139342d323935386361646237643461227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597167686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416c68596d46755a4739755a57513d222c226279746573223a2265794a755957316c496a6f6959574a68626d5276626d566b496e303d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:01:20.238855+00', NULL, NULL),
+('32b9b3f7-26b2-845d-b43b-bf49ca726150', NULL, E'\\x7b226d6573736167655f6964223a2233326239623366372d323662322d383435642d623433622d626634396361373236313530222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22646973636172646564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32322e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22646973636172646564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2263633033366263612d363133302d386133632d626561342d363462653633343763383837222c226964223a2231666363346233372d313431632d383132622d396264322d366464653962333832373464222c226465617468223a2266643465303466302d623666342d633637352d343062622d333063626136326532396436227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597367686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416c6b61584e6a59584a6b5a57513d222c226279746573223a2265794a755957316c496a6f695a476c7a593246795a47566b496e303d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', NULL, E'\\x7b226d6573736167655f6964223a2263643135336462392d653930662d386635632d626563652d353833633234663835633463222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2272656469726563746564227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30313a32362e3030305a222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2263643135336462392d653930662d386635632d626563652d3538336332346638356334633a31227d2c2270726f70657274696573223a7b226d6573736167654964223a2272656469726563746564227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2261343835306664392d313765342d383161662d386130302d363236643963326233336238222c226964223a2261646262373239622d376539642d386230312d613934362d396435343064323432373065222c226465617468223a2262383434663630652d653363362d353437612d626533372d346435623931613736643638227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414661423367745a47566864476842414141416b5559414141434d42574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33597467686c65474e6f5957356e5a564d4141414167636d566d6457356b63793570626d646c6333527062323474636d566b636d6c325a53356c646d567564484d4d636d393164476c755a7931725a586c7a5151414141416c544141414142473168615777576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d4141414167636d566d6457356b63793570626d646c6333527062323474636d566b636d6c325a53356c646d567564484d546543316d61584a7a6443316b5a57463061433178645756315a564d4141414148636d566d6457356b637852344c575a70636e4e304c57526c5958526f4c584a6c59584e76626c4d4141414149636d56715a574e305a57515365433170626d646c633352706232347462475630644756795577414141435a6a5a4445314d3252694f53316c4f54426d4c54686d4e574d74596d566a5a5330314f444e6a4d6a526d4f44566a4e474d364d5170795a575270636d566a6447566b222c226279746573223a2265794a755957316c496a6f69636d566b61584a6c5933526c5a434a39227d7d', NULL, 'true', NULL, '2027-01-13 06:01:29.67747+00', NULL, NULL),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', NULL, E'\\x7b226d6573736167655f6964223a2239633134356435622d666339392d386262362d613265612d346563653031373066393966222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22636f72726563746564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32352e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2239633134356435622d666339392d386262362d613265612d3465636530313730663939663a31227d2c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239653538653736392d316565642d383037612d386361642d616535613237323135616431222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2262636262343263342d303165622d366135382d303132662d303638333039346461626532227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414567423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597451686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6a6c6a4d5451315a4456694c575a6a4f546b744f474a694e6931684d6d56684c54526c593255774d5463775a6a6b355a6a6f78426d566b6158526c5a413d3d222c226279746573223a2265794a755957316c496a6f6959323979636d566a6447566b496e303d227d7d', NULL, 'true', NULL, '2027-01-13 06:01:28.203735+00', NULL, NULL),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', NULL, E'\\x7b226d6573736167655f6964223a2232306632613738642d623164662d386531332d626663392d613931656333376364303664222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a2272656469726563746564227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30313a32362e3030305a222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2232306632613738642d623164662d386531332d626663392d6139316563333763643036643a31227d2c2270726f70657274696573223a7b226d6573736167654964223a2272656469726563746564227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2261343835306664392d313765342d383161662d386130302d363236643963326233336238222c226964223a2261646262373239622d376539642d386230312d613934362d396435343064323432373065222c226465617468223a2265646261303632312d303834612d303630392d653366612d663664323463376537313730227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414661423367745a47566864476842414141416b5559414141434d42574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33597467686c65474e6f5957356e5a564d4141414167636d566d6457356b63793570626d646c6333527062323474636d566b636d6c325a53356c646d567564484d4d636d393164476c755a7931725a586c7a5151414141416c544141414142473168615777576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d4141414167636d566d6457356b63793570626d646c6333527062323474636d566b636d6c325a53356c646d567564484d546543316d61584a7a6443316b5a57463061433178645756315a564d4141414148636d566d6457356b637852344c575a70636e4e304c57526c5958526f4c584a6c59584e76626c4d4141414149636d56715a574e305a57515365433170626d646c6333527062323474624756306447567955774141414359794d475979595463345a4331694d57526d4c54686c4d544d74596d5a6a4f5331684f54466c597a4d33593251774e6d51364d5170795a575270636d566a6447566b222c226279746573223a2265794a755957316c496a6f69636d566b61584a6c5933526c5a434a39227d7d', NULL, 'true', NULL, '2027-01-13 06:01:29.233967+00', NULL, NULL),
+('448df2ae-3c29-828c-8f65-55e1938eaf64', NULL, E'\\x7b226d6573736167655f6964223a2234343864663261652d336332392d383238632d386636352d353565313933386561663634222c226f726967696e223a7b2273797374656d223a2271756575653a726574697265642e646c71227d2c2264617461223a7b226e616d65223a226e6f742d73656e74227d2c227265636569766564223a7b227175657565223a22726574697265642e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726574697265642e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2272657469726564222c2274696d65223a22323032372d30312d30365430363a30313a32372e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2272657469726564225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2272657469726564222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a226e6f742d73656e74227d2c226465617468223a7b227175657565223a2272657469726564222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2272657469726564222c226363223a5b5d2c22686173686573223a7b22626f6479223a2261643065633065302d306631392d386263382d626434352d653565396532613631336336222c226964223a2263336138356239392d623764642d386362622d616533662d346331663962623239303435222c226465617468223a2230663533343832322d386663642d326261612d613239352d623133316332653431333030227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c64476c795a57514564476c745a56514141414141617a33597477686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a585270636d566b466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a585270636d566b464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416875623351746332567564413d3d222c226279746573223a2265794a755957316c496a6f69626d39304c584e6c626e516966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc', NULL, E'\\x7b226d6573736167655f6964223a2233653737663561632d313063322d386230332d386262632d386638313863646232626263222c226f726967696e223a7b2273797374656d223a2271756575653a726574697265642e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a226e6f742d73656e74227d2c227265636569766564223a7b227175657565223a22726574697265642e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726574697265642e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2272657469726564222c2274696d65223a22323032372d30312d30365430363a30313a32372e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2272657469726564225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2272657469726564222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a226e6f742d73656e74227d2c226465617468223a7b227175657565223a2272657469726564222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2272657469726564222c226363223a5b5d2c22686173686573223a7b22626f6479223a2261643065633065302d306631392d386263382d626434352d653565396532613631336336222c226964223a2263336138356239392d623764642d386362622d616533662d346331663962623239303435222c226465617468223a2230663533343832322d386663642d326261612d613239352d623133316332653431333030227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c64476c795a57514564476c745a56514141414141617a33597477686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a585270636d566b466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a585270636d566b464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416875623351746332567564413d3d222c226279746573223a2265794a755957316c496a6f69626d39304c584e6c626e516966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('3f3d1e4c-8ad2-88b3-bc12-d6f87ad30084', NULL, E'\\x7b226d6573736167655f6964223a2233663364316534632d386164322d383862332d626331322d643666383761643330303834222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a227061726b6564227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6572726f72223a224572726f723a207468652063617264203437313120776173206465636c696e6564222c22782d6f726967696e616c2d7175657565223a226d61696c227d2c2270726f70657274696573223a7b226d6573736167654964223a227061726b6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a22726f7574696e674b6579222c226363223a5b5d2c22686173686573223a7b22626f6479223a2233383265353763352d333337362d383861372d616333612d373665643466386331376534222c226964223a2262626537643364322d653332382d386531662d616266642d613932306132363862323136222c226465617468223a2237613538356432332d376130352d396430622d326530642d613236323362376234373461227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414249423367745a584a7962334a544141414149555679636d39794f69423061475567593246795a4341304e7a4578494864686379426b5a574e736157356c5a4242344c57397961576470626d46734c5846315a58566c557741414141527459576c73426e4268636d746c5a413d3d222c226279746573223a2265794a755957316c496a6f69634746796132566b496e303d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('c63b29db-c547-8d60-aa3c-b329276e4645', NULL, E'\\x7b226d6573736167655f6964223a2263363362323964622d633534372d386436302d616133632d623332393237366534363435222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b22636f6e74656e7454797065223a226170706c69636174696f6e2f6a736f6e222c22636f6e74656e74456e636f64696e67223a22677a6970222c227072696f72697479223a332c226d6573736167654964223a227061636b6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264376138333763372d386534302d386436382d623462352d396531656133306261383430222c226964223a2238386362386130382d376236652d383863652d626663392d616535363032663561323135222c226465617468223a2261316261333034352d366237632d343334622d313331342d343234396333333535376337227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a22364941515958427762476c6a5958527062323476616e4e766267526e656d6c7741414141346764344c57526c5958526f5151414141485247414141416277566a6233567564477741414141414141414141515a795a57467a623235544141414143484a6c616d566a6447566b425846315a58566c557741414141527459576c7342485270625756554141414141477339324c67495a58686a614746755a32565441414141426d56325a57353063777879623356306157356e4c57746c65584e424141414143564d41414141456257467062425a344c575a70636e4e304c57526c5958526f4c57563459326868626d646c5577414141415a6c646d567564484d546543316d61584a7a6443316b5a57463061433178645756315a564d414141414562574670624252344c575a70636e4e304c57526c5958526f4c584a6c59584e76626c4d4141414149636d56715a574e305a575144426e42685932746c5a413d3d222c226279746573223a2248347349414141414141414141367457796b764d5456577955697049544d354f545648535555724d7a532f4e4b3147794d6a5378314c4d30714155412f6d486d7a6945414141413d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('14cf7e67-fc88-8aa0-a6a9-b65943469558', NULL, E'\\x7b226d6573736167655f6964223a2231346366376536372d666338382d386161302d613661392d623635393433343639353538222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b226b6579223a224150383d222c2274656e616e74223a2261636d65222c227472696573223a5b312c325d2c22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2262696e617279227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230383464353339662d376639322d383330342d393438372d646365313930333038653865222c226964223a2239613361343564302d313533312d386132302d613839612d633661653130623062306265222c226465617468223a2232616230613338622d386362342d346361642d363565352d663630333736356138336631227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a22494941414141454d4132746c655867414141414341503847644756755957353055774141414152685932316c425852796157567a515141414141526941574943423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597541686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6961573568636e6b3d222c226279746573223a22414147412f76383d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('01366a44-d175-8504-a081-c10e607e87f6', NULL, E'\\x7b226d6573736167655f6964223a2230313336366134342d643137352d383530342d613038312d633130653630376538376636222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2273796d666f6e79227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22582d4d6573736167652d5374616d702d53796d666f6e795c5c436f6d706f6e656e745c5c4d657373656e6765725c5c5374616d705c5c526564656c69766572795374616d70223a225b7b5c227265747279436f756e745c223a337d5d222c22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273796d666f6e79227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2235376339303132392d613139302d383166632d383564352d656234343732383433643361222c226964223a2264623734343166642d363361332d383064342d613765322d653961306134636534346330222c226465617468223a2235656165366132352d393435362d393662312d396630642d376632343238663763653462227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414537515667745457567a6332466e5a53315464474674634331546557316d6232353558454e7662584276626d56756446784e5a584e7a5a57356e5a584a635533526862584263556d566b5a577870646d567965564e30595731775577414141424a6265794a795a58527965554e7664573530496a6f7a665630486543316b5a5746306145454141414230526741414147384659323931626e5273414141414141414141414547636d56686332397555774141414168795a57706c5933526c5a415678645756315a564d414141414562574670624152306157316c5641414141414272506469344347563459326868626d646c5577414141415a6c646d567564484d4d636d393164476c755a7931725a586c7a5151414141416c544141414142473168615777576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d41414141475a585a6c626e527a453367745a6d6c79633351745a475668644767746358566c645756544141414142473168615777556543316d61584a7a6443316b5a574630614331795a57467a623235544141414143484a6c616d566a6447566b42334e3562575a76626e6b3d222c226279746573223a2265794a755957316c496a6f6963336c745a6d397565534a39227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('50225ddd-fc1f-8682-889c-9132a551b938', NULL, E'\\x7b226d6573736167655f6964223a2235303232356464642d666331662d383638322d383839632d393133326135353162393338222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b22636f6e74656e7454797065223a226170706c69636174696f6e2f6a736f6e222c22636f6e74656e74456e636f64696e67223a22677a6970222c227072696f72697479223a332c226d6573736167654964223a227061636b6564227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264376138333763372d386534302d386436382d623462352d396531656133306261383430222c226964223a2238386362386130382d376236652d383863652d626663392d616535363032663561323135222c226465617468223a2261316261333034352d366237632d343334622d313331342d343234396333333535376337227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a22364941515958427762476c6a5958527062323476616e4e766267526e656d6c7741414141346764344c57526c5958526f5151414141485247414141416277566a6233567564477741414141414141414141515a795a57467a623235544141414143484a6c616d566a6447566b425846315a58566c557741414141527459576c7342485270625756554141414141477339324c67495a58686a614746755a32565441414141426d56325a57353063777879623356306157356e4c57746c65584e424141414143564d41414141456257467062425a344c575a70636e4e304c57526c5958526f4c57563459326868626d646c5577414141415a6c646d567564484d546543316d61584a7a6443316b5a57463061433178645756315a564d414141414562574670624252344c575a70636e4e304c57526c5958526f4c584a6c59584e76626c4d4141414149636d56715a574e305a575144426e42685932746c5a413d3d222c226279746573223a2248347349414141414141414141367457796b764d5456577955697049544d354f545648535555724d7a532f4e4b3147794d6a5378314c4d30714155412f6d486d7a6945414141413d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('aedc079a-b92b-8c2e-b598-0b01433e2b53', NULL, E'\\x7b226d6573736167655f6964223a2261656463303739612d623932622d386332652d623539382d306230313433336532623533222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b226b6579223a224150383d222c2274656e616e74223a2261636d65222c227472696573223a5b312c325d2c22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2262696e617279227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230383464353339662d376639322d383330342d393438372d646365313930333038653865222c226964223a2239613361343564302d313533312d386132302d613839612d633661653130623062306265222c226465617468223a2232616230613338622d386362342d346361642d363565352d663630333736356138336631227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a22494941414141454d4132746c655867414141414341503847644756755957353055774141414152685932316c425852796157567a515141414141526941574943423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597541686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6961573568636e6b3d222c226279746573223a22414147412f76383d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('39e30eb4-1de0-8e97-a009-e58c4732352c', NULL, E'\\x7b226d6573736167655f6964223a2233396533306562342d316465302d386539372d613030392d653538633437333233353263222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a2273796d666f6e79227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22582d4d6573736167652d5374616d702d53796d666f6e795c5c436f6d706f6e656e745c5c4d657373656e6765725c5c5374616d705c5c526564656c69766572795374616d70223a225b7b5c227265747279436f756e745c223a337d5d222c22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273796d666f6e79227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2235376339303132392d613139302d383166632d383564352d656234343732383433643361222c226964223a2264623734343166642d363361332d383064342d613765322d653961306134636534346330222c226465617468223a2235656165366132352d393435362d393662312d396630642d376632343238663763653462227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414537515667745457567a6332466e5a53315464474674634331546557316d6232353558454e7662584276626d56756446784e5a584e7a5a57356e5a584a635533526862584263556d566b5a577870646d567965564e30595731775577414141424a6265794a795a58527965554e7664573530496a6f7a665630486543316b5a5746306145454141414230526741414147384659323931626e5273414141414141414141414547636d56686332397555774141414168795a57706c5933526c5a415678645756315a564d414141414562574670624152306157316c5641414141414272506469344347563459326868626d646c5577414141415a6c646d567564484d4d636d393164476c755a7931725a586c7a5151414141416c544141414142473168615777576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d41414141475a585a6c626e527a453367745a6d6c79633351745a475668644767746358566c645756544141414142473168615777556543316d61584a7a6443316b5a574630614331795a57467a623235544141414143484a6c616d566a6447566b42334e3562575a76626e6b3d222c226279746573223a2265794a755957316c496a6f6963336c745a6d397565534a39227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('846ab64c-5448-806a-8898-ab4d12900c0a', NULL, E'\\x7b226d6573736167655f6964223a2238343661623634632d353434382d383036612d383839382d616234643132393030633061222c226f726967696e223a7b2273797374656d223a2271756575653a73746f707065642e646c71227d2c2264617461223a7b226e616d65223a22647565227d2c227265636569766564223a7b227175657565223a2273746f707065642e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2273746f707065642e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2273746f70706564222c2274696d65223a22323032372d30312d30365430363a30313a33332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2273746f70706564225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2273746f70706564222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2238343661623634632d353434382d383036612d383839382d6162346431323930306330613a31227d2c2270726f70657274696573223a7b226d6573736167654964223a22647565227d2c226465617468223a7b227175657565223a2273746f70706564222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2273746f70706564222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230356230343165342d356635632d383333662d396539652d376438663637333762626633222c226964223a2234353861343737302d646632622d383531622d393737362d396663383036636162303562222c226465617468223a2238646335376565382d353462332d376538302d393238312d306432313937373739373165227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334e30623342775a57514564476c745a56514141414141617a33597651686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d557741414141647a644739776347566b466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141647a644739776347566b464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6a67304e6d46694e6a526a4c5455304e4467744f444132595330344f446b344c5746694e4751784d6a6b774d474d7759546f78413252315a513d3d222c227265747279223a7b226379636c65223a322c226475654174223a313739393235383439333532377d2c226279746573223a2265794a755957316c496a6f695a48566c496e303d227d7d', '{"results":{"send":{"queue":"stopped"}},"steps":["send","watch"],"step":"send","cycle":2,"attempt":2}', 'true', NULL, '2027-01-13 06:02:34.076688+00', NULL, NULL),
+('2fc6ed36-dc31-8efc-9edc-529335dd9900', NULL, E'\\x7b226d6573736167655f6964223a2232666336656433362d646333312d386566632d396564632d353239333335646439393030222c226f726967696e223a7b2273797374656d223a2271756575653a61756469742e646c71227d2c2264617461223a7b226e616d65223a22756e6b6e6f776e227d2c227265636569766564223a7b227175657565223a2261756469742e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2261756469742e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226175646974222c2274696d65223a22323032372d30312d30365430363a30313a33302e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226175646974225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226175646974222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22756e6b6e6f776e227d2c226465617468223a7b227175657565223a226175646974222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226175646974222c226363223a5b5d2c22686173686573223a7b22626f6479223a2266646237363961302d323631372d383030352d613361322d346161346135663830343863222c226964223a2262323361366138342d333963302d386464652d393531352d383933653763393063316533222c226465617468223a2262623439656434302d376165382d663934612d396535612d663430353562366365616333227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a22494941414141446c423367745a4756686447684241414141646b59414141427842574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141425746315a476c3042485270625756554141414141477339324c6f495a58686a614746755a32565441414141426d56325a57353063777879623356306157356e4c57746c65584e4241414141436c4d41414141465958566b615851576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d41414141475a585a6c626e527a453367745a6d6c79633351745a475668644767746358566c6457565441414141425746315a476c30464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416431626d747562336475222c226279746573223a2265794a755957316c496a6f6964573572626d393362694a39227d7d', NULL, 'true', NULL, '2027-01-13 06:02:31.659496+00', NULL, NULL),
+('af43ce69-20c1-8d63-90e3-8149c4d257ce', NULL, E'\\x7b226d6573736167655f6964223a2261663433636536392d323063312d386436332d393065332d383134396334643235376365222c226f726967696e223a7b2273797374656d223a2271756575653a61756469742e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22756e6b6e6f776e227d2c227265636569766564223a7b227175657565223a2261756469742e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2261756469742e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226175646974222c2274696d65223a22323032372d30312d30365430363a30313a33302e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226175646974225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226175646974222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22756e6b6e6f776e227d2c226465617468223a7b227175657565223a226175646974222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226175646974222c226363223a5b5d2c22686173686573223a7b22626f6479223a2266646237363961302d323631372d383030352d613361322d346161346135663830343863222c226964223a2262323361366138342d333963302d386464652d393531352d383933653763393063316533222c226465617468223a2262623439656434302d376165382d663934612d396535612d663430353562366365616333227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a22494941414141446c423367745a4756686447684241414141646b59414141427842574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141425746315a476c3042485270625756554141414141477339324c6f495a58686a614746755a32565441414141426d56325a57353063777879623356306157356e4c57746c65584e4241414141436c4d41414141465958566b615851576543316d61584a7a6443316b5a5746306143316c65474e6f5957356e5a564d41414141475a585a6c626e527a453367745a6d6c79633351745a475668644767746358566c6457565441414141425746315a476c30464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a416431626d747562336475222c226279746573223a2265794a755957316c496a6f6964573572626d393362694a39227d7d', NULL, 'true', NULL, '2027-01-13 06:02:31.656985+00', NULL, NULL),
+('b64de1dd-fc96-8566-8acd-6ebc075aa384', NULL, E'\\x7b226d6573736167655f6964223a2262363464653164642d666339362d383536362d386163642d366562633037356161333834222c226f726967696e223a7b2273797374656d223a2271756575653a627573792e646c71227d2c2264617461223a7b226e616d65223a22717565756564227d2c227265636569766564223a7b227175657565223a22627573792e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22627573792e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262757379222c2274696d65223a22323032372d30312d30365430363a30313a33332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262757379225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262757379222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22717565756564227d2c226465617468223a7b227175657565223a2262757379222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262757379222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264376138353336642d356131322d383866632d386134622d383438386234303731393039222c226964223a2264333662653634392d343234382d386565302d616163312d386633386561313131396466222c226465617468223a2263363232626261372d333164622d393966302d623464622d643964613233613532646337227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142474a3163336b4564476c745a56514141414141617a33597651686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141526964584e35466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141526964584e35464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a78645756315a57513d222c226279746573223a2265794a755957316c496a6f696358566c6457566b496e303d227d7d', '{"results":{"send":{"queue":"busy"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:34.298606+00', NULL, NULL),
+('6144b3c4-c80b-80d4-b02f-88c83510499b', NULL, E'\\x7b226d6573736167655f6964223a2236313434623363342d633830622d383064342d623032662d383863383335313034393962222c226f726967696e223a7b2273797374656d223a2271756575653a736c6f772e646c71227d2c2264617461223a7b226e616d65223a2263616e6172792d32227d2c227265636569766564223a7b227175657565223a22736c6f772e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22736c6f772e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22736c6f77222c2274696d65223a22323032372d30312d30365430363a30313a33342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22736c6f77225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22736c6f77222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2263616e6172792d32227d2c226465617468223a7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22736c6f77222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264396663333630652d626663322d383239342d393436312d626636656335303437383333222c226964223a2238323764346135352d303165312d386362332d626135392d653162393861653934626364222c226465617468223a2265653031323264372d326137362d353266632d633938362d373635333934336531373239227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142484e736233634564476c745a56514141414141617a33597667686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527a62473933466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527a62473933464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41686a59573568636e6b744d673d3d222c226279746573223a2265794a755957316c496a6f695932467559584a354c54496966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('e8c754d2-ec5f-8184-8b76-017c95f8d671', NULL, E'\\x7b226d6573736167655f6964223a2265386337353464322d656335662d383138342d386237362d303137633935663864363731222c226f726967696e223a7b2273797374656d223a2271756575653a736c6f772e646c71227d2c2264617461223a7b226e616d65223a2263616e6172792d31227d2c227265636569766564223a7b227175657565223a22736c6f772e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22736c6f772e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22736c6f77222c2274696d65223a22323032372d30312d30365430363a30313a33342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22736c6f77225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22736c6f77222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2263616e6172792d31227d2c226465617468223a7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22736c6f77222c226363223a5b5d2c22686173686573223a7b22626f6479223a2235393730363737642d663239332d386533342d616332372d346361643135633564326336222c226964223a2238636462393562382d396233372d386430372d613934392d373836623338383138633931222c226465617468223a2263323139303163652d333339322d336330662d303338362d336537356131383638393235227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142484e736233634564476c745a56514141414141617a33597667686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527a62473933466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527a62473933464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41686a59573568636e6b744d513d3d222c226279746573223a2265794a755957316c496a6f695932467559584a354c54456966513d3d227d7d', '{"results":{"send":{"queue":"slow"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:35.456371+00', NULL, NULL),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', NULL, E'\\x7b226d6573736167655f6964223a2235653638616364652d373563302d386666642d613261662d663333303430666436633964222c226f726967696e223a7b2273797374656d223a2271756575653a73746f707065642e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22647565227d2c227265636569766564223a7b227175657565223a2273746f707065642e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a2273746f707065642e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2273746f70706564222c2274696d65223a22323032372d30312d30365430363a30313a33342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2273746f70706564225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2273746f70706564222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564222c22782d696e67657374696f6e2d6c6574746572223a2235653638616364652d373563302d386666642d613261662d6633333034306664366339643a31227d2c2270726f70657274696573223a7b226d6573736167654964223a22647565227d2c226465617468223a7b227175657565223a2273746f70706564222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2273746f70706564222c226363223a5b5d2c22686173686573223a7b22626f6479223a2230356230343165342d356635632d383333662d396539652d376438663637333762626633222c226964223a2234353861343737302d646632622d383531622d393737362d396663383036636162303562222c226465617468223a2233633736306232332d343463622d663562382d393533632d636230393939393365623964227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414570423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334e30623342775a57514564476c745a56514141414141617a33597667686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d557741414141647a644739776347566b466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141647a644739776347566b464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a424a344c576c755a32567a64476c76626931735a5852305a584a54414141414a6a566c4e6a68685932526c4c546331597a41744f475a6d5a4331684d6d466d4c57597a4d7a41304d475a6b4e6d4d355a446f78413252315a513d3d222c227265747279223a7b226379636c65223a322c226475654174223a313739393235383439343636397d2c226279746573223a2265794a755957316c496a6f695a48566c496e303d227d7d', '{"results":{"send":{"queue":"stopped"}},"steps":["send","watch"],"step":"send","cycle":2,"attempt":2}', 'true', NULL, '2027-01-13 06:02:35.094836+00', NULL, NULL),
+('b2a287c8-8f8a-815b-b5e3-7f52ebee5149', NULL, E'\\x7b226d6573736167655f6964223a2262326132383763382d386638612d383135622d623565332d376635326562656535313439222c226f726967696e223a7b2273797374656d223a2271756575653a627573792e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22717565756564227d2c227265636569766564223a7b227175657565223a22627573792e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22627573792e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a2262757379222c2274696d65223a22323032372d30312d30365430363a30313a33342e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b2262757379225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a2262757379222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a22717565756564227d2c226465617468223a7b227175657565223a2262757379222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a2262757379222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264376138353336642d356131322d383866632d386134622d383438386234303731393039222c226964223a2264333662653634392d343234382d386565302d616163312d386633386561313131396466222c226465617468223a2230393864373231392d373734312d346366632d363830382d636435626439313533323538227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142474a3163336b4564476c745a56514141414141617a33597667686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141526964584e35466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141526964584e35464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a78645756315a57513d222c226279746573223a2265794a755957316c496a6f696358566c6457566b496e303d227d7d', '{"results":{"send":{"queue":"busy"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:35.596622+00', NULL, NULL),
+('66caef57-04b8-83e8-8711-bdc14fde9941', NULL, E'\\x7b226d6573736167655f6964223a2236366361656635372d303462382d383365382d383731312d626463313466646539393431222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a227761746368696e67227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a33352e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a227761746368696e67227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2233636132326437312d393037382d386266392d623439622d393961303539383735346530222c226964223a2231396264613461612d303065612d386639612d393632662d623932626166646336333136222c226465617468223a2236313765396335622d346264332d303664382d626265352d633836363833383736626664227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597677686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4168335958526a61476c755a773d3d222c226279746573223a2265794a755957316c496a6f696432463059326870626d636966513d3d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:36.644291+00', NULL, NULL),
+('d8ef3860-c00c-83c0-bf0c-c0cb806a02e8', NULL, E'\\x7b226d6573736167655f6964223a2264386566333836302d633030632d383363302d626630632d633063623830366130326538222c226f726967696e223a7b2273797374656d223a2271756575653a736c6f772e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2263616e6172792d32227d2c227265636569766564223a7b227175657565223a22736c6f772e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22736c6f772e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22736c6f77222c2274696d65223a22323032372d30312d30365430363a30313a33362e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22736c6f77225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22736c6f77222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2263616e6172792d32227d2c226465617468223a7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22736c6f77222c226363223a5b5d2c22686173686573223a7b22626f6479223a2264396663333630652d626663322d383239342d393436312d626636656335303437383333222c226964223a2238323764346135352d303165312d386362332d626135392d653162393861653934626364222c226465617468223a2238633764636535352d623231302d363566662d353838392d663130353661663531363163227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142484e736233634564476c745a56514141414141617a33597741686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527a62473933466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527a62473933464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41686a59573568636e6b744d673d3d222c226279746573223a2265794a755957316c496a6f695932467559584a354c54496966513d3d227d7d', NULL, 'true', NULL, NULL, NULL, NULL),
+('f30d13e9-4e71-8526-8b12-9de2a24f0e83', NULL, E'\\x7b226d6573736167655f6964223a2266333064313365392d346537312d383532362d386231322d396465326132346630653833222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a227761746368696e67227d2c227265636569766564223a7b227175657565223a226d61696c2e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a33372e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a227761746368696e67227d2c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2233636132326437312d393037382d386266392d623439622d393961303539383735346530222c226964223a2231396264613461612d303065612d386639612d393632662d623932626166646336333136222c226465617468223a2265363235336264302d313236392d316566342d373335662d643532653061346239396364227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597751686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a4168335958526a61476c755a773d3d222c226279746573223a2265794a755957316c496a6f696432463059326870626d636966513d3d227d7d', '{"results":{"send":{"queue":"mail"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:37.789809+00', NULL, NULL),
+('9db0aee6-3803-8cd1-b5af-3b8d3868b115', NULL, E'\\x7b226d6573736167655f6964223a2239646230616565362d333830332d386364312d623561662d336238643338363862313135222c226f726967696e223a7b2273797374656d223a2271756575653a736c6f772e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2263616e6172792d31227d2c227265636569766564223a7b227175657565223a22736c6f772e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22736c6f772e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22736c6f77222c2274696d65223a22323032372d30312d30365430363a30313a33352e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22736c6f77225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22736c6f77222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2263616e6172792d31227d2c226465617468223a7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22736c6f77222c226363223a5b5d2c22686173686573223a7b22626f6479223a2235393730363737642d663239332d386533342d616332372d346361643135633564326336222c226964223a2238636462393562382d396233372d386430372d613934392d373836623338383138633931222c226465617468223a2239613733653664632d333631302d306235632d336166612d343061653236336533643131227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142484e736233634564476c745a56514141414141617a33597677686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527a62473933466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527a62473933464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41686a59573568636e6b744d513d3d222c226279746573223a2265794a755957316c496a6f695932467559584a354c54456966513d3d227d7d', '{"results":{"send":{"queue":"slow"}},"steps":["send","watch"],"step":"send","cycle":1,"attempt":1}', 'true', NULL, '2027-01-13 06:02:36.656718+00', NULL, NULL),
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', NULL, E'\\x7b226d6573736167655f6964223a2239666530373235372d656630662d386461322d626363662d333663373239623239643537222c226f726967696e223a7b2273797374656d223a2271756575653a726566756e64732e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a2273656e64696e67227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30313a33382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22726566756e6473225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273656e64696e67227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22726566756e6473222c226363223a5b5d2c22686173686573223a7b22626f6479223a2262343132336665642d623830372d383264622d623634342d636535353365333562666338222c226964223a2238363437346165362d656139382d383464652d623437322d326435386131646534373235222c226465617468223a2235393037656166612d303130312d646565332d396163322d366134356636653237393534227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33597767686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a575a31626d527a466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a575a31626d527a464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41647a5a57356b6157356e222c226279746573223a2265794a755957316c496a6f69633256755a476c755a794a39227d7d', NULL, 'true', NULL, '2027-01-13 06:02:38.871136+00', NULL, NULL),
+('4667bad3-da36-83da-a336-c6838fc388ee', NULL, E'\\x7b226d6573736167655f6964223a2234363637626164332d646133362d383364612d613333362d633638333866633338386565222c226f726967696e223a7b2273797374656d223a2271756575653a726566756e64732e646c71227d2c2264617461223a7b226e616d65223a2273656e64696e67227d2c227265636569766564223a7b227175657565223a22726566756e64732e646c71222c2265786368616e6765223a22222c22726f7574696e674b6579223a22726566756e64732e646c71222c2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a22726566756e6473222c2274696d65223a22323032372d30312d30365430363a30313a33382e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b22726566756e6473225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a22726566756e6473222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2270726f70657274696573223a7b226d6573736167654964223a2273656e64696e67227d2c226465617468223a7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a22726566756e6473222c226363223a5b5d2c22686173686573223a7b22626f6479223a2262343132336665642d623830372d383264622d623634342d636535353365333562666338222c226964223a2238363437346165362d656139382d383464652d623437322d326435386131646534373235222c226465617468223a2235393037656166612d303130312d646565332d396163322d366134356636653237393534227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c2272617750726f70657274696573223a224949414141414472423367745a4756686447684241414141656b59414141423142574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c645756544141414142334a6c5a6e56755a484d4564476c745a56514141414141617a33597767686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414d55774141414164795a575a31626d527a466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c55774141414164795a575a31626d527a464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a41647a5a57356b6157356e222c226279746573223a2265794a755957316c496a6f69633256755a476c755a794a39227d7d', NULL, 'true', NULL, '2027-01-13 06:02:39.178945+00', NULL, NULL);
+ALTER TABLE ingestion.message_bodies ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.messages DISABLE TRIGGER USER;
+INSERT INTO ingestion.messages OVERRIDING SYSTEM VALUE VALUES
+('9298e279-b2cf-8ce7-9546-48d691dd15cf', 'dead-letters', 'queue:refunds.dlq', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:00:54.574259+00', 'attempts_exhausted', 'transient', 'a consumer of queue refunds rejected it', 'd8caa075-a661-82fc-9f3a-b74b1564e549', 'refunds returned', NULL, NULL, NULL, '2027-01-06 06:00:54.574259+00', '2027-01-06 06:00:56.515072+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '2027-01-06 06:00:56.515072+00', 'refunds', 'rejected', NULL, NULL, 'exempt'),
+('3cb133e5-08a5-85dd-9be6-9d7d5806113a', 'dead-letters@release-1.8.0-staging', 'queue:refunds.dlq@release-1.8.0-staging', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:00:55.054854+00', 'attempts_exhausted', 'transient', 'a consumer of queue refunds in virtual host release-1.8.0-staging rejected it', 'ed23397c-7b36-8f1d-d64c-3fd097ceab24', 'refunds@release-1.8.0-staging returned', NULL, NULL, NULL, '2027-01-06 06:00:55.054854+00', '2027-01-06 06:00:57.003487+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '2027-01-06 06:00:57.003487+00', 'refunds@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('82f85247-3538-8564-9b8b-f140ffbba6a0', 'dead-letters', 'queue:mail.dlq', 'dead', '0', '0', '2', '0', NULL, '2027-01-06 06:00:54.369977+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail taken-back', NULL, NULL, NULL, '2027-01-06 06:00:54.369977+00', '2027-01-06 06:00:59.802431+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('17edb482-3479-8265-a932-a28d16e535ce', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '0', '0', '2', '0', NULL, '2027-01-06 06:00:54.921024+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging taken-back', NULL, NULL, NULL, '2027-01-06 06:00:54.921024+00', '2027-01-06 06:01:00.123395+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', 'dead-letters', 'queue:billing.dlq', 'waiting', '2', '1', '2', '0', '2027-01-06 18:01:07.442+00', NULL, NULL, 'transient', 'a consumer of queue billing rejected it', NULL, 'billing retrying', NULL, NULL, NULL, '2027-01-06 06:01:05.347781+00', '2027-01-06 06:01:07.46025+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', '(retries) billing', '
+[1,1,1799215265341,50,null,"host:31587","transient","a consumer of queue billing rejected it",null,{}]
+[2,1,1799215267464,43200000,null,"host:31587","transient","a consumer of queue billing rejected it",null,{}]', NULL, '-2', NULL, NULL, NULL, 'billing', 'rejected', NULL, NULL, NULL),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', 'dead-letters@release-1.8.0-staging', 'queue:billing.dlq@release-1.8.0-staging', 'waiting', '2', '1', '2', '0', '2027-01-06 18:01:07.561+00', NULL, NULL, 'transient', 'a consumer of queue billing in virtual host release-1.8.0-staging rejected it', NULL, 'billing@release-1.8.0-staging retrying', NULL, NULL, NULL, '2027-01-06 06:01:06.170899+00', '2027-01-06 06:01:07.605462+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', '(retries) billing@release-1.8.0-staging', '
+[1,1,1799215266167,50,null,"host:31587","transient","a consumer of queue billing in virtual host release-1.8.0-staging rejected it",null,{}]
+[2,1,1799215267620,43200000,null,"host:31587","transient","a consumer of queue billing in virtual host release-1.8.0-staging rejected it",null,{}]', NULL, '-2', NULL, NULL, NULL, 'billing@release-1.8.0-staging', 'rejected', NULL, NULL, NULL),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', 'dead-letters', 'queue:billing.dlq', 'dead', '2', '3', '4', '0', NULL, '2027-01-06 06:01:08.895053+00', 'attempts_exhausted', 'transient', 'a consumer of queue billing rejected it', '959eafde-d190-45bb-c620-a12b5f9fb986', 'billing dead', NULL, NULL, NULL, '2027-01-06 06:01:05.347782+00', '2027-01-06 06:01:08.895053+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', 'billing', '
+[1,1,1799215265341,50,null,"host:31587","transient","a consumer of queue billing rejected it",null,{}]
+[2,1,1799215267464,43200000,null,"host:31587","transient","a consumer of queue billing rejected it",null,{}]
+[2,3,1799215268913,null,null,"host:31587","transient","a consumer of queue billing rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'billing', 'rejected', NULL, NULL, NULL),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', 'dead-letters@release-1.8.0-staging', 'queue:billing.dlq@release-1.8.0-staging', 'dead', '2', '3', '4', '0', NULL, '2027-01-06 06:01:09.160066+00', 'attempts_exhausted', 'transient', 'a consumer of queue billing in virtual host release-1.8.0-staging rejected it', '1bcbe09a-dea1-2217-d0a5-754f9b7f538b', 'billing@release-1.8.0-staging dead', NULL, NULL, NULL, '2027-01-06 06:01:06.1709+00', '2027-01-06 06:01:09.160066+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', 'billing@release-1.8.0-staging', '
+[1,1,1799215266167,50,null,"host:31587","transient","a consumer of queue billing in virtual host release-1.8.0-staging rejected it",null,{}]
+[2,1,1799215267620,43200000,null,"host:31587","transient","a consumer of queue billing in virtual host release-1.8.0-staging rejected it",null,{}]
+[2,3,1799215269161,null,null,"host:31587","transient","a consumer of queue billing in virtual host release-1.8.0-staging rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'billing@release-1.8.0-staging', 'rejected', NULL, NULL, NULL),
+('b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', 'dead-letters', 'queue:mail.dlq', 'stored', '1', '1', '3', '0', NULL, NULL, NULL, NULL, NULL, NULL, 'mail stored', '4caf20cc-7d36-4c4e-8855-ea8752de9eed', NULL, NULL, '2027-01-06 06:01:09.748127+00', '2027-01-06 06:01:14.634824+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail', NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('17b65448-68a5-831c-bde9-7e19ad91f3ba', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'stored', '1', '1', '3', '0', NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging stored', '59503d4c-4923-4971-a709-7874104046b7', NULL, NULL, '2027-01-06 06:01:09.776683+00', '2027-01-06 06:01:14.753844+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('11aea4aa-ab32-8e7a-8ade-7e40a0919367', 'dead-letters', 'queue:mail.dlq', 'discarded', '1', '1', '3', '0', NULL, '2027-01-06 06:01:17.928293+00', 'canceled', 'canceled', 'canceled by operator', 'fa55ceff-47b8-5372-4d43-083c64eb2d5a', 'mail abandoned', 'ffdef653-f89a-43ee-adca-45f8d80571ef', NULL, NULL, '2027-01-06 06:01:15.169577+00', '2027-01-06 06:01:17.928293+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail', NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', 'operator', 'false', 'exempt'),
+('67dab625-8ef1-8b3f-b7ed-3c664a77188c', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', '1', '1', '3', '0', NULL, '2027-01-06 06:01:18.210858+00', 'canceled', 'canceled', 'canceled by operator', 'fa55ceff-47b8-5372-4d43-083c64eb2d5a', 'mail@release-1.8.0-staging abandoned', '41e94650-fcfa-4e63-95a0-a9438105f92b', NULL, NULL, '2027-01-06 06:01:15.137275+00', '2027-01-06 06:01:18.210858+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', 'operator', 'false', 'exempt'),
+('e479fdb0-18c4-8c43-a59b-c838950dba68', 'dead-letters', 'queue:mail.dlq', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:21.526593+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail discarded', 'ba4742a3-3a8c-4a2d-b423-a5e0478ce257', NULL, NULL, '2027-01-06 06:01:21.526593+00', '2027-01-06 06:01:22.419514+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('32b9b3f7-26b2-845d-b43b-bf49ca726150', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:22.868422+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging discarded', 'b09d4d3e-0cef-4200-a194-eebc4e621ad5', NULL, NULL, '2027-01-06 06:01:22.868422+00', '2027-01-06 06:01:23.041012+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('cd2a594a-b70e-8d44-9718-f97e73568334', 'dead-letters', 'queue:mail.dlq', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:22.982015+00', 'erased', 'erased', 'erased by operator', '6289af21-1552-91d7-23a9-daa8e90960f5', '(erased)', NULL, NULL, NULL, '2027-01-06 06:01:22.982015+00', '2027-01-06 06:01:23.149179+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '0', NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('86bffcfe-21dc-885f-b368-c5126a26f425', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:23.377927+00', 'erased', 'erased', 'erased by operator', '6289af21-1552-91d7-23a9-daa8e90960f5', '(erased)', NULL, NULL, NULL, '2027-01-06 06:01:23.377927+00', '2027-01-06 06:01:23.479497+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '0', NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '1', '2', '3', '0', NULL, '2027-01-06 06:01:25.353474+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging edited', 'ff6e3e45-e6ea-4952-822b-2cbb0255cb2d', NULL, NULL, '2027-01-06 06:01:23.966583+00', '2027-01-06 06:01:25.353474+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail@release-1.8.0-staging', '
+[1,2,1799215285356,null,null,"host:31587","transient","a consumer of queue mail in virtual host release-1.8.0-staging rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('50225ddd-fc1f-8682-889c-9132a551b938', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.199355+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging packed', NULL, NULL, NULL, '2027-01-06 06:01:28.199354+00', '2027-01-06 06:01:28.199355+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('aedc079a-b92b-8c2e-b598-0b01433e2b53', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.199355+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging binary', NULL, NULL, NULL, '2027-01-06 06:01:28.199355+00', '2027-01-06 06:01:28.199355+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', 'dead-letters@release-1.8.0-staging', 'queue:refunds.dlq@release-1.8.0-staging', 'waiting', '1', '0', '1', '0', '2027-01-06 06:01:38.687627+00', NULL, NULL, NULL, NULL, NULL, 'refunds@release-1.8.0-staging sending', '340d65a3-2a53-4f92-a3c1-6564c0649848', NULL, NULL, '2027-01-06 06:01:38.519845+00', '2027-01-06 06:01:38.687627+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'refunds@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'refunds@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('b3c93681-926d-8cb6-a622-22e7661f5202', 'dead-letters', 'queue:mail.dlq', 'dead', '1', '2', '3', '0', NULL, '2027-01-06 06:01:24.702328+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail edited', 'c8edbb43-aa0d-45b9-8fa8-d8dccedb4638', NULL, NULL, '2027-01-06 06:01:23.487355+00', '2027-01-06 06:01:24.702328+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail', '
+[1,2,1799215284706,null,null,"host:31587","transient","a consumer of queue mail rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', 'dead-letters', 'queue:mail.dlq', 'dead', '1', '2', '3', '0', NULL, '2027-01-06 06:01:26.765108+00', 'attempts_exhausted', 'transient', 'a consumer of queue refunds rejected it', 'd8caa075-a661-82fc-9f3a-b74b1564e549', 'refunds redirected', 'bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6', NULL, NULL, '2027-01-06 06:01:25.577006+00', '2027-01-06 06:01:26.765108+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'refunds', '
+[1,2,1799215286767,null,null,"host:31587","transient","a consumer of queue refunds rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'refunds', 'rejected', NULL, NULL, 'exempt'),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '1', '2', '3', '0', NULL, '2027-01-06 06:01:27.079019+00', 'attempts_exhausted', 'transient', 'a consumer of queue refunds in virtual host release-1.8.0-staging rejected it', 'ed23397c-7b36-8f1d-d64c-3fd097ceab24', 'refunds@release-1.8.0-staging redirected', 'dcf7a04a-69a9-4c94-b2de-b9d6d88c5240', NULL, NULL, '2027-01-06 06:01:25.851072+00', '2027-01-06 06:01:27.079019+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'refunds@release-1.8.0-staging', '
+[1,2,1799215287080,null,null,"host:31587","transient","a consumer of queue refunds in virtual host release-1.8.0-staging rejected it",null,{"step":"watch","step_number":2,"steps":2,"step_attempt":1}]', NULL, NULL, NULL, NULL, NULL, 'refunds@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('448df2ae-3c29-828c-8f65-55e1938eaf64', 'dead-letters', 'queue:retired.dlq', 'dead', '1', '0', '2', '0', NULL, '2027-01-06 06:01:27.149825+00', 'attempts_exhausted', 'transient', 'a consumer of queue retired rejected it', 'f02702a6-9042-6fe5-1100-f03c69f26c03', 'retired not-sent', 'e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a', NULL, NULL, '2027-01-06 06:01:27.149825+00', '2027-01-06 06:01:27.553678+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'retired', NULL, NULL, NULL, NULL, NULL, NULL, 'retired', 'rejected', NULL, NULL, 'exempt'),
+('3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc', 'dead-letters@release-1.8.0-staging', 'queue:retired.dlq@release-1.8.0-staging', 'dead', '1', '0', '2', '0', NULL, '2027-01-06 06:01:27.506353+00', 'attempts_exhausted', 'transient', 'a consumer of queue retired in virtual host release-1.8.0-staging rejected it', '78609ec5-29d4-7806-479a-cf6241d2d84e', 'retired@release-1.8.0-staging not-sent', '7a2409c4-adae-462b-9062-5518796f9919', NULL, NULL, '2027-01-06 06:01:27.506353+00', '2027-01-06 06:01:27.836458+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'retired@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'retired@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('14cf7e67-fc88-8aa0-a6a9-b65943469558', 'dead-letters', 'queue:mail.dlq', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.200431+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail binary', NULL, NULL, NULL, '2027-01-06 06:01:28.200431+00', '2027-01-06 06:01:28.200431+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('3f3d1e4c-8ad2-88b3-bc12-d6f87ad30084', 'dead-letters', 'queue:mail.dlq', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.200431+00', 'attempts_exhausted', 'transient', 'Error: the card 4711 was declined', 'c98e4ff0-ae3d-b291-9ad9-72d4f1cca79e', 'mail parked', NULL, NULL, NULL, '2027-01-06 06:01:28.200429+00', '2027-01-06 06:01:28.200431+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'reported', NULL, NULL, 'exempt'),
+('c63b29db-c547-8d60-aa3c-b329276e4645', 'dead-letters', 'queue:mail.dlq', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.200431+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail packed', NULL, NULL, NULL, '2027-01-06 06:01:28.20043+00', '2027-01-06 06:01:28.200431+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('01366a44-d175-8504-a081-c10e607e87f6', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:28.518737+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail in virtual host release-1.8.0-staging rejected it', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'mail@release-1.8.0-staging symfony', NULL, NULL, NULL, '2027-01-06 06:01:28.518737+00', '2027-01-06 06:01:28.518737+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'framework_has_copy'),
+('39e30eb4-1de0-8e97-a009-e58c4732352c', 'dead-letters', 'queue:mail.dlq', 'discarded', '0', '0', '1', '0', NULL, '2027-01-06 06:01:28.525864+00', 'attempts_exhausted', 'transient', 'a consumer of queue mail rejected it', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'mail symfony', NULL, NULL, NULL, '2027-01-06 06:01:28.525864+00', '2027-01-06 06:01:28.525864+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'framework_has_copy'),
+('e0ea9e05-7e41-818f-9184-5525ae4b9d75', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:28.199355+00', 'attempts_exhausted', 'transient', 'Error: the card 4711 was declined', 'c98e4ff0-ae3d-b291-9ad9-72d4f1cca79e', 'mail@release-1.8.0-staging parked', NULL, NULL, NULL, '2027-01-06 06:01:28.199353+00', '2027-01-06 06:01:28.199355+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'reported', NULL, NULL, 'exempt'),
+('2fc6ed36-dc31-8efc-9edc-529335dd9900', 'dead-letters', 'queue:audit.dlq', 'dead', '1', '1', '3', '0', NULL, '2027-01-06 06:01:31.010516+00', 'attempts_exhausted', 'transient', 'a consumer of queue audit rejected it', '7ee4d8c9-bbe4-2bdf-644c-4fb0b8777131', 'audit unknown', 'f20a8a25-d64b-4eb7-a840-e1ba751e3b10', NULL, NULL, '2027-01-06 06:01:31.010516+00', '2027-01-06 06:01:32.826986+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'audit', NULL, NULL, NULL, NULL, NULL, NULL, 'audit', 'rejected', NULL, NULL, 'exempt'),
+('af43ce69-20c1-8d63-90e3-8149c4d257ce', 'dead-letters@release-1.8.0-staging', 'queue:audit.dlq@release-1.8.0-staging', 'dead', '1', '1', '3', '0', NULL, '2027-01-06 06:01:30.822842+00', 'attempts_exhausted', 'transient', 'a consumer of queue audit in virtual host release-1.8.0-staging rejected it', 'c8ea77c5-d08d-0a58-0dcc-c92e8ec34c25', 'audit@release-1.8.0-staging unknown', 'f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa', NULL, NULL, '2027-01-06 06:01:30.822842+00', '2027-01-06 06:01:33.617509+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'audit@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'audit@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', 'dead-letters', 'queue:stopped.dlq', 'waiting', '2', '2', '3', '0', '2027-01-06 06:03:34.115139+00', NULL, NULL, NULL, NULL, NULL, 'stopped due', NULL, NULL, NULL, '2027-01-06 06:01:33.186453+00', '2027-01-06 06:01:34.118139+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', '(retries) stopped', '
+[1,1,1799215293183,50,null,"host:31587","transient","a consumer of queue stopped rejected it",null,{}]
+[2,1,1799215293533,43200000,null,"host:31587","transient","a consumer of queue stopped rejected it",null,{}]', NULL, '-2', NULL, NULL, NULL, 'stopped', 'rejected', NULL, NULL, NULL),
+('b64de1dd-fc96-8566-8acd-6ebc075aa384', 'dead-letters', 'queue:busy.dlq', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:34.324558+00', NULL, NULL, NULL, NULL, NULL, 'busy queued', '594a5a9f-a1f9-4b8e-8c1c-ee6815479a52', NULL, NULL, '2027-01-06 06:01:33.886556+00', '2027-01-06 06:01:34.332558+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'busy', NULL, NULL, NULL, NULL, NULL, NULL, 'busy', 'rejected', NULL, NULL, 'exempt'),
+('6144b3c4-c80b-80d4-b02f-88c83510499b', 'dead-letters', 'queue:slow.dlq', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:34.949682+00', 'attempts_exhausted', 'transient', 'a consumer of queue slow rejected it', 'bbddb08b-d32e-5ad8-b1bf-8f156e892713', 'slow canary-2', NULL, NULL, NULL, '2027-01-06 06:01:34.949682+00', '2027-01-06 06:01:34.949682+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'slow', 'rejected', NULL, NULL, 'exempt'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', 'dead-letters@release-1.8.0-staging', 'queue:stopped.dlq@release-1.8.0-staging', 'waiting', '2', '2', '3', '0', '2027-01-06 06:03:35.13088+00', NULL, NULL, NULL, NULL, NULL, 'stopped@release-1.8.0-staging due', NULL, NULL, NULL, '2027-01-06 06:01:34.222293+00', '2027-01-06 06:01:35.13588+00', NULL, NULL, NULL, NULL, NULL, NULL, 'dead-letters', '(retries) stopped@release-1.8.0-staging', '
+[1,1,1799215294219,50,null,"host:31587","transient","a consumer of queue stopped in virtual host release-1.8.0-staging rejected it",null,{}]
+[2,1,1799215294673,43200000,null,"host:31587","transient","a consumer of queue stopped in virtual host release-1.8.0-staging rejected it",null,{}]', NULL, '-2', NULL, NULL, NULL, 'stopped@release-1.8.0-staging', 'rejected', NULL, NULL, NULL),
+('e8c754d2-ec5f-8184-8b76-017c95f8d671', 'dead-letters', 'queue:slow.dlq', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:35.51685+00', NULL, NULL, NULL, NULL, NULL, 'slow canary-1', '7ea6e46f-26d3-4f44-b7a2-544a053d75f1', NULL, NULL, '2027-01-06 06:01:34.577262+00', '2027-01-06 06:01:35.51685+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'slow', NULL, NULL, NULL, NULL, NULL, NULL, 'slow', 'rejected', NULL, NULL, 'exempt'),
+('b2a287c8-8f8a-815b-b5e3-7f52ebee5149', 'dead-letters@release-1.8.0-staging', 'queue:busy.dlq@release-1.8.0-staging', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:35.613288+00', NULL, NULL, NULL, NULL, NULL, 'busy@release-1.8.0-staging queued', 'efd90d60-8b1d-4575-8bfe-d19c31ba4396', NULL, NULL, '2027-01-06 06:01:34.998536+00', '2027-01-06 06:01:35.613288+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'busy@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'busy@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('d8ef3860-c00c-83c0-bf0c-c0cb806a02e8', 'dead-letters@release-1.8.0-staging', 'queue:slow.dlq@release-1.8.0-staging', 'dead', '0', '0', '0', '0', NULL, '2027-01-06 06:01:36.135288+00', 'attempts_exhausted', 'transient', 'a consumer of queue slow in virtual host release-1.8.0-staging rejected it', '5d7c0e28-908b-8f90-4c1b-beb4da526885', 'slow@release-1.8.0-staging canary-2', NULL, NULL, NULL, '2027-01-06 06:01:36.135288+00', '2027-01-06 06:01:36.135288+00', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'slow@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('66caef57-04b8-83e8-8711-bdc14fde9941', 'dead-letters', 'queue:mail.dlq', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:36.664654+00', NULL, NULL, NULL, NULL, NULL, 'mail watching', '867a0019-8317-48ad-a100-c8898162adab', NULL, NULL, '2027-01-06 06:01:36.041836+00', '2027-01-06 06:01:36.666654+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail', NULL, NULL, NULL, NULL, NULL, NULL, 'mail', 'rejected', NULL, NULL, 'exempt'),
+('9db0aee6-3803-8cd1-b5af-3b8d3868b115', 'dead-letters@release-1.8.0-staging', 'queue:slow.dlq@release-1.8.0-staging', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:36.672118+00', NULL, NULL, NULL, NULL, NULL, 'slow@release-1.8.0-staging canary-1', '7d83d27e-2fb6-402f-a518-41d7de4ba460', NULL, NULL, '2027-01-06 06:01:36.053871+00', '2027-01-06 06:01:36.682118+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'slow@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'slow@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('f30d13e9-4e71-8526-8b12-9de2a24f0e83', 'dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'waiting', '1', '1', '2', '0', '2027-01-06 06:03:37.805172+00', NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging watching', '0353be21-7f22-40b7-8879-d760cc3f3c6f', NULL, NULL, '2027-01-06 06:01:37.527035+00', '2027-01-06 06:01:37.806172+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'mail@release-1.8.0-staging', NULL, NULL, NULL, NULL, NULL, NULL, 'mail@release-1.8.0-staging', 'rejected', NULL, NULL, 'exempt'),
+('4667bad3-da36-83da-a336-c6838fc388ee', 'dead-letters', 'queue:refunds.dlq', 'waiting', '1', '0', '1', '0', '2027-01-06 06:01:38.884011+00', NULL, NULL, NULL, NULL, NULL, 'refunds sending', '5a003455-d561-4a60-b061-c0fac035047d', NULL, NULL, '2027-01-06 06:01:38.568079+00', '2027-01-06 06:01:38.884011+00', NULL, NULL, NULL, NULL, NULL, 'true', 'dead-letters', 'refunds', NULL, NULL, NULL, NULL, NULL, NULL, 'refunds', 'rejected', NULL, NULL, 'exempt');
+ALTER TABLE ingestion.messages ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.operations DISABLE TRIGGER USER;
+INSERT INTO ingestion.operations OVERRIDING SYSTEM VALUE VALUES
+('4caf20cc-7d36-4c4e-8855-ea8752de9eed', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{b9647d6f-7d70-8495-9e30-dd2c7fa8d7df}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:10.009744+00', '2027-01-06 06:01:10.745806+00', '2027-01-06 06:01:10.009744+00', '1', '1', '2027-01-06 06:01:09.748127+00', 'b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', '{dead-letters}', 'false', NULL, NULL, '0'),
+('e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{448df2ae-3c29-828c-8f65-55e1938eaf64}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:27.267114+00', '2027-01-06 06:01:27.470262+00', '2027-01-06 06:01:27.267114+00', '1', '1', '2027-01-06 06:01:27.149825+00', '448df2ae-3c29-828c-8f65-55e1938eaf64', '{dead-letters}', 'false', NULL, NULL, '0'),
+('59503d4c-4923-4971-a709-7874104046b7', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{17b65448-68a5-831c-bde9-7e19ad91f3ba}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:10.472249+00', '2027-01-06 06:01:10.881357+00', '2027-01-06 06:01:10.472249+00', '1', '1', '2027-01-06 06:01:09.776683+00', '17b65448-68a5-831c-bde9-7e19ad91f3ba', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('ff6e3e45-e6ea-4952-822b-2cbb0255cb2d', 'edit', 'done', NULL, 'operator', NULL, NULL, '{9c145d5b-fc99-8bb6-a2ea-4ece0170f99f}', E'\\x7b226d6573736167655f6964223a2239633134356435622d666339392d386262362d613265612d346563653031373066393966222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c714072656c656173652d312e382e302d73746167696e67227d2c2264617461223a7b226e616d65223a22636f72726563746564227d2c227265636569766564223a7b2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c227175657565223a226d61696c2e646c71222c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597377686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6c5a476c305a57513d222c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239653538653736392d316565642d383037612d386361642d616535613237323135616431222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2263316665643232342d346434632d383635392d613332332d633964326337393238643538227d7d2c227669727475616c486f7374223a2230643136663163632d396534612d346530312d393030652d653066663533626435306561222c226279746573223a2265794a755957316c496a6f6959323979636d566a6447566b496e303d227d7d', NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:24.553094+00', '2027-01-06 06:01:24.79655+00', '2027-01-06 06:01:24.553094+00', '1', '1', '2027-01-06 06:01:23.966583+00', '9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('41e94650-fcfa-4e63-95a0-a9438105f92b', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{67dab625-8ef1-8b3f-b7ed-3c664a77188c}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:15.232725+00', '2027-01-06 06:01:15.607959+00', '2027-01-06 06:01:15.232725+00', '1', '1', '2027-01-06 06:01:15.137275+00', '67dab625-8ef1-8b3f-b7ed-3c664a77188c', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('ffdef653-f89a-43ee-adca-45f8d80571ef', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{11aea4aa-ab32-8e7a-8ade-7e40a0919367}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:15.393666+00', '2027-01-06 06:01:16.91231+00', '2027-01-06 06:01:15.393666+00', '1', '1', '2027-01-06 06:01:15.169577+00', '11aea4aa-ab32-8e7a-8ade-7e40a0919367', '{dead-letters}', 'false', NULL, NULL, '0'),
+('ba4742a3-3a8c-4a2d-b423-a5e0478ce257', 'discard', 'done', NULL, 'operator', 'the order was canceled', NULL, '{e479fdb0-18c4-8c43-a59b-c838950dba68}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:21.806538+00', '2027-01-06 06:01:22.570635+00', '2027-01-06 06:01:21.806538+00', '1', '1', '2027-01-06 06:01:21.526593+00', 'e479fdb0-18c4-8c43-a59b-c838950dba68', '{dead-letters}', 'false', NULL, NULL, '0'),
+('bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{20f2a78d-b1df-8e13-bfc9-a91ec37cd06d}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:25.771632+00', '2027-01-06 06:01:25.994122+00', '2027-01-06 06:01:25.771632+00', '1', '1', '2027-01-06 06:01:25.577006+00', '20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', '{dead-letters}', 'false', NULL, 'refunds', '1'),
+('b09d4d3e-0cef-4200-a194-eebc4e621ad5', 'discard', 'done', NULL, 'operator', 'the order was canceled', NULL, '{32b9b3f7-26b2-845d-b43b-bf49ca726150}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:22.91848+00', '2027-01-06 06:01:23.171158+00', '2027-01-06 06:01:22.91848+00', '1', '1', '2027-01-06 06:01:22.868422+00', '32b9b3f7-26b2-845d-b43b-bf49ca726150', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('dcf7a04a-69a9-4c94-b2de-b9d6d88c5240', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{cd153db9-e90f-8f5c-bece-583c24f85c4c}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:26.223777+00', '2027-01-06 06:01:26.4698+00', '2027-01-06 06:01:26.223777+00', '1', '1', '2027-01-06 06:01:25.851072+00', 'cd153db9-e90f-8f5c-bece-583c24f85c4c', '{dead-letters@release-1.8.0-staging}', 'false', NULL, 'refunds', '1'),
+('7a2409c4-adae-462b-9062-5518796f9919', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:27.569751+00', '2027-01-06 06:01:27.706062+00', '2027-01-06 06:01:27.569751+00', '1', '1', '2027-01-06 06:01:27.506353+00', '3e77f5ac-10c2-8b03-8bbc-8f818cdb2bbc', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('c8edbb43-aa0d-45b9-8fa8-d8dccedb4638', 'edit', 'done', NULL, 'operator', NULL, NULL, '{b3c93681-926d-8cb6-a622-22e7661f5202}', E'\\x7b226d6573736167655f6964223a2262336339333638312d393236642d386362362d613632322d323265373636316635323032222c226f726967696e223a7b2273797374656d223a2271756575653a6d61696c2e646c71227d2c2264617461223a7b226e616d65223a22636f72726563746564227d2c227265636569766564223a7b2268656164657273223a7b22782d6465617468223a5b7b22636f756e74223a312c22726561736f6e223a2272656a6563746564222c227175657565223a226d61696c222c2274696d65223a22323032372d30312d30365430363a30313a32332e3030305a222c2265786368616e6765223a226576656e7473222c22726f7574696e672d6b657973223a5b226d61696c225d7d5d2c22782d66697273742d64656174682d65786368616e6765223a226576656e7473222c22782d66697273742d64656174682d7175657565223a226d61696c222c22782d66697273742d64656174682d726561736f6e223a2272656a6563746564227d2c2265786368616e6765223a22222c22726f7574696e674b6579223a226d61696c2e646c71222c227175657565223a226d61696c2e646c71222c2270726f70657274696573223a7b226d6573736167654964223a22656469746564227d2c2272617750726f70657274696573223a224949414141414469423367745a4756686447684241414141644559414141427642574e7664573530624141414141414141414142426e4a6c59584e76626c4d4141414149636d56715a574e305a5751466358566c6457565441414141424731686157774564476c745a56514141414141617a33597377686c65474e6f5957356e5a564d41414141475a585a6c626e527a44484a7664585270626d637461325635633045414141414a557741414141527459576c73466e67745a6d6c79633351745a475668644767745a58686a614746755a32565441414141426d56325a57353063784e344c575a70636e4e304c57526c5958526f4c5846315a58566c557741414141527459576c73464867745a6d6c79633351745a47566864476774636d56686332397555774141414168795a57706c5933526c5a415a6c5a476c305a57513d222c226465617468223a7b227175657565223a226d61696c222c226261736973223a226e616d6564222c2265786368616e6765223a226576656e7473222c22726f7574696e674b6579223a226d61696c222c226363223a5b5d2c22686173686573223a7b22626f6479223a2239653538653736392d316565642d383037612d386361642d616535613237323135616431222c226964223a2231666239663430392d373235362d386462322d393762312d653133616666373963656534222c226465617468223a2263316665643232342d346434632d383635392d613332332d633964326337393238643538227d7d2c227669727475616c486f7374223a2231666232636537652d653064382d346230362d613834342d373034373338346638393761222c226279746573223a2265794a755957316c496a6f6959323979636d566a6447566b496e303d227d7d', NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:23.770115+00', '2027-01-06 06:01:24.150275+00', '2027-01-06 06:01:23.770115+00', '1', '1', '2027-01-06 06:01:23.487355+00', 'b3c93681-926d-8cb6-a622-22e7661f5202', '{dead-letters}', 'false', NULL, NULL, '0'),
+('5a003455-d561-4a60-b061-c0fac035047d', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{4667bad3-da36-83da-a336-c6838fc388ee}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:38.663822+00', '2027-01-06 06:01:38.922863+00', '2027-01-06 06:01:38.663822+00', '1', '1', '2027-01-06 06:01:38.568079+00', '4667bad3-da36-83da-a336-c6838fc388ee', '{dead-letters}', 'false', NULL, NULL, '0'),
+('f20a8a25-d64b-4eb7-a840-e1ba751e3b10', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{2fc6ed36-dc31-8efc-9edc-529335dd9900}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:31.093311+00', '2027-01-06 06:01:31.397972+00', '2027-01-06 06:01:31.093311+00', '1', '1', '2027-01-06 06:01:31.010516+00', '2fc6ed36-dc31-8efc-9edc-529335dd9900', '{dead-letters}', 'false', NULL, NULL, '0'),
+('f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{af43ce69-20c1-8d63-90e3-8149c4d257ce}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:30.895841+00', '2027-01-06 06:01:31.403853+00', '2027-01-06 06:01:30.895841+00', '1', '1', '2027-01-06 06:01:30.822842+00', 'af43ce69-20c1-8d63-90e3-8149c4d257ce', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('594a5a9f-a1f9-4b8e-8c1c-ee6815479a52', 'redrive', 'done', 'queue busy still holds a letter that we sent, so its outcome is unknown. It continues once its service has worked off the backlog', 'operator', NULL, NULL, '{b64de1dd-fc96-8566-8acd-6ebc075aa384}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:33.937417+00', '2027-01-06 06:01:34.093994+00', '2027-01-06 06:01:33.937417+00', '1', '1', '2027-01-06 06:01:33.886556+00', 'b64de1dd-fc96-8566-8acd-6ebc075aa384', '{dead-letters}', 'false', 'busy', NULL, '0'),
+('7ea6e46f-26d3-4f44-b7a2-544a053d75f1', 'redrive', 'running', NULL, 'operator', NULL, NULL, '{e8c754d2-ec5f-8184-8b76-017c95f8d671,6144b3c4-c80b-80d4-b02f-88c83510499b}', NULL, NULL, '0', '1', '0', '0', '2027-01-06 06:01:35.022523+00', NULL, '2027-01-06 06:01:35.022523+00', '2', '1', '2027-01-06 06:01:34.577262+00', 'e8c754d2-ec5f-8184-8b76-017c95f8d671', '{dead-letters}', 'false', NULL, NULL, '0'),
+('efd90d60-8b1d-4575-8bfe-d19c31ba4396', 'redrive', 'done', 'queue busy still holds a letter that we sent, so its outcome is unknown. It continues once its service has worked off the backlog', 'operator', NULL, NULL, '{b2a287c8-8f8a-815b-b5e3-7f52ebee5149}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:35.138531+00', '2027-01-06 06:01:35.48012+00', '2027-01-06 06:01:35.138531+00', '1', '1', '2027-01-06 06:01:34.998536+00', 'b2a287c8-8f8a-815b-b5e3-7f52ebee5149', '{dead-letters@release-1.8.0-staging}', 'false', 'busy@release-1.8.0-staging', NULL, '0'),
+('7d83d27e-2fb6-402f-a518-41d7de4ba460', 'redrive', 'running', NULL, 'operator', NULL, NULL, '{9db0aee6-3803-8cd1-b5af-3b8d3868b115,d8ef3860-c00c-83c0-bf0c-c0cb806a02e8}', NULL, NULL, '0', '1', '0', '0', '2027-01-06 06:01:36.244092+00', NULL, '2027-01-06 06:01:36.244093+00', '2', '1', '2027-01-06 06:01:36.053871+00', '9db0aee6-3803-8cd1-b5af-3b8d3868b115', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('867a0019-8317-48ad-a100-c8898162adab', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{66caef57-04b8-83e8-8711-bdc14fde9941}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:36.128998+00', '2027-01-06 06:01:36.475859+00', '2027-01-06 06:01:36.128998+00', '1', '1', '2027-01-06 06:01:36.041836+00', '66caef57-04b8-83e8-8711-bdc14fde9941', '{dead-letters}', 'false', NULL, NULL, '0'),
+('0353be21-7f22-40b7-8879-d760cc3f3c6f', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{f30d13e9-4e71-8526-8b12-9de2a24f0e83}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:37.594034+00', '2027-01-06 06:01:37.686978+00', '2027-01-06 06:01:37.594034+00', '1', '1', '2027-01-06 06:01:37.527035+00', 'f30d13e9-4e71-8526-8b12-9de2a24f0e83', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0'),
+('340d65a3-2a53-4f92-a3c1-6564c0649848', 'redrive', 'done', NULL, 'operator', NULL, NULL, '{9fe07257-ef0f-8da2-bccf-36c729b29d57}', NULL, NULL, NULL, NULL, '0', '0', '2027-01-06 06:01:38.611893+00', '2027-01-06 06:01:38.771694+00', '2027-01-06 06:01:38.611893+00', '1', '1', '2027-01-06 06:01:38.519845+00', '9fe07257-ef0f-8da2-bccf-36c729b29d57', '{dead-letters@release-1.8.0-staging}', 'false', NULL, NULL, '0');
+ALTER TABLE ingestion.operations ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.process_reports DISABLE TRIGGER USER;
+INSERT INTO ingestion.process_reports OVERRIDING SYSTEM VALUE VALUES
+('00000000-0000-0000-0000-000000000000', 'probe', NULL, '2027-01-06 06:00:53.737204+00', '2027-01-06 06:01:30.662645+00');
+ALTER TABLE ingestion.process_reports ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.processes DISABLE TRIGGER USER;
+INSERT INTO ingestion.processes OVERRIDING SYSTEM VALUE VALUES
+('ea7edccd-a202-4acd-8d86-c3f0ab6e7810', 'consumer on host:31587', 'false', '{dead-letters}', '2027-01-06 06:01:38.784834+00', '10', NULL, NULL, 'f7f6a17b-dae3-87d5-a578-f2e244d422bd', '2027-01-06 06:01:28.905896+00'),
+('866440db-4ec4-4e84-9dd8-917be2f8e03a', 'web on host:31587', 'false', '{}', '2027-01-06 06:01:39.276778+00', '10', NULL, NULL, 'e19ced6a-eecc-8a58-9058-c0cacaca648c', '2027-01-06 06:01:29.623327+00');
+ALTER TABLE ingestion.processes ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.ran_alone DISABLE TRIGGER USER;
+INSERT INTO ingestion.ran_alone OVERRIDING SYSTEM VALUE VALUES
+('true');
+ALTER TABLE ingestion.ran_alone ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.received_totals DISABLE TRIGGER USER;
+INSERT INTO ingestion.received_totals OVERRIDING SYSTEM VALUE VALUES
+('queue:billing.dlq', '8', '2', '0', '0', NULL),
+('queue:billing.dlq@release-1.8.0-staging', '8', '2', '0', '0', NULL),
+('queue:retired.dlq', '8', '1', '0', '0', NULL),
+('queue:retired.dlq@release-1.8.0-staging', '8', '1', '0', '0', NULL),
+('queue:audit.dlq', '8', '1', '0', '0', NULL),
+('queue:audit.dlq@release-1.8.0-staging', '8', '1', '0', '0', NULL),
+('queue:stopped.dlq', '8', '1', '0', '0', NULL),
+('queue:busy.dlq', '8', '1', '0', '0', NULL),
+('queue:stopped.dlq@release-1.8.0-staging', '8', '1', '0', '0', NULL),
+('queue:busy.dlq@release-1.8.0-staging', '8', '1', '0', '0', NULL),
+('queue:slow.dlq', '8', '2', '0', '0', NULL),
+('queue:mail.dlq', '8', '12', '0', '0', NULL),
+('queue:slow.dlq@release-1.8.0-staging', '8', '2', '0', '0', NULL),
+('queue:mail.dlq@release-1.8.0-staging', '8', '12', '0', '0', NULL),
+('queue:refunds.dlq', '8', '2', '0', '0', NULL),
+('queue:refunds.dlq@release-1.8.0-staging', '8', '2', '0', '0', NULL);
+ALTER TABLE ingestion.received_totals ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.retention DISABLE TRIGGER USER;
+INSERT INTO ingestion.retention OVERRIDING SYSTEM VALUE VALUES
+('a1aa7434-357f-88e7-8bef-40330596519f', 'messages', '0', '2027-01-07 06:00:45.257081+00', '2027-01-06 06:00:45.257082+00');
+ALTER TABLE ingestion.retention ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.running DISABLE TRIGGER USER;
+INSERT INTO ingestion.running OVERRIDING SYSTEM VALUE VALUES
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', '1404f3e9-6186-4004-8abb-18c7e48091cd', 'dead-letters@release-1.8.0-staging', 'queue:refunds.dlq@release-1.8.0-staging', NULL, '1', '0', '2027-01-06 06:01:38.84532+00', '2027-01-06 06:01:49.34532+00'),
+('4667bad3-da36-83da-a336-c6838fc388ee', '1404f3e9-6186-4004-8abb-18c7e48091cd', 'dead-letters', 'queue:refunds.dlq', NULL, '1', '0', '2027-01-06 06:01:39.345374+00', '2027-01-06 06:01:49.845374+00');
+ALTER TABLE ingestion.running ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.seen_queues DISABLE TRIGGER USER;
+INSERT INTO ingestion.seen_queues OVERRIDING SYSTEM VALUE VALUES
+('6ee56cfd-a9e6-80c1-b1f7-a1e83e994a56', '2027-01-06 06:00:30.09499+00', NULL, NULL, '2027-01-06 06:00:30.09499+00'),
+('130e4de1-e038-8289-bfce-6ef2da4298f8', '2027-01-06 06:00:30.487149+00', NULL, NULL, '2027-01-06 06:00:30.487149+00'),
+('6277e6c9-ff25-8600-81bc-1bc8fa9804e4', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:00:58.744755+00', NULL, '2027-01-06 06:00:58.744755+00'),
+('69bdbb75-c587-8bff-91c6-261d80c2c091', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:00:58.744755+00', NULL, '2027-01-06 06:00:58.744755+00'),
+('285bf2d3-7ed4-8275-a64f-314e8b39a091', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:00:58.966147+00', NULL, '2027-01-06 06:00:58.966147+00'),
+('d4777212-c471-861a-87a7-8ac6865d8534', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:00:58.966147+00', NULL, '2027-01-06 06:00:58.966147+00'),
+('04924c84-4b56-8a2f-95cf-990462427a6d', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:01:10.915925+00', NULL, '2027-01-06 06:01:10.915925+00'),
+('e32fd927-5346-8eec-bc12-539f949854b6', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:01:11.312616+00', NULL, '2027-01-06 06:01:11.312616+00'),
+('23d05231-cffd-8b0d-b78b-da765d09294c', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:01:33.488614+00', NULL, '2027-01-06 06:01:33.488614+00'),
+('ca87c308-c770-8cdc-9a1b-d1a41d650ded', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:01:34.579115+00', NULL, '2027-01-06 06:01:34.579115+00'),
+('60ec89b7-924f-85ff-a54a-849b9ea4fbf5', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:01:37.845264+00', NULL, '2027-01-06 06:01:37.845264+00'),
+('8d47e908-0b7c-8f55-acc9-dd4048054b0e', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:01:37.845264+00', NULL, '2027-01-06 06:01:37.845264+00'),
+('f8423403-2c45-8829-953e-47541214fce4', '2027-01-06 06:00:30.09499+00', '2027-01-06 06:01:37.845264+00', NULL, '2027-01-06 06:01:37.845264+00'),
+('3b7b69b2-1b3c-8df6-bb3b-b9357c3044ee', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:01:39.344283+00', NULL, '2027-01-06 06:01:39.344283+00'),
+('b28bb443-92d7-8352-bd7a-85d61b3aba9d', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:01:39.344283+00', NULL, '2027-01-06 06:01:39.344283+00'),
+('e6d3acbb-6ecf-82d5-aa40-881f6b7ba403', '2027-01-06 06:00:30.487149+00', '2027-01-06 06:01:39.344283+00', NULL, '2027-01-06 06:01:39.344283+00');
+ALTER TABLE ingestion.seen_queues ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.sent_letters DISABLE TRIGGER USER;
+INSERT INTO ingestion.sent_letters OVERRIDING SYSTEM VALUE VALUES
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', '1', 'bd43fe6f-ab9a-8300-86c4-87cb32773be9', '66e11022-d98c-8cac-afb7-fd99f9eedc2e', 'e97308c5-d4ab-c390-54ea-556346825aa6', E'\\x7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262696c6c696e67222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '04924c84-4b56-8a2f-95cf-990462427a6d', '2027-01-06 06:01:07.124654+00', 'true', NULL),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', '1', 'bd43fe6f-ab9a-8300-86c4-87cb32773be9', '66e11022-d98c-8cac-afb7-fd99f9eedc2e', '0bebff6e-032e-c52d-dbe2-6efcf06edac8', E'\\x7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262696c6c696e67222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'e32fd927-5346-8eec-bc12-539f949854b6', '2027-01-06 06:01:07.242352+00', 'true', NULL),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', '2', '05b041e4-5f5c-833f-9e9e-7d8f6737bbf3', '458a4770-df2b-851b-9776-9fc806cab05b', '3c760b23-44cb-f5b8-953c-cb099993eb9d', E'\\x7b227175657565223a2273746f70706564222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2273746f70706564222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '60ec89b7-924f-85ff-a54a-849b9ea4fbf5', '2027-01-06 06:01:35.094836+00', NULL, NULL),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '2', '0a3d2a4a-ad43-81e7-b452-627a83af4162', '28a3a5e8-1d1e-889f-8efc-70b63bf717b9', '0914d6ab-81b9-83e6-a815-bfb81f3d13d6', E'\\x7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262696c6c696e67222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '04924c84-4b56-8a2f-95cf-990462427a6d', '2027-01-06 06:01:08.625396+00', 'true', NULL),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '2', '0a3d2a4a-ad43-81e7-b452-627a83af4162', '28a3a5e8-1d1e-889f-8efc-70b63bf717b9', '23e2af3d-69ce-8efc-afac-30cd723fb08e', E'\\x7b227175657565223a2262696c6c696e67222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262696c6c696e67222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'e32fd927-5346-8eec-bc12-539f949854b6', '2027-01-06 06:01:08.632491+00', 'true', NULL),
+('b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', '1', '47727d97-4038-8efe-ad82-7b610814eb21', '87b04e58-961f-89a9-9d85-3d4046a0b5b7', '4884159a-a763-5a94-886f-ebe9cb8013a6', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '69bdbb75-c587-8bff-91c6-261d80c2c091', NULL, NULL, NULL),
+('17b65448-68a5-831c-bde9-7e19ad91f3ba', '1', '47727d97-4038-8efe-ad82-7b610814eb21', '87b04e58-961f-89a9-9d85-3d4046a0b5b7', '4884159a-a763-5a94-886f-ebe9cb8013a6', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '285bf2d3-7ed4-8275-a64f-314e8b39a091', NULL, NULL, NULL),
+('67dab625-8ef1-8b3f-b7ed-3c664a77188c', '1', '2e809ad9-b190-837b-b816-3fd80390a19d', '20e7f550-122e-8e41-9de2-b6d761a474ea', '0a707c3b-3658-0c4a-ea94-2958cadb7d4a', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '285bf2d3-7ed4-8275-a64f-314e8b39a091', NULL, NULL, NULL),
+('11aea4aa-ab32-8e7a-8ade-7e40a0919367', '1', '2e809ad9-b190-837b-b816-3fd80390a19d', '20e7f550-122e-8e41-9de2-b6d761a474ea', '0a707c3b-3658-0c4a-ea94-2958cadb7d4a', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '69bdbb75-c587-8bff-91c6-261d80c2c091', NULL, NULL, NULL),
+('b3c93681-926d-8cb6-a622-22e7661f5202', '1', '9e58e769-1eed-807a-8cad-ae5a27215ad1', '1fb9f409-7256-8db2-97b1-e13aff79cee4', '85b1e2f0-f8dd-8b91-2bcf-3b3b931f4508', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '69bdbb75-c587-8bff-91c6-261d80c2c091', NULL, 'true', NULL),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', '1', '9e58e769-1eed-807a-8cad-ae5a27215ad1', '1fb9f409-7256-8db2-97b1-e13aff79cee4', 'bcbb42c4-01eb-6a58-012f-0683094dabe2', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '285bf2d3-7ed4-8275-a64f-314e8b39a091', NULL, 'true', NULL),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', '1', 'a4850fd9-17e4-81af-8a00-626d9c2b33b8', 'adbb729b-7e9d-8b01-a946-9d540d24270e', 'edba0621-084a-0609-e3fa-f6d24c7e7170', E'\\x7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c226363223a5b5d7d', '6277e6c9-ff25-8600-81bc-1bc8fa9804e4', NULL, 'true', NULL),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', '1', 'a4850fd9-17e4-81af-8a00-626d9c2b33b8', 'adbb729b-7e9d-8b01-a946-9d540d24270e', 'b844f60e-e3c6-547a-be37-4d5b91a76d68', E'\\x7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a22726566756e64732e696e67657374696f6e2d726564726976652e6576656e7473222c226363223a5b5d7d', 'd4777212-c471-861a-87a7-8ac6865d8534', NULL, 'true', NULL),
+('2fc6ed36-dc31-8efc-9edc-529335dd9900', '1', 'fdb769a0-2617-8005-a3a2-4aa4a5f8048c', 'b23a6a84-39c0-8dde-9515-893e7c90c1e3', 'bb49ed40-7ae8-f94a-9e5a-f4055b6ceac3', E'\\x7b227175657565223a226175646974222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226175646974222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '23d05231-cffd-8b0d-b78b-da765d09294c', NULL, NULL, NULL),
+('af43ce69-20c1-8d63-90e3-8149c4d257ce', '1', 'fdb769a0-2617-8005-a3a2-4aa4a5f8048c', 'b23a6a84-39c0-8dde-9515-893e7c90c1e3', 'bb49ed40-7ae8-f94a-9e5a-f4055b6ceac3', E'\\x7b227175657565223a226175646974222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226175646974222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'ca87c308-c770-8cdc-9a1b-d1a41d650ded', NULL, NULL, NULL),
+('e8c754d2-ec5f-8184-8b76-017c95f8d671', '1', '5970677d-f293-8e34-ac27-4cad15c5d2c6', '8cdb95b8-9b37-8d07-a949-786b38818c91', 'c21901ce-3392-3c0f-0386-3e75a1868925', E'\\x7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c22726f7574696e674b6579223a22736c6f77222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'e6d3acbb-6ecf-82d5-aa40-881f6b7ba403', NULL, NULL, NULL),
+('846ab64c-5448-806a-8898-ab4d12900c0a', '2', '05b041e4-5f5c-833f-9e9e-7d8f6737bbf3', '458a4770-df2b-851b-9776-9fc806cab05b', '8dc57ee8-54b3-7e80-9281-0d219777971e', E'\\x7b227175657565223a2273746f70706564222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2273746f70706564222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'b28bb443-92d7-8352-bd7a-85d61b3aba9d', '2027-01-06 06:01:34.076688+00', NULL, NULL),
+('b64de1dd-fc96-8566-8acd-6ebc075aa384', '1', 'd7a8536d-5a12-88fc-8a4b-8488b4071909', 'd36be649-4248-8ee0-aac1-8f38ea1119df', 'c622bba7-31db-99f0-b4db-d9da23a52dc7', E'\\x7b227175657565223a2262757379222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262757379222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '3b7b69b2-1b3c-8df6-bb3b-b9357c3044ee', NULL, NULL, NULL),
+('b2a287c8-8f8a-815b-b5e3-7f52ebee5149', '1', 'd7a8536d-5a12-88fc-8a4b-8488b4071909', 'd36be649-4248-8ee0-aac1-8f38ea1119df', '098d7219-7741-4cfc-6808-cd5bd9153258', E'\\x7b227175657565223a2262757379222c226261736973223a226e616d6564222c22726f7574696e674b6579223a2262757379222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '8d47e908-0b7c-8f55-acc9-dd4048054b0e', NULL, NULL, NULL),
+('66caef57-04b8-83e8-8711-bdc14fde9941', '1', '3ca22d71-9078-8bf9-b49b-99a0598754e0', '19bda4aa-00ea-8f9a-962f-b92bafdc6316', '617e9c5b-4bd3-06d8-bbe5-c86683876bfd', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '69bdbb75-c587-8bff-91c6-261d80c2c091', NULL, NULL, NULL),
+('9db0aee6-3803-8cd1-b5af-3b8d3868b115', '1', '5970677d-f293-8e34-ac27-4cad15c5d2c6', '8cdb95b8-9b37-8d07-a949-786b38818c91', '9a73e6dc-3610-0b5c-3afa-40ae263e3d11', E'\\x7b227175657565223a22736c6f77222c226261736973223a226e616d6564222c22726f7574696e674b6579223a22736c6f77222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'f8423403-2c45-8829-953e-47541214fce4', NULL, NULL, NULL),
+('f30d13e9-4e71-8526-8b12-9de2a24f0e83', '1', '3ca22d71-9078-8bf9-b49b-99a0598754e0', '19bda4aa-00ea-8f9a-962f-b92bafdc6316', 'e6253bd0-1269-1ef4-735f-d52e0a4b99cd', E'\\x7b227175657565223a226d61696c222c226261736973223a226e616d6564222c22726f7574696e674b6579223a226d61696c222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '285bf2d3-7ed4-8275-a64f-314e8b39a091', NULL, NULL, NULL),
+('9fe07257-ef0f-8da2-bccf-36c729b29d57', '1', 'b4123fed-b807-82db-b644-ce553e35bfc8', '86474ae6-ea98-84de-b472-2d58a1de4725', '5907eafa-0101-dee3-9ac2-6a45f6e27954', E'\\x7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c22726f7574696e674b6579223a22726566756e6473222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', 'd4777212-c471-861a-87a7-8ac6865d8534', NULL, NULL, NULL),
+('4667bad3-da36-83da-a336-c6838fc388ee', '1', 'b4123fed-b807-82db-b644-ce553e35bfc8', '86474ae6-ea98-84de-b472-2d58a1de4725', '5907eafa-0101-dee3-9ac2-6a45f6e27954', E'\\x7b227175657565223a22726566756e6473222c226261736973223a226e616d6564222c22726f7574696e674b6579223a22726566756e6473222c2265786368616e6765223a226576656e7473222c226363223a5b5d7d', '6277e6c9-ff25-8600-81bc-1bc8fa9804e4', NULL, NULL, NULL);
+ALTER TABLE ingestion.sent_letters ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.store_format DISABLE TRIGGER USER;
+INSERT INTO ingestion.store_format OVERRIDING SYSTEM VALUE VALUES
+('true', '10', '5', '1.8.0');
+ALTER TABLE ingestion.store_format ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.totals DISABLE TRIGGER USER;
+INSERT INTO ingestion.totals OVERRIDING SYSTEM VALUE VALUES
+('dead-letters@release-1.8.0-staging', 'queue:refunds.dlq@release-1.8.0-staging', 'discarded', NULL, 'attempts_exhausted', 'ed23397c-7b36-8f1d-d64c-3fd097ceab24', NULL, '1', '0'),
+('dead-letters', 'queue:refunds.dlq', 'discarded', NULL, 'attempts_exhausted', 'd8caa075-a661-82fc-9f3a-b74b1564e549', NULL, '1', '0'),
+('dead-letters', 'queue:billing.dlq', 'dead', NULL, 'attempts_exhausted', '959eafde-d190-45bb-c620-a12b5f9fb986', NULL, '1', '0'),
+('dead-letters', 'queue:billing.dlq', 'waiting', NULL, NULL, NULL, NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:billing.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:billing.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', '1bcbe09a-dea1-2217-d0a5-754f9b7f538b', NULL, '1', '0'),
+('dead-letters', 'queue:retired.dlq', 'dead', NULL, 'attempts_exhausted', 'f02702a6-9042-6fe5-1100-f03c69f26c03', 'e4ec52d7-7cf3-4cb4-b9b2-fa30cf2c8a0a', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:retired.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', '78609ec5-29d4-7806-479a-cf6241d2d84e', '7a2409c4-adae-462b-9062-5518796f9919', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', NULL, '3', '0'),
+('dead-letters', 'queue:mail.dlq', 'dead', NULL, 'attempts_exhausted', 'c98e4ff0-ae3d-b291-9ad9-72d4f1cca79e', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'stored', '1', NULL, NULL, '59503d4c-4923-4971-a709-7874104046b7', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'stored', '1', NULL, NULL, '4caf20cc-7d36-4c4e-8855-ea8752de9eed', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', 'c98e4ff0-ae3d-b291-9ad9-72d4f1cca79e', NULL, '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'discarded', NULL, 'attempts_exhausted', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', NULL, 'attempts_exhausted', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', NULL, 'canceled', 'fa55ceff-47b8-5372-4d43-083c64eb2d5a', '41e94650-fcfa-4e63-95a0-a9438105f92b', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'discarded', NULL, 'canceled', 'fa55ceff-47b8-5372-4d43-083c64eb2d5a', 'ffdef653-f89a-43ee-adca-45f8d80571ef', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'discarded', NULL, 'erased', '6289af21-1552-91d7-23a9-daa8e90960f5', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:slow.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', '5d7c0e28-908b-8f90-4c1b-beb4da526885', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', NULL, 'attempts_exhausted', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'b09d4d3e-0cef-4200-a194-eebc4e621ad5', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'discarded', NULL, 'attempts_exhausted', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'ba4742a3-3a8c-4a2d-b423-a5e0478ce257', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'waiting', NULL, NULL, NULL, '867a0019-8317-48ad-a100-c8898162adab', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'discarded', NULL, 'erased', '6289af21-1552-91d7-23a9-daa8e90960f5', NULL, '1', '0'),
+('dead-letters', 'queue:audit.dlq', 'dead', NULL, 'attempts_exhausted', '7ee4d8c9-bbe4-2bdf-644c-4fb0b8777131', 'f20a8a25-d64b-4eb7-a840-e1ba751e3b10', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'dead', NULL, 'attempts_exhausted', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', NULL, '3', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:slow.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, '7d83d27e-2fb6-402f-a518-41d7de4ba460', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'dead', NULL, 'attempts_exhausted', 'b55bf051-b373-43aa-9ddc-896e1b0768d8', 'c8edbb43-aa0d-45b9-8fa8-d8dccedb4638', '1', '0'),
+('dead-letters', 'queue:stopped.dlq', 'waiting', NULL, NULL, NULL, NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, '0353be21-7f22-40b7-8879-d760cc3f3c6f', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:audit.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', 'c8ea77c5-d08d-0a58-0dcc-c92e8ec34c25', 'f4b2e7bd-fd30-4faa-8c43-cd0d6d8b92aa', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', '45c8e7e3-c9a8-699d-d10f-45601195fb4e', 'ff6e3e45-e6ea-4952-822b-2cbb0255cb2d', '1', '0'),
+('dead-letters', 'queue:refunds.dlq', 'waiting', NULL, NULL, NULL, '5a003455-d561-4a60-b061-c0fac035047d', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:refunds.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, '340d65a3-2a53-4f92-a3c1-6564c0649848', '1', '0'),
+('dead-letters', 'queue:mail.dlq', 'dead', NULL, 'attempts_exhausted', 'd8caa075-a661-82fc-9f3a-b74b1564e549', 'bac2f070-f30e-4fa1-8e03-ced4bb0e2ed6', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:mail.dlq@release-1.8.0-staging', 'dead', NULL, 'attempts_exhausted', 'ed23397c-7b36-8f1d-d64c-3fd097ceab24', 'dcf7a04a-69a9-4c94-b2de-b9d6d88c5240', '1', '0'),
+('dead-letters', 'queue:busy.dlq', 'waiting', NULL, NULL, NULL, '594a5a9f-a1f9-4b8e-8c1c-ee6815479a52', '1', '0'),
+('dead-letters', 'queue:slow.dlq', 'dead', NULL, 'attempts_exhausted', 'bbddb08b-d32e-5ad8-b1bf-8f156e892713', NULL, '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:stopped.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, NULL, '1', '0'),
+('dead-letters', 'queue:slow.dlq', 'waiting', NULL, NULL, NULL, '7ea6e46f-26d3-4f44-b7a2-544a053d75f1', '1', '0'),
+('dead-letters@release-1.8.0-staging', 'queue:busy.dlq@release-1.8.0-staging', 'waiting', NULL, NULL, NULL, 'efd90d60-8b1d-4575-8bfe-d19c31ba4396', '1', '0');
+ALTER TABLE ingestion.totals ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.users DISABLE TRIGGER USER;
+INSERT INTO ingestion.users OVERRIDING SYSTEM VALUE VALUES
+('operator', '$scrypt$ln=15,r=8,p=3$B0e9Q31rBj8M2MjvjnAOsg$JiZLDSuZ_GslNptCXa11m0xngiQ8-j7twlgL6P67ZqE', 'operator', '2027-01-06 06:00:52.01764+00', NULL);
+ALTER TABLE ingestion.users ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.virtual_hosts DISABLE TRIGGER USER;
+INSERT INTO ingestion.virtual_hosts OVERRIDING SYSTEM VALUE VALUES
+('1fb2ce7e-e0d8-4b06-a844-7047384f897a', 'release-1.8.0-home', 'ingestion.ingestion_destination.1fb2ce7e-e0d8-4b06-a844-7047384f897a', '127.0.0.1:22818', 'orders%40vm'),
+('0d16f1cc-9e4a-4e01-900e-e0ff53bd50ea', 'release-1.8.0-staging', 'ingestion.ingestion_destination.0d16f1cc-9e4a-4e01-900e-e0ff53bd50ea', '127.0.0.1:22818', 'orders%40vm');
+ALTER TABLE ingestion.virtual_hosts ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.waiting_work DISABLE TRIGGER USER;
+INSERT INTO ingestion.waiting_work OVERRIDING SYSTEM VALUE VALUES
+('kind', 'dead-letters', '"1799215288.939740"', '0', '00:00:44', '2027-01-06 06:01:34.351068+00', '2027-01-06 06:01:39.375572+00'),
+('kind', 'dead-letters@release-1.8.0-staging', '"1799215278.176474"', '0', '00:00:44', '2027-01-06 06:01:19.407356+00', '2027-01-06 06:01:39.375572+00');
+ALTER TABLE ingestion.waiting_work ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.watermarks DISABLE TRIGGER USER;
+INSERT INTO ingestion.watermarks OVERRIDING SYSTEM VALUE VALUES
+('dead-letters', 'billing.dlq', '2027-01-06 06:01:08.833172+00', '-infinity', '0', '0'),
+('dead-letters@release-1.8.0-staging', 'billing.dlq', '2027-01-06 06:01:08.84131+00', '-infinity', '0', '0'),
+('dead-letters', 'audit.dlq', '2027-01-06 06:01:32.352366+00', '2027-01-06 06:01:32.352366+00', NULL, NULL),
+('dead-letters@release-1.8.0-staging', 'audit.dlq', '2027-01-06 06:01:33.145636+00', '2027-01-06 06:01:33.145636+00', NULL, NULL),
+('dead-letters', 'busy.dlq', '2027-01-06 06:01:42.47353+00', '2027-01-06 06:01:42.47353+00', '0', '1'),
+('dead-letters', 'mail.dlq', '2027-01-06 06:01:42.473597+00', '2027-01-06 06:01:42.473597+00', '0', '14'),
+('dead-letters', 'slow.dlq', '2027-01-06 06:01:42.473606+00', '2027-01-06 06:01:42.473606+00', '0', '2'),
+('dead-letters@release-1.8.0-staging', 'busy.dlq', '2027-01-06 06:01:42.479775+00', '2027-01-06 06:01:42.479775+00', '0', '1'),
+('dead-letters', 'stopped.dlq', '2027-01-06 06:01:42.473612+00', '2027-01-06 06:01:42.473612+00', '0', '2'),
+('dead-letters@release-1.8.0-staging', 'mail.dlq', '2027-01-06 06:01:42.479857+00', '2027-01-06 06:01:42.479857+00', '0', '13'),
+('dead-letters@release-1.8.0-staging', 'slow.dlq', '2027-01-06 06:01:42.47987+00', '2027-01-06 06:01:42.47987+00', '0', '2'),
+('dead-letters@release-1.8.0-staging', 'stopped.dlq', '2027-01-06 06:01:42.479877+00', '2027-01-06 06:01:42.479877+00', '0', '2');
+ALTER TABLE ingestion.watermarks ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.letter_origins DISABLE TRIGGER USER;
+INSERT INTO ingestion.letter_origins OVERRIDING SYSTEM VALUE VALUES
+('dead-letters@release-1.8.0-staging', '0d16f1cc-9e4a-4e01-900e-e0ff53bd50ea', '{00000000-0000-0000-0000-000000000000}', '2027-01-06 06:01:39.179115+00'),
+('dead-letters', '1fb2ce7e-e0d8-4b06-a844-7047384f897a', '{00000000-0000-0000-0000-000000000000}', '2027-01-06 06:01:39.318342+00');
+ALTER TABLE ingestion.letter_origins ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion.sessions DISABLE TRIGGER USER;
+INSERT INTO ingestion.sessions OVERRIDING SYSTEM VALUE VALUES
+('81b3e89e-3f45-4f6a-93fa-0fd86b2ce0af', 'operator', '2027-01-06 06:00:53.772+00', '2027-01-06 06:15:53.772+00', '2027-01-06 18:00:53.772+00', NULL),
+('645bf2a7-8d3c-451c-b858-c98fcb7f8fcd', 'operator', '2027-01-06 06:01:02.827+00', '2027-01-06 06:16:02.827+00', '2027-01-06 18:01:02.827+00', NULL),
+('af134218-262d-47a6-89eb-83ab1078ed31', 'operator', '2027-01-06 06:01:30.676+00', '2027-01-06 06:16:30.677+00', '2027-01-06 18:01:30.676+00', NULL);
+ALTER TABLE ingestion.sessions ENABLE TRIGGER USER;
+
+SELECT setval('ingestion.arrivals_n_seq', 68);
+SELECT setval('ingestion.audit_id_seq', 35);
+SELECT setval('ingestion.line_place_seq', 36);
+SELECT setval('ingestion.migrations_id_seq', 96);
+SELECT setval('ingestion.sequences_intact', 1);
+
+ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER label_changed;
+ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER label_new;
+ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER refuse_older_releases;
+ALTER TABLE ingestion.messages ENABLE ALWAYS TRIGGER count_changed;
+ALTER TABLE ingestion.messages ENABLE ALWAYS TRIGGER count_new;
+ALTER TABLE ingestion.sends ENABLE ALWAYS TRIGGER accept_sent;
+
+CREATE SCHEMA ingestion_log;
+
+CREATE TABLE ingestion_log.attempts (
+  message_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL,
+  processed_at timestamp with time zone NOT NULL, document json NOT NULL,
+  CONSTRAINT attempts_pkey PRIMARY KEY (message_id, cycle, attempt)
+) WITH (autovacuum_vacuum_scale_factor=0.05);
+CREATE INDEX attempts_processed_at ON ingestion_log.attempts USING brin (processed_at) WITH (autosummarize='on');
+
+CREATE TABLE ingestion_log.store_format (
+  single boolean NOT NULL DEFAULT true, format integer NOT NULL, opens_from integer NOT NULL, release text NOT NULL,
+  CONSTRAINT store_format_pkey PRIMARY KEY (single),
+  CONSTRAINT store_format_single_check CHECK (single)
+);
+
+CREATE TABLE ingestion_log.migrations (id serial PRIMARY KEY, name varchar(255) NOT NULL, run_on timestamp NOT NULL);
+
+ALTER TABLE ingestion_log.migrations DISABLE TRIGGER USER;
+INSERT INTO ingestion_log.migrations OVERRIDING SYSTEM VALUE VALUES
+('1', '0001_attempts', '2027-01-06 06:00:27.919317'),
+('2', '0002_format', '2027-01-06 06:00:27.919317');
+ALTER TABLE ingestion_log.migrations ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion_log.attempts DISABLE TRIGGER USER;
+INSERT INTO ingestion_log.attempts OVERRIDING SYSTEM VALUE VALUES
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', '1', '1', '2027-01-06 06:01:06.17+00', '{"message_id":"227593a7-c8e4-8a86-9453-ba245f9d4e7a","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue billing in virtual host release-1.8.0-staging rejected it"},"title":"billing@release-1.8.0-staging retrying","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:06.170Z","next_attempt_at":"2027-01-06T06:01:06.216Z"}'),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', '1', '1', '2027-01-06 06:01:05.347+00', '{"message_id":"631ac35d-e661-8b29-a01c-b1b509fff6f9","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"error":{"kind":"transient","message":"a consumer of queue billing rejected it"},"title":"billing retrying","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:05.347Z","next_attempt_at":"2027-01-06T06:01:05.388Z"}'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '1', '1', '2027-01-06 06:01:06.17+00', '{"message_id":"ac67d4a9-efe6-8669-bf62-3095eee1c4f5","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue billing in virtual host release-1.8.0-staging rejected it"},"title":"billing@release-1.8.0-staging dead","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:06.170Z","next_attempt_at":"2027-01-06T06:01:06.216Z"}'),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '1', '1', '2027-01-06 06:01:05.347+00', '{"message_id":"ea95e225-d021-80a3-ad42-ce654bf52b48","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"error":{"kind":"transient","message":"a consumer of queue billing rejected it"},"title":"billing dead","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:05.347Z","next_attempt_at":"2027-01-06T06:01:05.388Z"}'),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', '1', '2', '2027-01-06 06:01:07.273+00', '{"message_id":"631ac35d-e661-8b29-a01c-b1b509fff6f9","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"duration_ms":1529.455,"title":"billing retrying","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:07.273Z"}'),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '1', '2', '2027-01-06 06:01:07.273+00', '{"message_id":"ea95e225-d021-80a3-ad42-ce654bf52b48","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"duration_ms":1501.043,"title":"billing dead","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:07.273Z"}'),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', '1', '2', '2027-01-06 06:01:07.372+00', '{"message_id":"227593a7-c8e4-8a86-9453-ba245f9d4e7a","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"duration_ms":1103.982,"title":"billing@release-1.8.0-staging retrying","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:07.372Z"}'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '1', '2', '2027-01-06 06:01:07.372+00', '{"message_id":"ac67d4a9-efe6-8669-bf62-3095eee1c4f5","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"duration_ms":1103.703,"title":"billing@release-1.8.0-staging dead","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:07.372Z"}'),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '2', '2', '2027-01-06 06:01:08.666+00', '{"message_id":"ea95e225-d021-80a3-ad42-ce654bf52b48","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"duration_ms":129.908,"title":"billing dead","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:08.666Z"}'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '2', '2', '2027-01-06 06:01:08.681+00', '{"message_id":"ac67d4a9-efe6-8669-bf62-3095eee1c4f5","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"duration_ms":138.543,"title":"billing@release-1.8.0-staging dead","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:08.681Z"}'),
+('227593a7-c8e4-8a86-9453-ba245f9d4e7a', '2', '1', '2027-01-06 06:01:07.605+00', '{"message_id":"227593a7-c8e4-8a86-9453-ba245f9d4e7a","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue billing in virtual host release-1.8.0-staging rejected it"},"title":"billing@release-1.8.0-staging retrying","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:07.605Z","next_attempt_at":"2027-01-06T18:01:07.561Z"}'),
+('631ac35d-e661-8b29-a01c-b1b509fff6f9', '2', '1', '2027-01-06 06:01:07.46+00', '{"message_id":"631ac35d-e661-8b29-a01c-b1b509fff6f9","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"error":{"kind":"transient","message":"a consumer of queue billing rejected it"},"title":"billing retrying","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:07.460Z","next_attempt_at":"2027-01-06T18:01:07.442Z"}'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '2', '1', '2027-01-06 06:01:07.605+00', '{"message_id":"ac67d4a9-efe6-8669-bf62-3095eee1c4f5","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue billing in virtual host release-1.8.0-staging rejected it"},"title":"billing@release-1.8.0-staging dead","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:07.605Z","next_attempt_at":"2027-01-06T18:01:07.561Z"}'),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '2', '3', '2027-01-06 06:01:08.998+00', '{"message_id":"ea95e225-d021-80a3-ad42-ce654bf52b48","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":3,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 3"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"error":{"kind":"transient","message":"a consumer of queue billing rejected it"},"title":"billing dead","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:08.998Z"}'),
+('ea95e225-d021-80a3-ad42-ce654bf52b48', '2', '1', '2027-01-06 06:01:07.46+00', '{"message_id":"ea95e225-d021-80a3-ad42-ce654bf52b48","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:billing.dlq"},"error":{"kind":"transient","message":"a consumer of queue billing rejected it"},"title":"billing dead","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:07.460Z","next_attempt_at":"2027-01-06T18:01:07.442Z"}'),
+('ac67d4a9-efe6-8669-bf62-3095eee1c4f5', '2', '3', '2027-01-06 06:01:09.188+00', '{"message_id":"ac67d4a9-efe6-8669-bf62-3095eee1c4f5","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":3,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 3"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:billing.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue billing in virtual host release-1.8.0-staging rejected it"},"title":"billing@release-1.8.0-staging dead","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:09.188Z"}'),
+('b9647d6f-7d70-8495-9e30-dd2c7fa8d7df', '1', '1', '2027-01-06 06:01:11.121+00', '{"message_id":"b9647d6f-7d70-8495-9e30-dd2c7fa8d7df","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"duration_ms":412.139,"title":"mail stored","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:11.121Z"}'),
+('17b65448-68a5-831c-bde9-7e19ad91f3ba', '1', '1', '2027-01-06 06:01:11.231+00', '{"message_id":"17b65448-68a5-831c-bde9-7e19ad91f3ba","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"duration_ms":351.229,"title":"mail@release-1.8.0-staging stored","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:11.231Z"}'),
+('67dab625-8ef1-8b3f-b7ed-3c664a77188c', '1', '1', '2027-01-06 06:01:17.048+00', '{"message_id":"67dab625-8ef1-8b3f-b7ed-3c664a77188c","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"duration_ms":1514.82,"title":"mail@release-1.8.0-staging abandoned","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:17.048Z"}'),
+('11aea4aa-ab32-8e7a-8ade-7e40a0919367', '1', '1', '2027-01-06 06:01:17.284+00', '{"message_id":"11aea4aa-ab32-8e7a-8ade-7e40a0919367","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"duration_ms":715.567,"title":"mail abandoned","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:17.284Z"}'),
+('b3c93681-926d-8cb6-a622-22e7661f5202', '1', '1', '2027-01-06 06:01:24.489+00', '{"message_id":"b3c93681-926d-8cb6-a622-22e7661f5202","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"duration_ms":366.015,"title":"mail edited","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:24.489Z"}'),
+('b3c93681-926d-8cb6-a622-22e7661f5202', '1', '2', '2027-01-06 06:01:24.728+00', '{"message_id":"b3c93681-926d-8cb6-a622-22e7661f5202","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":2,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 2"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"error":{"kind":"transient","message":"a consumer of queue mail rejected it"},"title":"mail edited","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:24.728Z"}'),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', '1', '1', '2027-01-06 06:01:25.234+00', '{"message_id":"9c145d5b-fc99-8bb6-a2ea-4ece0170f99f","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"duration_ms":460.25,"title":"mail@release-1.8.0-staging edited","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:25.234Z"}'),
+('9c145d5b-fc99-8bb6-a2ea-4ece0170f99f', '1', '2', '2027-01-06 06:01:25.39+00', '{"message_id":"9c145d5b-fc99-8bb6-a2ea-4ece0170f99f","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":2,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 2"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue mail in virtual host release-1.8.0-staging rejected it"},"title":"mail@release-1.8.0-staging edited","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:25.390Z"}'),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', '1', '1', '2027-01-06 06:01:26.296+00', '{"message_id":"20f2a78d-b1df-8e13-bfc9-a91ec37cd06d","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"duration_ms":368.915,"title":"mail redirected","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:26.296Z"}'),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', '1', '1', '2027-01-06 06:01:26.744+00', '{"message_id":"cd153db9-e90f-8f5c-bece-583c24f85c4c","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"duration_ms":310.838,"title":"mail@release-1.8.0-staging redirected","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:26.744Z"}'),
+('20f2a78d-b1df-8e13-bfc9-a91ec37cd06d', '1', '2', '2027-01-06 06:01:26.786+00', '{"message_id":"20f2a78d-b1df-8e13-bfc9-a91ec37cd06d","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":2,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 2"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"error":{"kind":"transient","message":"a consumer of queue refunds rejected it"},"title":"refunds redirected","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:26.786Z"}'),
+('cd153db9-e90f-8f5c-bece-583c24f85c4c', '1', '2', '2027-01-06 06:01:27.102+00', '{"message_id":"cd153db9-e90f-8f5c-bece-583c24f85c4c","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":2,"processing_info":"FAIL at step watch - sent to DLQ. Attempt: 2"},"outcome":"dead","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue refunds in virtual host release-1.8.0-staging rejected it"},"title":"refunds@release-1.8.0-staging redirected","step":"watch","step_number":2,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:27.102Z"}'),
+('2fc6ed36-dc31-8efc-9edc-529335dd9900', '1', '1', '2027-01-06 06:01:31.696+00', '{"message_id":"2fc6ed36-dc31-8efc-9edc-529335dd9900","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:audit.dlq"},"duration_ms":259.739,"title":"audit unknown","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:31.696Z"}'),
+('af43ce69-20c1-8d63-90e3-8149c4d257ce', '1', '1', '2027-01-06 06:01:31.802+00', '{"message_id":"af43ce69-20c1-8d63-90e3-8149c4d257ce","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:audit.dlq@release-1.8.0-staging"},"duration_ms":366.321,"title":"audit@release-1.8.0-staging unknown","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:31.802Z"}'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', '1', '2', '2027-01-06 06:01:33.398+00', '{"message_id":"846ab64c-5448-806a-8898-ab4d12900c0a","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:stopped.dlq"},"duration_ms":147.914,"title":"stopped due","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:33.398Z"}'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', '1', '1', '2027-01-06 06:01:33.186+00', '{"message_id":"846ab64c-5448-806a-8898-ab4d12900c0a","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:stopped.dlq"},"error":{"kind":"transient","message":"a consumer of queue stopped rejected it"},"title":"stopped due","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:33.186Z","next_attempt_at":"2027-01-06T06:01:33.233Z"}'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', '2', '1', '2027-01-06 06:01:33.532+00', '{"message_id":"846ab64c-5448-806a-8898-ab4d12900c0a","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:stopped.dlq"},"error":{"kind":"transient","message":"a consumer of queue stopped rejected it"},"title":"stopped due","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:33.532Z","next_attempt_at":"2027-01-06T18:01:33.527Z"}'),
+('846ab64c-5448-806a-8898-ab4d12900c0a', '2', '2', '2027-01-06 06:01:34.113+00', '{"message_id":"846ab64c-5448-806a-8898-ab4d12900c0a","kind":"dead-letters","cycle":2,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:stopped.dlq"},"duration_ms":56.208,"title":"stopped due","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:34.113Z"}'),
+('b64de1dd-fc96-8566-8acd-6ebc075aa384', '1', '1', '2027-01-06 06:01:34.323+00', '{"message_id":"b64de1dd-fc96-8566-8acd-6ebc075aa384","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:busy.dlq"},"duration_ms":226.506,"title":"busy queued","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:34.323Z"}'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', '1', '2', '2027-01-06 06:01:34.451+00', '{"message_id":"5e68acde-75c0-8ffd-a2af-f33040fd6c9d","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:stopped.dlq@release-1.8.0-staging"},"duration_ms":130.525,"title":"stopped@release-1.8.0-staging due","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:34.451Z"}'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', '1', '1', '2027-01-06 06:01:34.222+00', '{"message_id":"5e68acde-75c0-8ffd-a2af-f33040fd6c9d","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:stopped.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue stopped in virtual host release-1.8.0-staging rejected it"},"title":"stopped@release-1.8.0-staging due","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:34.222Z","next_attempt_at":"2027-01-06T06:01:34.267Z"}'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', '2', '1', '2027-01-06 06:01:34.672+00', '{"message_id":"5e68acde-75c0-8ffd-a2af-f33040fd6c9d","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":1,"processing_info":"It was not successful at the 1 attempt."},"outcome":"retrying","consumer":"host:31587","origin":{"system":"queue:stopped.dlq@release-1.8.0-staging"},"error":{"kind":"transient","message":"a consumer of queue stopped in virtual host release-1.8.0-staging rejected it"},"title":"stopped@release-1.8.0-staging due","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:34.672Z","next_attempt_at":"2027-01-06T18:01:34.669Z"}'),
+('5e68acde-75c0-8ffd-a2af-f33040fd6c9d', '2', '2', '2027-01-06 06:01:35.129+00', '{"message_id":"5e68acde-75c0-8ffd-a2af-f33040fd6c9d","kind":"dead-letters@release-1.8.0-staging","cycle":2,"processing":{"processing_attempts":2,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:stopped.dlq@release-1.8.0-staging"},"duration_ms":54.969,"title":"stopped@release-1.8.0-staging due","step":"send","step_number":1,"steps":2,"step_attempt":2,"processed_at":"2027-01-06T06:01:35.129Z"}'),
+('e8c754d2-ec5f-8184-8b76-017c95f8d671', '1', '1', '2027-01-06 06:01:35.512+00', '{"message_id":"e8c754d2-ec5f-8184-8b76-017c95f8d671","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:slow.dlq"},"duration_ms":342.735,"title":"slow canary-1","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:35.512Z"}'),
+('b2a287c8-8f8a-815b-b5e3-7f52ebee5149', '1', '1', '2027-01-06 06:01:35.612+00', '{"message_id":"b2a287c8-8f8a-815b-b5e3-7f52ebee5149","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:busy.dlq@release-1.8.0-staging"},"duration_ms":175.142,"title":"busy@release-1.8.0-staging queued","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:35.612Z"}'),
+('66caef57-04b8-83e8-8711-bdc14fde9941', '1', '1', '2027-01-06 06:01:36.664+00', '{"message_id":"66caef57-04b8-83e8-8711-bdc14fde9941","kind":"dead-letters","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq"},"duration_ms":227.682,"title":"mail watching","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:36.664Z"}'),
+('9db0aee6-3803-8cd1-b5af-3b8d3868b115', '1', '1', '2027-01-06 06:01:36.671+00', '{"message_id":"9db0aee6-3803-8cd1-b5af-3b8d3868b115","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:slow.dlq@release-1.8.0-staging"},"duration_ms":194.497,"title":"slow@release-1.8.0-staging canary-1","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:36.671Z"}'),
+('f30d13e9-4e71-8526-8b12-9de2a24f0e83', '1', '1', '2027-01-06 06:01:37.802+00', '{"message_id":"f30d13e9-4e71-8526-8b12-9de2a24f0e83","kind":"dead-letters@release-1.8.0-staging","cycle":1,"processing":{"processing_attempts":1,"processing_info":"Step send is waiting for an outside system."},"outcome":"advanced","consumer":"host:31587","origin":{"system":"queue:mail.dlq@release-1.8.0-staging"},"duration_ms":137.83,"title":"mail@release-1.8.0-staging watching","step":"send","step_number":1,"steps":2,"step_attempt":1,"processed_at":"2027-01-06T06:01:37.802Z"}');
+ALTER TABLE ingestion_log.attempts ENABLE TRIGGER USER;
+
+ALTER TABLE ingestion_log.store_format DISABLE TRIGGER USER;
+INSERT INTO ingestion_log.store_format OVERRIDING SYSTEM VALUE VALUES
+('true', '2', '1', '1.0.0');
+ALTER TABLE ingestion_log.store_format ENABLE TRIGGER USER;
+
+SELECT setval('ingestion_log.migrations_id_seq', 2);
+
