@@ -4,7 +4,7 @@ import { OPERATOR } from '../harness/secret.ts';
 import { call, startSystemWithOwnKind } from '../harness/system.ts';
 import { installedBroker } from '../harness/vhosts.ts';
 import { expectAccessible, expectNoTextOverAnother, expectNothingOver } from './browser.ts';
-import { logIn } from './desk/parts-of-the-desk.ts';
+import { fillLogin, logIn } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';
 
 describeInChromium('the pages of a project with only its own kind of message', (chromium) => {
@@ -68,5 +68,24 @@ describeInChromium('the pages of a project with only its own kind of message', (
 
     await page.goto(`${proxy.url}?x#flow`, { waitUntil: 'commit' });
     await page.waitForURL(`${proxy.url}/?x#flow`);
+  });
+
+  test('name the kind only after a login by default, in the sample command and in Swagger UI', async () => {
+    const system = await startSystemWithOwnKind(installedBroker(), { DESK_READING: '' });
+    const proxy = await startPathProxy(system.storefront.url, '/team/ops');
+    onTestFinished(async () => {
+      await chromium.closePages();
+      proxy.close();
+      await system.stop();
+    });
+    const { page } = await chromium.visit(`${proxy.url}/docs`);
+    await page.getByText('Failed to load API definition').waitFor();
+    await page.goto(`${proxy.url}/`);
+    expect(await page.content()).not.toContain('/readings');
+
+    await fillLogin(page, OPERATOR.name, OPERATOR.password);
+    await page.locator('#sample', { hasText: `curl ${proxy.url}/readings` }).waitFor();
+    await page.locator('nav a[href="./docs"]').click();
+    await page.getByText('Send a message of kind reading').waitFor();
   });
 });

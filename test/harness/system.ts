@@ -168,11 +168,11 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
 export type System = ReturnType<typeof createSystem>;
 
 /** Starts the processes of a project whose only kind of message is `reading`, see `own-kind.ts`. */
-export async function startSystemWithOwnKind(broker: RunningBroker) {
+export async function startSystemWithOwnKind(broker: RunningBroker, webSettings: Record<string, string> = {}) {
   const system = await createSharedSystem({ broker, createDestination });
   const program = 'test/harness/own-kind.ts';
   const [storefront] = await Promise.all([
-    system.startStorefront({}, true, program),
+    system.startStorefront(webSettings, true, program),
     system.startConsumer({}, true, program),
   ]);
   return { ...system, storefront };

@@ -28,7 +28,12 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
   }
   for (const path of ['/docs', '/docs/json', '/docs/yaml'])
     if (!(await (await fetch(web.url + path)).text()).includes('/v0/dead-letters')) failing.push(path);
-  await Promise.all([web.stop(), consumer.stop(), pool.end()]);
+  const closed = await startWeb(config, { ...options, settings: { ...options.settings, DESK_READING: 'private' } });
+  for (const path of ['/docs', '/docs/', '/docs/json', '/docs/yaml']) {
+    const response = await fetch(closed.url + path);
+    if (response.status !== 401 || (await response.text()).includes('/v0/dead-letters')) failing.push('private ' + path);
+  }
+  await Promise.all([closed.stop(), web.stop(), consumer.stop(), pool.end()]);
   console.log(JSON.stringify({ result, state, hasSettings: timeout === '20s', failing }));`;
 
 export const APPLICATION: Files = {

@@ -62,6 +62,8 @@ test.each(ADDRESSES)('%s is smaller than 150 kB compressed, in all languages', a
 
 test('every served file is used by a page', async () => {
   const asked = new Set((await Promise.all(ADDRESSES.map(filesOf))).flatMap((files) => [...files.keys()]));
+  // The light edition's `/docs` runs this script.
+  asked.add('docs.js');
   const served = (await filesOfThePage()).map(({ name }) => name);
   expect(served.filter((name) => !asked.has(name))).toEqual([]);
 });
