@@ -39,7 +39,8 @@ describeDesk((desk) => {
     await fillLogin(page, 'ana', 'right');
     await page.getByRole('dialog').waitFor({ state: 'hidden' });
     await page.goto(new URL(`#letter=${ID}`, page.url()).href);
-    const draft = { text: 'a\r\nb', refusal: null, headers: { tenant: 'a', old: '1', kept: 'k' }, queues: ['<b>eu'] };
+    const headers = { tenant: 'a', old: '1', same: 's', unlisted: 'u' };
+    const draft = { text: 'a\r\nb', refusal: null, headers, queues: ['<b>eu'] };
     await page.route('**/draft', (route) => route.fulfill({ json: draft }));
     const asked: unknown[] = [];
     await page.route('**/edit', (route) => {
@@ -53,7 +54,7 @@ describeDesk((desk) => {
     await form.getByText('Nothing has changed yet.').waitFor();
     await expectAccessible(page);
     await form.getByLabel('Body').fill('a\nc');
-    await form.getByLabel('Headers').fill('{"tenant":"b","kept":"k"}');
+    await form.getByLabel('Headers').fill('{"tenant":"b","old":null,"same":"s"}');
     await form.getByLabel('Send to another queue').fill('<b>eu');
     await save();
     await form.getByText('The edit is refused.').waitFor();

@@ -13,21 +13,18 @@ import { whyNotStarted } from './operation-dialogs.js';
 
 const CODE = { class: 'code-input', spellcheck: 'false', dir: 'ltr', autocapitalize: 'off' };
 
-/** @param {string} json @returns {Record<string, string> | undefined} */
+/** @param {string} json @returns {Record<string, string | null> | undefined} */
 function headersIn(json) {
   const parsed = parseJson(json);
-  const isValid = isRecord(parsed) && Object.values(parsed).every((value) => typeof value === 'string');
-  return isValid ? /** @type {Record<string, string>} */ (parsed) : undefined;
+  const isValid =
+    isRecord(parsed) && Object.values(parsed).every((value) => typeof value === 'string' || value === null);
+  return isValid ? /** @type {Record<string, string | null>} */ (parsed) : undefined;
 }
 
 /** Leaves out what is unchanged, so that it stays byte for byte. @param {Draft} draft @param {import('../view/forms.js').Values} values */
 function changesOf(draft, { text, headers = '', queue }) {
   const before = draft.text ?? '';
-  const now = new Map(Object.entries(headersIn(headers) ?? {}));
-  const changed = [
-    ...Object.keys(draft.headers).flatMap((name) => (now.has(name) ? [] : [[name, null]])),
-    ...[...now].filter(([name, value]) => draft.headers[name] !== value),
-  ];
+  const changed = Object.entries(headersIn(headers) ?? {}).filter(([name, value]) => draft.headers[name] !== value);
   // A text area turns every line break into a line feed.
   const typed = text?.replace(/\r\n?/g, '\n');
   const isChanged = typed !== undefined && typed !== before.replace(/\r\n?/g, '\n');

@@ -89,12 +89,12 @@ export const commandTexts = {
   'edit.body.stays': ['The body cannot be edited, because {why}.', 'O corpo não pode ser editado: {why}.'],
   'edit.headers': ['Headers', 'Cabeçalhos'],
   'edit.headers.hint': [
-    'Each keeps its type. Those that are not listed stay as they are.',
-    'Cada um mantém seu tipo. Os que não estão listados ficam como estão.',
+    'Each keeps its type. Those that are not listed stay as they are. To remove one, set it to null.',
+    'Cada um mantém seu tipo. Os que não estão listados ficam como estão. Para remover um, defina-o como null.',
   ],
   'edit.headers.fault': [
-    'Write a JSON object, with each value in quotes.',
-    'Escreva um objeto JSON, com cada valor entre aspas.',
+    'Write a JSON object, in which each value is in quotes or null.',
+    'Escreva um objeto JSON, com cada valor entre aspas ou null.',
   ],
   'edit.queue': ['Send to another queue', 'Enviar para outra fila'],
   'edit.queue.hint': ['Leave this empty to send it back.', 'Deixe em branco para devolvê-la.'],
