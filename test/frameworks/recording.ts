@@ -48,6 +48,8 @@ export interface Recording extends Expectations {
   topology: Topology;
   /** Whether a header that the framework does not know gets from a delivery into its letter. */
   keepsHeaders: boolean;
+  /** Set if the service drops a message whose `message_id` it has seen. */
+  hasInbox?: boolean;
   /** Set if the service reads its queue with `basic.get`. */
   polls?: boolean;
   /** The other queues that have consumers. */

@@ -19,6 +19,7 @@ export async function startStandIn(world: World, recording: Recording): Promise<
   const { queue, errorQueue, messages, attempts = 1 } = recording;
   const runs: Run[] = [];
   const faults: unknown[] = [];
+  const inbox = new Set<unknown>();
   let isFixed = false;
 
   const publish = (message: RecordedMessage, headers?: object) => {
@@ -32,6 +33,13 @@ export async function startStandIn(world: World, recording: Recording): Promise<
   function handle(delivery: Message): void {
     const received = toRecorded(delivery);
     const story = storyOf(received, messages);
+    const { messageId } = received.properties;
+    if (recording.hasInbox) {
+      expect([...inbox], 'the IDs that the service would drop').not.toContain(messageId);
+      inbox.add(messageId);
+      const original = received.properties.headers?.['x-original-message-id'];
+      if (typeof original === 'string') received.properties.messageId = original;
+    }
     expectPublishedMessage(received, story);
     if (isFixed) {
       logRun('succeeded', story);

@@ -6,7 +6,7 @@ import { inheritLongNumbers, parseJson, writeJson } from '../../../messages/json
 import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { type Decoding, decodeBody } from '../decode.ts';
 import { keptLetterOf } from './kept.ts';
-import { LETTER_HEADER, ORIGINAL_USER } from './letter.ts';
+import { LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER } from './letter.ts';
 import { messageOfKept } from './message.ts';
 import { headersAfterRedrive } from './sending/properties.ts';
 
@@ -42,6 +42,6 @@ export function changedFieldsOf(envelope: unknown, errorHeader: string | undefin
   const message = messageOfKept(letter);
   const kept = headersAfterRedrive(message, errorHeader);
   const changed = Object.keys(message.headers).filter((name) => kept[name] !== message.headers[name]);
-  const headers = [...changed, LETTER_HEADER, ORIGINAL_USER].map((name) => `header.${name}`);
+  const headers = [...changed, LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER].map((name) => `header.${name}`);
   return ORIGINAL_USER in message.headers ? [...headers, 'user_id'] : headers;
 }

@@ -57,10 +57,7 @@ function opened(outer: FailedMessage, wrapper: NonNullable<FailedMessage['wrappe
   const metadata = {
     ...{ queue, exchange, routingKey },
     headers: { ...plainHeaders(decodeTable(joinTable(headers).subarray(4))), ...outer.headers },
-    properties: {
-      ...(!wrapper.isInBody && outer.properties),
-      ...Object.fromEntries(Object.entries(wrapper.properties).filter(isSet)),
-    },
+    properties: Object.fromEntries(Object.entries(wrapper.properties).filter(isSet)),
   };
   return Object.assign(plainMessageOf(metadata, wrapper.body), { wrapper });
 }
@@ -72,7 +69,7 @@ export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unkn
   if (Array.isArray(outer.headers['x-death'])) return outer;
   const inner = firstAnswer(FRAMEWORKS, (framework) => {
     const unwrapped = framework.unwrap?.(outer);
-    return unwrapped && opened(outer, { ...unwrapped, framework, isInBody: unwrapped.body !== body });
+    return unwrapped && opened(outer, { ...unwrapped, framework });
   });
   return inner ?? outer;
 }
@@ -80,7 +77,9 @@ export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unkn
 const messagesOfKept = new WeakMap<KeptLetter, FailedMessage>();
 
 export function messageOfKept(letter: KeptLetter): FailedMessage {
-  const message = messagesOfKept.get(letter) ?? messageOf(letter, Buffer.from(letter.bytes, 'base64'));
+  const diedIn = letter.death.queue ?? letter.death.inferredQueue;
+  const message =
+    messagesOfKept.get(letter) ?? Object.assign(messageOf(letter, Buffer.from(letter.bytes, 'base64')), { diedIn });
   messagesOfKept.set(letter, message);
   return message;
 }
@@ -91,11 +90,7 @@ export function propertiesOfKept(letter: KeptLetter): SplitProperties {
   const { wrapper } = messageOfKept(letter);
   if (!wrapper) return own;
   const inner = wirePropertiesOf(wrapper);
-  return {
-    ...(!wrapper.isInBody && own),
-    ...inner,
-    headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])],
-  };
+  return { ...inner, headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])] };
 }
 
 /** The data that the desk shows and searches. A body that is not JSON has none, which is not an error. */

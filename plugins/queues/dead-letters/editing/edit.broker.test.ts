@@ -119,6 +119,23 @@ for (const { title, broker } of eachBroker()) {
       }
     });
 
+    test('an edit settles the encoding of a wrapped body, and the headers inside keep their values and types', async () => {
+      const system = await start();
+      const Headers = { level: { Type: 6, Value: 1 }, ErrorType: { Type: 13, Value: 'soft' } };
+      const wrapper = { Queue: 'billing', Exception: 'Declined', Message: 'ORD12345', BasicProperties: { Headers } };
+      system.channel.sendToQueue('billing.dlq', Buffer.from(JSON.stringify(wrapper)));
+      await system.untilLetters('', [{ state: 'dead' }]);
+      const path = `/v0/dead-letters/${String((await system.letters(''))[0]?.message_id)}`;
+      const edit = (changes: object) => system.post(`${path}/edit`, { changes, cycle: 0 });
+      expect((await system.get(`${path}/draft`)).headers).toEqual({ level: '1', ErrorType: 'soft' });
+      expect((await edit({ headers: { level: null } })).message).toContain('inside a wrapper');
+
+      await edit({ text: JSON.stringify({ ...wrapper, MessageEncoding: 'text' }), headers: { level: '2' } });
+      const { content, properties } = await system.take('billing');
+      expect(content.toString()).toBe('ORD12345');
+      expect(properties.headers).toMatchObject({ level: 2, ErrorType: 'soft' });
+    });
+
     test('hidden values are kept, and never shown', async () => {
       const system = await start({ hide: ['card'] });
       const body = '{"card":"4111-secret","id":12345678901234567890,"n":1}';

@@ -20,7 +20,7 @@ import {
 import { joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
 import { contentHashesOf, LETTER_HEADER } from '../letter.ts';
-import { messageOfKept, payloadOf } from '../message.ts';
+import { messageOfKept, payloadOf, propertiesOfKept } from '../message.ts';
 import { headersAfterRedrive } from '../sending/properties.ts';
 import { isShortText } from '../sending/target.ts';
 
@@ -53,17 +53,18 @@ function whyBodyStays(kind: AnyKind, envelope: unknown): string | undefined {
   return undefined;
 }
 
-/** A redrive sets, resets or removes the other headers. */
+/** Whether a header would arrive as the operator has set it. A redrive sets, resets or removes the others. */
 function isFree({ sendsBack }: AnyKind, letter: KeptLetter, name: string): boolean {
-  const message = messageOfKept({ ...letter, bytes: '', headers: { ...letter.headers, [name]: '' } });
-  return name !== LETTER_HEADER && headersAfterRedrive(message, sendsBack?.errorHeader)[name] === '';
+  const message = messageOfKept(letter);
+  const probe = { ...message, headers: { ...message.headers, [name]: 'probe' } };
+  return name !== LETTER_HEADER && headersAfterRedrive(probe, sendsBack?.errorHeader)[name] === 'probe';
 }
 
 /** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
 export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
   const letter = letterIn(envelope);
-  const { bytes, rawProperties } = letter;
-  const wires = new Map(splitProperties(Buffer.from(rawProperties, 'base64')).headers);
+  const { bytes } = letter;
+  const wires = new Map(propertiesOfKept(letter).headers);
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
   const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : envelope;
@@ -120,23 +121,28 @@ export function applyChanges(
   const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : bytesOf(kind, envelope, text);
   const properties = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   const [wires, shown] = [new Map(properties.headers), new Map(Object.entries(letter.headers ?? {}))];
+  const { wrapper } = messageOfKept(letter);
+  const current = new Map(propertiesOfKept(letter).headers);
   for (const [name, value] of Object.entries(changes.headers ?? {})) {
     if (!isShortText(name) || name === '') throw new BodyError('the name of a header must have 1 to 255 bytes');
     if (!isFree(kind, letter, name))
       throw new BodyError(`the header ${name} cannot be edited, because a redrive changes it`);
     if (kind.hide && value?.includes(HIDDEN)) throw new BodyError(`replace ${HIDDEN} in the header ${name}`);
     if (value === null) {
+      if (wrapper?.headers.some(([inner]) => inner === name))
+        throw new BodyError(
+          `the header ${name} is inside a wrapper of ${wrapper.framework.name}, so it can only be changed`,
+        );
       if (!wires.delete(wireNameOf(name))) throw new BodyError(`there is no header ${name} to remove`);
       shown.delete(name);
     } else {
-      const changed = valueOf(name, value, wires.get(wireNameOf(name)));
+      const changed = valueOf(name, value, current.get(wireNameOf(name)));
       wires.set(wireNameOf(name), changed.wire);
       shown.set(name, changed.shown);
     }
   }
   const headers = Object.fromEntries(shown);
   const edited = messageOfKept({ ...letter, headers, bytes: bytes.toString('base64') });
-  const { wrapper } = messageOfKept(letter);
   // The properties of the message are inside the wrapper, too.
   if (wrapper && !edited.wrapper)
     throw new BodyError(`the body must remain a wrapper of ${wrapper.framework.name}. Change the message inside it`);

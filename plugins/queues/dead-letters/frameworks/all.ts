@@ -16,10 +16,9 @@ import { symfony } from './symfony.ts';
 import { watermill } from './watermill.ts';
 import { wolverine } from './wolverine.ts';
 
-/** Several can recognize one message, and the first answer counts. */
+/** Several can recognize one message, and the first answer counts. Spring comes late, because other programs also use its header names. */
 export const FRAMEWORKS: readonly Framework[] = [
   celery,
-  spring,
   massTransit,
   nServiceBus,
   rebus,
@@ -30,6 +29,7 @@ export const FRAMEWORKS: readonly Framework[] = [
   watermill,
   kicks,
   easyNetQ,
+  spring,
   nestJs,
   handmade,
 ];

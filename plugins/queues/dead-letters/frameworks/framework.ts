@@ -10,8 +10,10 @@ export interface FailedMessage extends QueueDelivery {
   body: Buffer;
   /** The parsed body, or undefined if that is not JSON. */
   readonly data: unknown;
+  /** The queue in which it died. Only a stored letter has this, and only if we know that queue. */
+  diedIn?: string | undefined;
   /** Set if this is the message inside a wrapper. Its route is still that of the wrapper, which is either in the body or in a header. */
-  wrapper?: Unwrapped & { framework: Framework; isInBody: boolean };
+  wrapper?: Unwrapped & { framework: Framework };
 }
 
 /** What a service has recorded about a failure. */
@@ -35,10 +37,12 @@ export interface Report {
 /** The message inside a wrapper. */
 export interface Unwrapped {
   body: Buffer;
-  properties: Partial<Record<keyof QueueDelivery['properties'], unknown>>;
+  properties: Partial<Record<keyof QueueDelivery['properties'] | 'clusterId', unknown>>;
   /** The values are in wire format, see `wireValueOf`. */
   headers: [name: string, value: Buffer][];
   report: Report;
+  /** Set if the message may differ from the one that was published. It says why, and what to do. Such a letter is not sent. */
+  doubt?: string | undefined;
 }
 
 export interface Identity {
@@ -66,12 +70,21 @@ export interface Framework {
   rejectionOf?: (message: FailedMessage) => 'given up' | 'copied' | undefined;
   /** If the framework rejects every failed attempt, returns how many came before this copy of the message. */
   retriesOf?: (message: FailedMessage) => number | undefined;
-  /** The headers that describe a failure. We remove them from each message that we send back. */
+  /** Returns the route by which the message had reached `queue`, if no header records it but the framework's conventions show it. */
+  routeOf?: (
+    message: FailedMessage,
+    queue: SurveyedQueue | undefined,
+  ) => Pick<Report, 'exchange' | 'routingKey'> | undefined;
+  /** The headers that it adds when it parks a message. We remove them from those letters only, because a publisher can use the same names. */
   failureHeaders?: RegExp;
+  /** The headers in which it counts its retries. We remove them however the message has died. */
+  retryHeaders?: RegExp;
   /** Returns the value that a counter of retries has after a redrive, or undefined for other headers. Both values are in wire format. */
   resetHeader?: (name: string, value: Buffer) => Buffer | undefined;
   /** Returns the body after a redrive. `mark` differs for each redrive. */
   resetBody?: (message: FailedMessage, mark: string) => Buffer;
+  /** Whether its service may drop a message that it has parked as a duplicate, unless that comes back with a new `message_id`. */
+  needsNewId?: (message: FailedMessage) => boolean;
   /** Says why the framework would not process the message properly, and what to do instead. */
   whyUseless?: (message: FailedMessage) => string | undefined;
 

@@ -1,7 +1,7 @@
 // The headers that services without a framework usually write, in any case and with any separators.
 import { fieldsOf } from '../../../../messages/body.ts';
 import type { FailedMessage, Framework, Headers, Report } from './framework.ts';
-import { errorIn, joined, parsed, textOf, zeroed } from './values.ts';
+import { errorIn, joined, keyOf, parsed, textOf, zeroed } from './values.ts';
 
 /** A service that parks a message sets this header to `true` to ask for our retries. */
 const RETRY_HEADER = 'x-ingestion-retry';
@@ -9,14 +9,16 @@ const RETRY_HEADER = 'x-ingestion-retry';
 export const asksForRetry = ({ [RETRY_HEADER]: value }: Headers): boolean =>
   value === true || /^(true|1)$/i.test(textOf(value) ?? '');
 
+/** A consumer of AMQP 1.0 can add annotations with the outcome `modified`, which reach us as headers. */
+const ANNOTATION = /^xopt(deadletter|error|failure|reject|rejection)?(reason|error|message|description)$/;
+
 /** These match a name in lowercase and without separators. The best source of an error comes first. */
 const ERRORS = [
   /^x?(last)?(error|exception|failure)(message|msg)$/,
   /^x?(last)?(error|exception|failure)$/,
   /^x?(last)?(error|exception|failure|fail|failed|death|deadletter|dlq|reject|rejection)reason$/,
   /^x?(last)?(error|exception|failure|deadletter)(details?|description)$/,
-  // A consumer of AMQP 1.0 can add annotations with the outcome `modified`, which reach us as headers.
-  /^xopt(deadletter|error|failure|reject|rejection)?(reason|error|message|description)$/,
+  ANNOTATION,
 ];
 const TYPE = /^x?(last)?(error|exception|failure)(type|class|name)$/;
 const STACK = /^x?(last)?((error|exception)(stack|stacktrace|traceback)|stacktrace|traceback)$/;
@@ -29,21 +31,42 @@ const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '
 const isNamed = (name: string, pattern: RegExp): boolean =>
   name !== 'x-last-death-reason' && pattern.test(spelled(name));
 
-const valuesOf = (headers: Headers, pattern: RegExp): unknown[] =>
-  Object.keys(headers).flatMap((name) => (isNamed(name, pattern) ? [headers[name]] : []));
+/** A service usually marks the headers that it adds with `x-`. Any other name is as likely to be the publisher's. */
+export const prefixedIn = (headers: Headers): Headers =>
+  Object.fromEntries(Object.entries(headers).filter(([name]) => /^x/i.test(name)));
+
+/** Lists the names that match, in the order of the patterns. Those with the prefix come first. */
+const namesOf = (headers: Headers, ...patterns: RegExp[]): string[] =>
+  [prefixedIn(headers), headers].flatMap((some) =>
+    patterns.flatMap((pattern) => Object.keys(some).filter((name) => isNamed(name, pattern))),
+  );
+
+const valuesOf = (headers: Headers, ...patterns: RegExp[]): unknown[] =>
+  namesOf(headers, ...patterns).map((name) => headers[name]);
 
 const firstText = (headers: Headers, pattern: RegExp): string | undefined =>
   valuesOf(headers, pattern).map(textOf).find(Boolean);
 
-/** A service may pass its headers on to the next one, whose failure would then name the wrong queue. So that name does not go back either. */
-export const describesFailure = (name: string): boolean =>
-  [...ERRORS, TYPE, STACK, QUEUE].some((pattern) => isNamed(name, pattern));
+/**
+ * Lists the headers that a service has most likely added when it parked a message: one for each part of its report. The name of its queue
+ * is among them, because a service may pass its headers on to the next one, whose failure would then name the wrong queue.
+ */
+export function parkingHeadersOf(headers: Headers, hasOtherErrorHeader: boolean): string[] {
+  const parts = [hasOtherErrorHeader ? [] : ERRORS, [TYPE], [STACK], [QUEUE]];
+  return parts.flatMap((patterns) => namesOf(prefixedIn(headers), ...patterns).slice(0, 1));
+}
+
+/** Lists the annotations with which a consumer of AMQP 1.0 may have rejected a message. */
+export const annotationsOf = (headers: Headers): string[] => namesOf(headers, ANNOTATION);
+
+export const resetCounter = (name: string, value: Buffer): Buffer | undefined =>
+  COUNTER.test(name) ? zeroed(value) : undefined;
 
 /** Reads the route that Spring and many services record. It only names the queue if the message came through the default exchange. */
 export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {
   const [key] = valuesOf(headers, /^x?originalroutingkey$/);
   const [exchange] = valuesOf(headers, /^x?originalexchange$/);
-  const routingKey = typeof key === 'string' ? key : undefined;
+  const routingKey = keyOf(key);
   return {
     queue: firstText(headers, QUEUE) ?? (exchange === '' ? textOf(routingKey) : undefined),
     basis: 'routingKey',
@@ -60,7 +83,7 @@ export function errorOfHeader(value: unknown): Pick<Report, 'error' | 'stack'> {
 }
 
 function reportOf({ headers }: Pick<FailedMessage, 'headers'>): Report {
-  const found = ERRORS.flatMap((pattern) => valuesOf(headers, pattern)).map(errorOfHeader);
+  const found = valuesOf(headers, ...ERRORS).map(errorOfHeader);
   const trace = firstText(headers, STACK);
   const { error, stack } = found.find((one) => one.error !== undefined) ?? errorIn(trace);
   const type = firstText(headers, TYPE);
@@ -81,6 +104,5 @@ export const handmade = {
   name: 'handmade',
   recognizes: () => true,
   reportOf,
-  failureHeaders: new RegExp(`^(${RETRY_HEADER}$|x-opt-dead-letter-)`),
-  resetHeader: (name, value) => (COUNTER.test(name) ? zeroed(value) : undefined),
+  retryHeaders: new RegExp(`^(${RETRY_HEADER}$|x-opt-dead-letter-)`),
 } satisfies Framework;

@@ -12,20 +12,34 @@ const REJECTED = {
 };
 
 test.each([
-  ...['x-error', 'X-Error', 'error', 'x_error', 'x-exception', 'x-error-message', 'errorMessage', 'x-last-error'],
+  ...['x-error', 'X-Error', 'x_error', 'x-exception', 'x-error-message', 'x-last-error'],
   ...['x-failure-reason', 'x-death-reason', 'x-dead-letter-reason'],
 ])('the header %s has the error, and does not go back', (name) => {
   expect(deathBy({ [name]: 'declined' })).toMatchObject({ message: 'declined', last: 'reported' });
   expect(headersAfterRedrive(messageWith({ [name]: 'declined', tenant: 'a' }), undefined)).toEqual({ tenant: 'a' });
 });
 
-test.each(['x-original-queue', 'x-originalQueue', 'original_queue', 'x-source-queue'])(
+test.each(['x-original-queue', 'x-originalQueue', 'x-source-queue'])(
   'the header %s names the queue, and does not go back',
   (name) => {
     expect(deathBy({ [name]: 'billing' }).queue).toBe('billing');
     expect(headersAfterRedrive(messageWith({ [name]: 'billing' }), undefined)).toEqual({});
   },
 );
+
+test("a header without the prefix x- is read, but goes back, because it may be the publisher's", () => {
+  const headers = { errorMessage: 'declined', original_queue: 'billing' };
+  expect(deathBy(headers)).toMatchObject({ message: 'declined', last: 'reported', queue: 'billing' });
+  expect(headersAfterRedrive(messageWith(headers), undefined)).toEqual(headers);
+});
+
+test('a parked message only loses the header that has become its cause', () => {
+  const published = { 'x-failure-reason': 'no funds', errorMessage: 'no funds' };
+  const headers = { ...published, 'x-error': 'timeout' };
+  expect(deathBy(headers).message).toBe('timeout');
+  expect(headersAfterRedrive(messageWith(headers), undefined)).toEqual(published);
+  expect(headersAfterRedrive(messageWith({ ...headers, why: 'down' }), 'why')).toEqual(headers);
+});
 
 test('an error can be an object, or have its class in another header', () => {
   const error = { name: 'TypeError', message: 'no account', stack: 'at charge' };

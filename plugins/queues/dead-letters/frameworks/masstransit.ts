@@ -2,7 +2,16 @@
 // is a new message from the same envelope: it has a new ID, lacks our header, and has its count in the body.
 import { fieldsOf } from '../../../../messages/body.ts';
 import type { Framework } from './framework.ts';
-import { hasHeaderWith, joined, queueOfAddress, textOf, textsOf, timeOf, zeroedInJson } from './values.ts';
+import {
+  hasHeaderWith,
+  joined,
+  ownExchangeOf,
+  queueOfAddress,
+  textOf,
+  textsOf,
+  timeOf,
+  zeroedInJson,
+} from './values.ts';
 
 const ERROR_QUEUE = /^(.+)(_error|_skipped)$/;
 
@@ -34,7 +43,11 @@ export const massTransit: Framework = {
       basis: named ? 'named' : 'guess',
     };
   },
-  failureHeaders: /^MT-(Fault-|Reason$|Redelivery-Count$)/,
+  // It parks a message with the key of its delivery. Each queue has a fanout exchange of the same name.
+  routeOf: ({ exchange, routingKey }, queue) =>
+    ERROR_QUEUE.test(exchange) ? { exchange: ownExchangeOf(queue), routingKey } : undefined,
+  failureHeaders: /^MT-(Fault-|Reason$)/,
+  retryHeaders: /^MT-Redelivery-Count$/,
   resetBody: ({ body }) => zeroedInJson(body, 'headers', 'MT-Redelivery-Count'),
   errorQueuePattern: ({ name }) => (ERROR_QUEUE.test(name) ? name.replace(ERROR_QUEUE, '*$2') : undefined),
 };

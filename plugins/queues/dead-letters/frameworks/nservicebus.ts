@@ -1,6 +1,6 @@
 // All endpoints of NServiceBus share one error queue.
 import type { Framework } from './framework.ts';
-import { hasHeaderWith, joined, textOf, timeOf } from './values.ts';
+import { dotNetTimeOf, hasHeaderWith, joined, ownExchangeOf, textOf } from './values.ts';
 
 export const nServiceBus: Framework = {
   name: 'NServiceBus',
@@ -10,11 +10,14 @@ export const nServiceBus: Framework = {
   reportOf: ({ headers }) => ({
     error: joined(headers['NServiceBus.ExceptionInfo.ExceptionType'], headers['NServiceBus.ExceptionInfo.Message']),
     stack: textOf(headers['NServiceBus.ExceptionInfo.StackTrace']),
-    // It writes 2027-01-04 09:30:00:123456 Z.
-    time: timeOf(textOf(headers['NServiceBus.TimeOfFailure'])?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z')),
+    time: dotNetTimeOf(headers['NServiceBus.TimeOfFailure']),
     queue: textOf(headers['NServiceBus.FailedQ']),
   }),
-  failureHeaders: /^NServiceBus\.(ExceptionInfo\.|Retries|FLRetries$|FailedQ$|TimeOfFailure$)/,
+  // In its conventional topology, each queue has a fanout exchange of the same name, and no message has a routing key.
+  routeOf: ({ exchange, routingKey, queue: errorQueue }, queue) =>
+    exchange === errorQueue && routingKey === '' ? { exchange: ownExchangeOf(queue), routingKey } : undefined,
+  failureHeaders: /^NServiceBus\.(ExceptionInfo\.|FailedQ$|TimeOfFailure$)/,
+  retryHeaders: /^NServiceBus\.(Retries|FLRetries$)/,
   errorQueuePattern: ({ name }) => (name === 'error' ? name : undefined),
   delayQueues: /^nsb\.(v2\.)?delay-level-\d+$/,
 };

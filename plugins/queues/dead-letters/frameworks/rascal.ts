@@ -2,7 +2,7 @@
 import { fieldsOf } from '../../../../messages/body.ts';
 import { filterTable } from '../../../../rabbitmq/field-tables.ts';
 import type { Framework } from './framework.ts';
-import { joined, textOf } from './values.ts';
+import { joined, keyOf, textOf } from './values.ts';
 
 export const rascal: Framework = {
   name: 'Rascal',
@@ -14,7 +14,7 @@ export const rascal: Framework = {
       error: joined(code, message),
       queue: textOf(originalQueue),
       exchange: textOf(originalExchange),
-      routingKey: textOf(originalRoutingKey),
+      routingKey: keyOf(originalRoutingKey),
     };
   },
   resetHeader: (name, value) =>

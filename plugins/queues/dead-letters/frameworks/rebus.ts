@@ -19,7 +19,14 @@ export const rebus: Framework = {
     const { error } = errorIn(details?.split(BEFORE_EXCEPTION).at(-1));
     return { error, stack: details === error ? undefined : details, queue: textOf(headers['rbs2-source-queue']) };
   },
+  // The routing key of an event is the name of its type. That of a command is the name of its queue, which is also our default.
+  routeOf({ headers }, queue) {
+    if (headers['rbs2-intent'] !== 'pub') return undefined;
+    const binding = queue?.bindings.find(({ key }) => key === headers['rbs2-msg-type']);
+    return binding && { exchange: binding.source, routingKey: binding.key };
+  },
+  failureHeaders: /^rbs2-(error-details|source-queue)$/,
   // With its old count of deliveries, Rebus would park the message again without handling it.
-  failureHeaders: /^rbs2-(error-details|source-queue|delivery-count|defer-count)$/,
+  retryHeaders: /^rbs2-(delivery|defer)-count$/,
   errorQueuePattern: ({ name }) => (name === 'error' ? name : undefined),
 };

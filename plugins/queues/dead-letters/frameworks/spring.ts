@@ -1,6 +1,6 @@
 // The `RepublishMessageRecoverer` of Spring AMQP and the binder of Spring Cloud Stream park a message with the same headers.
 import type { Framework } from './framework.ts';
-import { recordedRouteOf } from './handmade.ts';
+import { prefixedIn, recordedRouteOf, resetCounter } from './handmade.ts';
 import { hasHeaderWith, textOf } from './values.ts';
 
 export const spring: Framework = {
@@ -11,12 +11,18 @@ export const spring: Framework = {
     const stack = textOf(headers['x-exception-stacktrace']);
     // Use the root cause, because the outermost exception is just Spring's wrapper.
     const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
-    const report = { error: textOf(headers['x-exception-message']) ?? root, stack, ...recordedRouteOf(headers) };
+    const report = {
+      error: textOf(headers['x-exception-message']) ?? root,
+      stack,
+      ...recordedRouteOf(prefixedIn(headers)),
+    };
     // The binder publishes the failures of queue `name` to `name.dlq`, with that name as their routing key.
     const isOfBinder = queue === `${routingKey}.dlq` && routingKey !== report.routingKey;
     return isOfBinder ? { ...report, queue: routingKey, basis: 'routingKey' } : report;
   },
-  failureHeaders: /^x-exception-(message|stacktrace)$/,
+  failureHeaders: /^x-(exception-(message|stacktrace)|original-queue)$/,
+  // Spring counts in `retry-count`, and leaves other counters to its applications.
+  resetHeader: (name, value) => (/^(x-|retry-count$)/i.test(name) ? resetCounter(name, value) : undefined),
   errorQueuePattern({ name, bindings }) {
     if (name.endsWith('.dlq')) return '*.dlq';
     // By default, the recoverer puts `error.` before the message's routing key.

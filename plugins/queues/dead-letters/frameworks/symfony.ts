@@ -16,6 +16,8 @@ const START = String.raw`O:36:\"Symfony\\Component\\Messenger\\Envelope\"`;
 const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
   /Symfony(?=\\\\Component\\\\Messenger\\\\Stamp\\\\(?:Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp\\";a:)/g;
+const HAS_FAILED =
+  /Symfony\\\\Component\\\\Messenger\\\\Stamp\\\\(Redelivery|ErrorDetails|SentToFailureTransport)Stamp\\";a:/;
 
 /** Splits a Symfony body into metadata (stamps) and message, as Latin-1. The body is `addslashes(serialize(...))`, in Base64 if it is not UTF-8. */
 function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
@@ -33,7 +35,8 @@ function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase6
  */
 function resetStamps({ body }: FailedMessage, mark: string): Buffer {
   const envelope = splitEnvelope(body);
-  if (!envelope) return body;
+  // A publisher can delay a message, too, so that stamp alone does not record a failure.
+  if (!envelope || !HAS_FAILED.test(envelope.stamps)) return body;
   const text = envelope.stamps.replace(FAILURE_KEY, `X${hash('sha256', mark, 'hex').slice(0, 6)}`) + envelope.message;
   return Buffer.from(envelope.isBase64 ? btoa(text) : text, 'latin1');
 }
@@ -118,7 +121,8 @@ export const symfony: Framework = {
   queuesOf,
   rejectionOf: (message) => (transportOf(message) === undefined ? 'copied' : 'given up'),
   retriesOf,
-  failureHeaders: /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
+  failureHeaders: /^X-Message-Stamp-Symfony\\.*\\DelayStamp$/,
+  retryHeaders: /^X-Message-Stamp-Symfony\\.*\\(Redelivery|ErrorDetails|SentToFailureTransport)Stamp$/,
   resetBody: resetStamps,
   whyUseless: (message) =>
     'Body-Sign' in message.headers && !resetStamps(message, '').equals(message.body)

@@ -2,6 +2,7 @@
 import { fieldsOf } from '../../../../messages/body.ts';
 import { decodeJson } from '../../../../messages/incoming.ts';
 import { headerValueOf } from '../../../../rabbitmq/field-tables.ts';
+import type { SurveyedQueue } from '../../../../rabbitmq/survey.ts';
 import type { Headers, Report } from './framework.ts';
 
 export const textOf = (value: unknown): string | undefined =>
@@ -10,11 +11,18 @@ export const textOf = (value: unknown): string | undefined =>
 export const textsOf = (list: unknown): string[] =>
   Array.isArray(list) ? list.filter((one) => typeof one === 'string') : [];
 
+/** Unlike other texts, a routing key can be empty. */
+export const keyOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+
 /** Joins an exception's class and its message. */
 export const joined = (...parts: unknown[]): string | undefined =>
   parts.flatMap((part) => textOf(part) ?? []).join(': ') || undefined;
 
 export const timeOf = (value: unknown): number | undefined => Date.parse(textOf(value) ?? '') || undefined;
+
+/** NServiceBus and Wolverine write times as `2027-01-04 09:30:00:123456 Z`. */
+export const dotNetTimeOf = (value: unknown): number | undefined =>
+  timeOf(textOf(value)?.replace(/^(\S+) ([\d:]{8}):(\d+) Z$/, '$1T$2.$3Z'));
 
 export const hasHeaderWith = (headers: Headers, prefix: string): boolean =>
   Object.keys(headers).some((name) => name.startsWith(prefix));
@@ -36,6 +44,10 @@ export function queueOfAddress(address: unknown): string | undefined {
     return undefined;
   }
 }
+
+/** Returns the name of the queue if an exchange with that name is bound to it. */
+export const ownExchangeOf = (queue: SurveyedQueue | undefined): string | undefined =>
+  queue?.bindings.find(({ source }) => source === queue.name)?.source;
 
 /** Splits an error that may include its stack trace. */
 export function errorIn(given: string | undefined): Pick<Report, 'error' | 'stack'> {

@@ -18,6 +18,11 @@ export const watermill: Framework = {
       )
       .map(({ name }) => name);
   },
+  // A message has the key with which the subscriber has bound its queue. That is empty if the topic is an exchange.
+  routeOf({ headers: { topic_poisoned: topic } }, queue) {
+    const binding = queue?.bindings.find(({ source, key }) => key === topic || (source === topic && key === ''));
+    return binding && { exchange: binding.source, routingKey: binding.key };
+  },
   failureHeaders: /^(reason|topic|handler|subscriber)_poisoned$/,
   errorQueuePattern: ({ name }) => (/^poison([_.-]|$)/i.test(name) ? name : undefined),
 };

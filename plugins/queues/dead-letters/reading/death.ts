@@ -127,6 +127,17 @@ function wasParked(message: FailedMessage, latest: Headers | undefined, { errorH
   return isDelay(latest, message, survey) || (hasError() && leadsHere(latest, message, survey) !== true);
 }
 
+/** A message that has expired or overflowed on its way here can carry an error from its publisher, or from an earlier attempt. */
+function hasDiedUnread(
+  report: Report,
+  latest: Headers | undefined,
+  message: FailedMessage,
+  survey: Survey | undefined,
+) {
+  if (!latest || isGivenUp(latest) || (report.queue ?? latest.queue) !== latest.queue) return false;
+  return !isDelay(latest, message, survey) && leadsHere(latest, message, survey) === true;
+}
+
 /** Works out why and in which queue a message died. Never throws. */
 export function deathOf(message: FailedMessage, options: DeathOptions = {}): Death {
   const { headers } = message;
@@ -135,7 +146,8 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   const [latest] = entries;
   const isRejected = latest?.reason === 'rejected';
   const meaning = isRejected ? firstAnswer(frameworksOf(message), (one) => one.rejectionOf?.(message)) : undefined;
-  const ofFramework = frameworkReportOf(message);
+  const recorded = frameworkReportOf(message);
+  const ofFramework = recorded && !hasDiedUnread(recorded, latest, message, survey) ? recorded : undefined;
   const isParked = meaning === undefined && (ofFramework !== undefined || wasParked(message, latest, options));
   // The error of an earlier attempt does not explain why a message has expired or overflowed its queue.
   const found = ofFramework ?? (isParked || isGivenUp(latest ?? {}) ? handmadeReportOf(message, isParked) : {});

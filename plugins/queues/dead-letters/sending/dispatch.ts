@@ -6,7 +6,6 @@ import { retentionOf } from '../../../../messages/retention.ts';
 import type { Hazard } from '../../../../rabbitmq/hazards/hazard.ts';
 import { SHORT_TTL } from '../../../../rabbitmq/hazards/sending.ts';
 import { hashOfQueue, type ReadQueue } from '../../queue.ts';
-import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
 import type { KeptLetter } from '../kept.ts';
 import { contentHashesOf, writeMark } from '../letter.ts';
 import { messageOfKept, propertiesOfKept } from '../message.ts';
@@ -15,6 +14,7 @@ import type { Batch } from './batch.ts';
 import type { Outgoing } from './broker.ts';
 import { type Due, NOT_DUE, sendOf } from './due.ts';
 import { CHECK_SERVICE } from './failed.ts';
+import { bodyFor } from './properties.ts';
 import type { Plan } from './route.ts';
 import { detourOf, isTakenInTime, mayHaveExpired } from './timing.ts';
 import { transmit } from './transmit.ts';
@@ -39,10 +39,9 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
     const mark = writeMark(standing.messageId, standing.cycle);
     const message = messageOfKept(letter);
     const keepsCounters = origin === 'retry';
-    const reset = () => firstAnswer(frameworksOf(message), ({ resetBody }) => resetBody?.(message, mark));
     return {
       properties: propertiesOfKept(letter),
-      body: (keepsCounters ? undefined : reset()) ?? message.body,
+      body: bodyFor({ message, mark, keepsCounters }),
       changes: { message, mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
     };
   }

@@ -23,7 +23,7 @@ test('a redrive removes error headers, resets retry counters, and keeps all othe
   const headers = Object.entries({
     ...kept,
     ...Object.fromEntries(failures.map((name) => [name, text('old')])),
-    retries: int(3),
+    'retry-count': int(3),
     'X-Retry-Count': text('12'),
     rascal: table({ error: text('old'), encryption: text('aes'), recovery: text('old') }),
   });
@@ -31,7 +31,7 @@ test('a redrive removes error headers, resets retry counters, and keeps all othe
   const changes = { message, mark: 'id:1', cc: [], expiration: undefined, errorHeader: 'why', keepsUser: true };
   expect(Object.fromEntries(propertiesFor({ headers }, changes).headers ?? [])).toEqual({
     ...kept,
-    retries: int(0),
+    'retry-count': int(0),
     'X-Retry-Count': text('0'),
     rascal: table({ encryption: text('aes') }),
     [LETTER_HEADER]: text('id:1'),

@@ -76,18 +76,18 @@ export function createPlanner(lookups: Lookups) {
   function needsOf(letter: KeptLetter, target: Route, options: PlanOptions): Needs {
     const { headers = {} } = letter;
     const { queue } = target;
-    const isInferred = !isShortText(target.routingKey);
+    const known = isShortText(target.routingKey) ? target : routeByConvention(letter, queue, survey);
     const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
     const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
     return {
-      route: isInferred ? { ...target, ...inferKey(letter, queue, survey) } : target,
+      route: { ...target, ...(known ?? inferKey(letter, queue, survey)) },
       headers: routesByHeaders ? headersAfterRedrive(messageOfKept(letter), options.errorHeader) : {},
       bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
       propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
       expiration: Number.isNaN(expiration) ? undefined : expiration,
       death: deadLetteringOf(headers, queue),
       isRedirected: letter.sendTo !== undefined && deadLetteringOf(headers, letter.death.queue ?? '') !== undefined,
-      isGuess: isInferred,
+      isGuess: known === undefined,
       deadLetterQueue: options.deadLetterQueue,
       isImported: letter.queue !== options.deadLetterQueue,
       isCanary: options.isCanary,
@@ -99,7 +99,8 @@ export function createPlanner(lookups: Lookups) {
 
   return async (letter: KeptLetter, options: PlanOptions): Promise<Plan | Refused> => {
     const message = messageOfKept(letter);
-    const refusal = firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
+    const refusal =
+      message.wrapper?.doubt ?? firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
     if (refusal !== undefined) return { refusal };
     const { deadLetterQueue } = options;
     const depth = await broker.depthOf(deadLetterQueue);
@@ -200,6 +201,16 @@ function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefin
   ];
 }
 
+/** Asks the letter's framework for a route that its headers do not record. */
+function routeByConvention(letter: KeptLetter, name: string, survey: Survey | undefined) {
+  const message = messageOfKept(letter);
+  const found = survey?.queues.get(name);
+  const queue = found && { ...found, bindings: found.bindings.filter(({ source }) => !isRedriveExchange(source)) };
+  return firstAnswer(frameworksOf(message), (framework) => framework.routeOf?.(message, queue));
+}
+
+const IGNORE_KEYS = ['fanout', 'headers'];
+
 /** Infers a dead letter's routing key when it is missing from the headers. */
 function inferKey(
   letter: KeptLetter,
@@ -220,8 +231,14 @@ function inferKey(
   const [only, other] = ofParking.length > 0 ? ofParking : bindings;
   const isLiteral = only !== undefined && !other && !/[*#]/.test(only.key);
   if (only && ofParking.length > 0) return { exchange: only.source, routingKey: isLiteral ? only.key : name };
-  const needsKey = survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [name] }).length === 0;
-  return isLiteral && needsKey
+  const dropsWith = (key: string) =>
+    survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [key] }).length === 0;
+  // An exchange that ignores keys cannot confirm the letter's, so any key counts that does not just address the dead-letter queue.
+  const ignoring = bindings.find(({ source }) => IGNORE_KEYS.includes(survey?.exchanges.get(source)?.type ?? ''));
+  const addresses = survey?.queues.get(deadLetterQueue ?? '')?.bindings.flatMap(({ key }) => key || []) ?? [];
+  const isOwnKey = exchange !== '' && ![name, deadLetterQueue, ...addresses].includes(routingKey);
+  if (ignoring && isOwnKey && !dropsWith(routingKey)) return { exchange: ignoring.source, routingKey };
+  return isLiteral && dropsWith(name)
     ? { exchange: only.source, routingKey: only.key }
     : { exchange: undefined, routingKey: undefined };
 }

@@ -8,7 +8,7 @@ import { CHOOSE_QUEUE, type Depth } from '../../../../rabbitmq/hazards/sending.t
 import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { ownQueuesIn } from '../../plan/candidates.ts';
-import { recordedRouteOf } from '../frameworks/handmade.ts';
+import { prefixedIn, recordedRouteOf } from '../frameworks/handmade.ts';
 import { boundByKey, type Inference, inferQueue, reachedBy, routeAfterDelay } from '../inference.ts';
 import type { KeptLetter } from '../kept.ts';
 import { messageOfKept } from '../message.ts';
@@ -106,8 +106,11 @@ async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings
 
 /** Earlier releases stored less of the route and knew fewer frameworks, so the rest is read from the message. */
 function originOf(letter: KeptLetter, { errorHeader }: SendingBack): Origin {
-  const { death, headers = {} } = letter;
-  const readAgain = () => deathOf(messageOfKept(letter), { errorHeader });
+  const { death, headers: all = {} } = letter;
+  const message = messageOfKept(letter);
+  // If a framework has parked the letter, a header such as `source_queue` is the publisher's.
+  const headers = frameworkReportOf(message) ? prefixedIn(all) : all;
+  const readAgain = () => deathOf(message, { errorHeader });
   if (death.queue === undefined) {
     const found = readAgain();
     // Only a survey shows that the letter has just waited in the queue where it expired.
