@@ -87,6 +87,7 @@ test.each([true, false])(
     const services = vi.fn(() => ({ charge }));
     const system = await startForTest(config, {
       web: true,
+      settings: { DESK_READING: 'anyone' },
       services,
       prepare: ({ query }) => query('create table account (balance integer); insert into account values (0)'),
     });
