@@ -47,6 +47,7 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
   for (const name of ['flaky', 'hopeless']) send(name);
   await untilStates('dead', 'dead', 'stored', 'stored');
   expect(counts()).toEqual(Array(2).fill({ flaky: 2, hopeless: 2 }));
+  await eventually(async () => expect(JSON.stringify(await definitionsOf(vhost.name))).toContain('"progress"'));
   const during = await definitionsOf(vhost.name);
   expect(during.queues).toEqual(before.queues);
   expect(during.exchanges.map(({ name }) => name).filter((name) => name !== 'events')).toEqual([

@@ -1,5 +1,6 @@
 // A receipt records the IDs that we have given a batch of deliveries, until RabbitMQ has our acknowledgment. Identical deliveries can be
 // separate messages, so only a receipt shows that a redelivery repeats one that we have seen.
+import { setTimeout } from 'node:timers/promises';
 import { type Database, inTransaction, type Pool, rowsOf } from '../../pool.ts';
 
 /** A crash leaves receipts whose letters never return. */
@@ -19,9 +20,17 @@ async function save(database: Database, { id, source, deliveries }: Receipt): Pr
   });
 }
 
+/** A reader that still has its connection deletes a receipt within this many milliseconds. */
+const DELETED_WITHIN = 4_000;
+
+const YOUNGEST_MATCH = `
+  select now()::text as "seenAt", ${DELETED_WITHIN} - date_part('epoch', now() - max(received_at)) * 1000 as wait
+    from ingestion.letter_receipts, jsonb_each_text(letters) where source = $1 and id <> all ($2::uuid[]) and value = any ($3::text[])`;
+
 const OPEN_ENTRIES = `
   select key as "messageId", value as hash from ingestion.letter_receipts, jsonb_each_text(letters)
-   where source = $1 and id <> all ($2::uuid[]) and value = any ($3::text[]) and key <> all ($4::text[]) order by received_at desc, key`;
+   where source = $1 and id <> all ($2::uuid[]) and value = any ($3::text[]) and key <> all ($4::text[])
+     and received_at <= $5::timestamptz order by received_at desc, key`;
 
 /**
  * Stores a receipt. Each redelivery takes over one matching entry of an earlier receipt, except of those that are `acknowledged`. Resolves
@@ -35,13 +44,16 @@ export async function writeReceipt(pool: Pool, receipt: Receipt, acknowledged: r
     await save(pool, receipt);
     return earlierIds;
   }
+  const sought = [source, acknowledged, redeliveries.map(({ hash }) => hash)];
+  // RabbitMQ can spread identical redeliveries over several readers. A receipt that soon goes away was for one of the others.
+  const [match] = await rowsOf<{ seenAt: string; wait: number | null }>(pool, YOUNGEST_MATCH, sought);
+  if (match?.wait && match.wait > 0) await setTimeout(Math.min(match.wait, DELETED_WITHIN));
   return inTransaction(pool, async (client) => {
     await client.query('select pg_advisory_xact_lock(hashtextextended($1, 0))', [`letter receipts of ${source}`]);
     const open = await rowsOf<{ messageId: string; hash: string }>(client, OPEN_ENTRIES, [
-      source,
-      acknowledged,
-      redeliveries.map(({ hash }) => hash),
+      ...sought,
       deliveries.map(({ messageId }) => messageId),
+      match?.seenAt,
     ]);
     for (const { messageId, hash } of redeliveries) {
       const index = open.findIndex((entry) => entry.hash === hash);

@@ -3,6 +3,7 @@ import { BodyError, parsedOfKept } from '../../../messages/body.ts';
 import { textOf, Unavailable } from '../../../messages/failure.ts';
 import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
+import { hazard } from '../../../rabbitmq/hazards/hazard.ts';
 import { standingHazards } from '../../../rabbitmq/hazards/sending.ts';
 import { realName } from '../../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../../runtime/configuration.ts';
@@ -16,12 +17,20 @@ import { choicesIn, faultOfChoice, type KnownQueues } from './editing/chosen-que
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { redirect } from './editing/redirect.ts';
 import { type KeptLetter, keptLetterOf } from './kept.ts';
+import { messageOfKept } from './message.ts';
+import { deathOf } from './reading/death.ts';
 import { createPlanner, type Lookups } from './sending/route.ts';
 import { createBrokerAccess } from './sending/broker.ts';
 import { isShortText } from './sending/target.ts';
 
 /** The timeout for checking one dead letter, in milliseconds. The first one includes a survey. */
 const TIMEOUT = 10_000;
+
+const MAY_HAVE_RUN = hazard(
+  'go on',
+  'Symfony Messenger also rejects the attempts that it retries, so a later attempt may have succeeded',
+  'Check the service first, and give it a failure transport',
+);
 
 const BRIEF = { missingPermissions: () => Promise.resolve([]) };
 /** A draft checks every queue, so it relies on the survey alone. */
@@ -71,6 +80,7 @@ export const deadLettersPart: WebPart = {
         const depth = typeof found === 'object' ? found : undefined;
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
+        if (deathOf(messageOfKept(letter)).last === 'copied') hazards.push(MAY_HAVE_RUN);
         return {
           queue: shownName(queue, kind),
           consumers: depth?.consumers ?? null,

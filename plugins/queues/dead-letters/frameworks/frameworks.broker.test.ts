@@ -129,9 +129,14 @@ for (const { title, broker } of eachBroker()) {
       await untilStates('dead', 'dead', 'dead');
       fail(1);
       await untilStates('dead', 'dead', 'discarded', 'discarded');
+      const preview = await system.requestRedrive('billing', { dry_run: true });
+      expect(preview).toMatchObject({ count: 2 });
+      expect(JSON.stringify(preview)).toContain('a later attempt may have succeeded');
 
       const sent = { [`${STAMP}SentToFailureTransportStamp`]: '[{"originalReceiverName":"billing"}]' };
-      system.channel.sendToQueue('billing.dlq', Buffer.from(PAYMENT), { headers: { ...retryStamps(1, 2, 0), ...sent } });
+      system.channel.sendToQueue('billing.dlq', Buffer.from(PAYMENT), {
+        headers: { ...retryStamps(1, 2, 0), ...sent },
+      });
       await untilStates('dead', 'dead', 'discarded', 'discarded', 'discarded');
       expect(system.deliveries).toHaveLength(4);
     });
@@ -146,7 +151,15 @@ for (const { title, broker } of eachBroker()) {
       await system.pool.query(`
         delete from ingestion.letter_attempts; delete from ingestion.horizons;
         update ingestion.messages set state = 'discarded', changed_at = now() - interval '1 year'`);
-      const rule = { kind: 'billing.dlq', lane: 'billing.dlq', stored: 1, deleted: 1, discarded: 1, dead: null, history: 1 };
+      const rule = {
+        kind: 'billing.dlq',
+        lane: 'billing.dlq',
+        stored: 1,
+        deleted: 1,
+        discarded: 1,
+        dead: null,
+        history: 1,
+      };
       const rules = { kinds: [rule], unknown: 1, audit: null };
       await inTransaction(system.pool, (client) => forgetPages(client, 'messages', rules, { from: 0, to: 100 }));
       expect(await system.letters('')).toMatchObject([{ title: 'billing old' }]);
