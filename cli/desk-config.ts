@@ -3,6 +3,7 @@ import { destinationIn } from '../config/database.ts';
 import { environmentOf } from '../config/define.ts';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { findConfig } from '../config/toolchain.ts';
+import { hasServed } from '../db/destination/dead-letters/origins.ts';
 import { isTiedToBroker } from '../db/destination/recovery/pairing.ts';
 import { deadLettersOf, defineConfig, slack, webhook } from '../index.ts';
 import { DESK_KIND } from '../messages/virtual-hosts.ts';
@@ -75,6 +76,16 @@ export async function openProjectWith(name: string) {
   throw new ConfigurationError(
     `${name} is neither a kind from deadLettersOf in your config, nor ${DESK_KIND}, the kind of desk`,
   );
+}
+
+/** Opens the project of the config. Without one, that is the command `desk`, if it has used the database. */
+export async function openProjectOrDesk(): ReturnType<typeof openProject> {
+  if (findConfig(ROOT) !== undefined) return openProject();
+  const env = loadProjectSettings();
+  const url = destinationIn(env);
+  const isOfDesk =
+    url !== undefined && (await withDatabase(url, 'desk: checking', (pool) => hasServed(pool, DESK_KIND)));
+  return isOfDesk ? openDesk({ take: ['*'] }, env) : openProject();
 }
 
 export async function sourceOf(flags: DeskFlags, env: NodeJS.ProcessEnv): Promise<string> {

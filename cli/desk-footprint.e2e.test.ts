@@ -3,14 +3,16 @@ import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../index.ts';
+import { nodeProgram } from '../local/services/node-program.ts';
 import type { PlanOfHost } from '../plugins/preset/desk.ts';
 import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
 import { createEndput } from '../test/harness/databases.ts';
+import { withoutSettings } from '../test/harness/environment.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
 import { definitionOf } from './desk-config.ts';
-import { broker, createUser, definitionsOf, desk, openWorld, runCommand, startDesk } from './desk.fixture.ts';
+import { broker, createUser, definitionsOf, desk, openWorld, run, runCommand, startDesk } from './desk.fixture.ts';
 
 /** Declares queues that share one dead-letter queue and one exchange, each with a service that rejects all but the second `flaky`. */
 async function declare(channel: ConfirmChannel, ...queues: string[]) {
@@ -61,6 +63,10 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
     ).toHaveLength(2),
   );
   await running.stop();
+  // A desk has no config, and neither has this folder.
+  const options = { cwd: import.meta.dirname, env: { ...withoutSettings(process.env), ...limited } };
+  const { stdout } = await run(process.execPath, [...(await nodeProgram('recovery')), 'done'], options);
+  expect(stdout).toContain('No loss is reported');
   expect(await desk(limited, '--give-back', '--yes')).toContain('Given back: 2');
   expect(await definitionsOf(vhost.name)).toEqual(before);
 });

@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { print } from './output.ts';
-import { openProject } from './project.ts';
+import type { openProject } from './project.ts';
 
 export const recovery = new Command('recovery').description(
   'has the steps to take after you restore, move or copy the database, or after a loss of data',
@@ -126,7 +126,7 @@ recovery
   });
 
 async function openDestination(project?: Awaited<ReturnType<typeof openProject>>) {
-  const { env, config } = project ?? (await openProject());
+  const { env, config } = project ?? (await (await import('./desk-config.ts')).openProjectOrDesk());
   const { prepareDestination } = await import('../db/destination/prepare.ts');
   const { createPool } = await import('../db/pool.ts');
   const { brokerOf } = await import('../rabbitmq/declare.ts');

@@ -96,6 +96,11 @@ export async function listMarkers(database: Database): Promise<string[]> {
   return (await rowsOf<{ marker: string }>(database, text)).map(({ marker }) => marker);
 }
 
+/** Whether a consumer has had this kind. The database may not have been migrated yet. */
+export const hasServed = async (database: Database, kind: string): Promise<boolean> =>
+  (await relationExists(database, 'ingestion.kinds')) &&
+  hasRow(database, 'select from ingestion.kinds where name = $1', [kind]);
+
 export async function forgetMarker(database: Database, marker: string): Promise<void> {
   await database.query('update ingestion.virtual_hosts set marker = null where marker = $1', [marker]);
 }
