@@ -6,7 +6,8 @@ import { adaptConfig } from '../plugins/preset/adapt.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { openDesk } from './desk-config.ts';
 import type { DeskFlags } from './desk-flags.ts';
-import { requireMatches, requireOwnBroker } from './desk-run.ts';
+import { checkPatterns } from './desk-patterns.ts';
+import { requireOwnBroker } from './desk-run.ts';
 import { settingsIn } from './desk-settings.ts';
 
 export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<Finding[]> {
@@ -26,7 +27,7 @@ export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): P
   const findings = found.filter(({ subject }) => subject !== 'consumer');
   if (findings.some(({ status }) => status === 'problem')) return findings;
   try {
-    await requireMatches(flags, given);
+    for (const warning of (await checkPatterns(flags, given)).warnings) report.warning('start', warning);
     await requireOwnBroker(flags, config.kinds, env, url);
     report.ok('start', 'the command desk can start with these flags');
   } catch (error) {

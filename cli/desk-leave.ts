@@ -23,7 +23,7 @@ export async function giveBack(
   let total = 0;
   async function confirm(returns: readonly Return[], place: string, unknownFates: number): Promise<boolean> {
     total = totalOf(returns);
-    if (queue !== undefined && total === 0)
+    if (queue !== undefined && returns.length === 0)
       throw new ConfigurationError(
         `We hold no letters that we took from queue ${plain(queue)}. Name its dead-letter queue. Without --queue, the command lists those before it asks`,
       );

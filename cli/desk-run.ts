@@ -8,7 +8,7 @@ import { requireDatabase } from '../doctor/before-start.ts';
 import { defineConfig } from '../index.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import { adaptKinds } from '../plugins/preset/adapt.ts';
-import { canEnterHome, findUnmatched, matchesNothing, requireOwnOrigin } from '../plugins/preset/desk.ts';
+import { canEnterHome, requireOwnOrigin } from '../plugins/preset/desk.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { deskFolder } from '../runtime/data-folder.ts';
 import type { ConsumerHandle } from '../runtime/embedded.ts';
@@ -16,8 +16,8 @@ import { runProcess } from '../runtime/lifecycle.ts';
 import { definitionOf, needsOwnQueues } from './desk-config.ts';
 import type { DeskFlags } from './desk-flags.ts';
 import { describeLogin } from './desk-login.ts';
+import { checkPatterns, rememberMatches } from './desk-patterns.ts';
 import { settingsIn } from './desk-settings.ts';
-import { plain } from './desk/text.ts';
 import { print } from './output.ts';
 
 export function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
@@ -25,21 +25,6 @@ export function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
   throw new ConfigurationError(
     'Set DESTINATION_DATABASE_URL, as in postgres://user:password@localhost:5432/app. The letters are kept there',
   );
-}
-
-/** Rejects with a `ConfigurationError` if a pattern matches nothing. A misspelled exemption would run messages twice. */
-export async function requireMatches(
-  { take = [], noRetry = [], vhost }: DeskFlags,
-  env: NodeJS.ProcessEnv,
-): Promise<void> {
-  const patterns = { deadLetterQueues: take.filter((pattern) => pattern !== '*'), services: noRetry };
-  const unmatched = await findUnmatched(settingsIn(env), patterns, vhost);
-  const [[ofTake], [ofNoRetry]] = [unmatched.deadLetterQueues, unmatched.services];
-  if (ofTake !== undefined) throw new ConfigurationError(`--take: ${plain(matchesNothing(ofTake))}`);
-  if (ofNoRetry !== undefined)
-    throw new ConfigurationError(
-      `--no-retry: the pattern ${plain(JSON.stringify(ofNoRetry))} matches no queue of a service. Name the queue in which the messages die, and not its dead-letter queue`,
-    );
 }
 
 /** Rejects with a `ConfigurationError` if the database belongs to another virtual host, or the virtual host to another database. */
@@ -56,7 +41,7 @@ export async function requireOwnBroker(
 
 /** Runs a consumer and a web process in this process, until it is stopped. */
 export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<void> {
-  await requireMatches(flags, given);
+  const { matched, warnings } = await checkPatterns(flags, given);
   const url = await databaseIn(settingsIn(given));
   const config = defineConfig(definitionOf(flags, given, await needsOwnQueues(given)));
   const own = environmentOf(config, given);
@@ -74,7 +59,9 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
     // They stop one after the other.
     stopTimeout: web.stopTimeout + consumer.stopTimeout,
     async open(host) {
+      for (const warning of warnings) host.logger.warn(warning);
       running = await consumer.open({ ...host, isEmbedded: true });
+      rememberMatches(url, matched, host);
       const { url: address, loginUrl } = await web.open(host);
       print(loginUrl ? await describeLogin(loginUrl, deskFolder(env), host) : `The desk is at ${address}/`);
     },

@@ -3,8 +3,8 @@ import type { Policy } from './policies.ts';
 import { CONSUMER_TAG } from './subscription.ts';
 import { type Survey, surveyOf } from './survey.ts';
 
-/** A queue's other fields are its arguments, without `x-`. `listed` overrides fields of the management API. */
-type DescribedQueue = { type?: string; consumers?: number; ours?: number; listed?: object } & Record<string, unknown>;
+/** A queue's other fields are its arguments, without `x-`. `listed` overrides fields of the management API. `links` counts consumers of AMQP 1.0. */
+type DescribedQueue = { type?: string; consumers?: number; ours?: number; links?: number; listed?: object } & Record<string, unknown>;
 
 export interface Described {
   queues: Record<string, DescribedQueue>;
@@ -52,9 +52,10 @@ export function surveyLike(described: Described): Survey {
       })),
     ],
     consumers: hasStatistics
-      ? Object.entries(queues).flatMap(([name, { consumers = 0, ours = 0 }]) => [
+      ? Object.entries(queues).flatMap(([name, { consumers = 0, ours = 0, links = 0 }]) => [
           ...tags(name, seesAllConsumers ? consumers : 0, 'amq.ctag-'),
           ...tags(name, ours, CONSUMER_TAG),
+          ...tags(name, links, ''),
         ])
       : undefined,
   });

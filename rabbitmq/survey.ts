@@ -65,6 +65,8 @@ export interface SurveyedQueue {
   /** The tags of its consumers, or `HIDDEN_CONSUMER`. This and `statistics` lag by up to `STATISTICS_LAG`, and are undefined if the broker collects none. */
   consumers?: string[] | undefined;
   statistics?: Statistics | undefined;
+  /** Whether a service consumes it over AMQP 1.0 or MQTT. Undefined if we see no consumer that would tell. */
+  usesOtherProtocol?: boolean | undefined;
 }
 
 interface Statistics {
@@ -132,7 +134,7 @@ export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
     listPages(`/exchanges/${vhost}?disable_stats=true`),
     list(`/bindings/${vhost}`),
     // The API refuses this request if it collects no statistics.
-    list(`/consumers/${vhost}?columns=consumer_tag,queue.name`).catch(ignoreManagementError),
+    list(`/consumers/${vhost}?columns=consumer_tag,queue.name,channel_details.number`).catch(ignoreManagementError),
     get('/whoami').catch(ignoreManagementError),
   ]);
   // Older versions separate the tags with commas, as `String` does.
@@ -177,8 +179,12 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
     exchanges.get(binding.source)?.bindings.push(binding);
     if (binding.isToQueue) queues.get(binding.destination)?.bindings.push(binding);
   }
-  for (const { queue, consumer_tag: tag } of listings.consumers ?? [])
-    queues.get(String(fieldsOf(queue).name))?.consumers?.push(String(tag));
+  for (const consumer of listings.consumers ?? []) {
+    const queue = queues.get(String(fieldsOf(consumer.queue).name));
+    if (!queue) continue;
+    queue.consumers?.push(String(consumer.consumer_tag));
+    queue.usesOtherProtocol = queue.usesOtherProtocol === true || isAmqp10(consumer);
+  }
   for (const { name, consumers: count } of listings.seesAllConsumers ? [] : listings.queues) {
     const tags = queues.get(String(name))?.consumers;
     while (tags && tags.length < Number(count)) tags.push(HIDDEN_CONSUMER);
@@ -188,6 +194,18 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
   const hasStatistics = consumers !== undefined;
   return { major, namesLastDeath, queues, exchanges, policies, hasStatistics, seesPollers: hasStatistics && hasRates };
 }
+
+/**
+ * The API does not name a consumer's protocol, but RabbitMQ makes the tag of an AMQP 1.0 link from its handle. RabbitMQ 4 writes that as a
+ * number, and lists no channel. The plugin of RabbitMQ 3 appends its four bytes to `ctag-`.
+ */
+function isAmqp10({ consumer_tag: tag, channel_details: channel }: Fields): boolean {
+  const text = String(tag);
+  return text.startsWith('ctag-\0') || (/^\d+$/.test(text) && fieldsOf(channel).number === undefined);
+}
+
+/** The MQTT plugin names the queue of each client like this. */
+const MQTT_QUEUE = /^mqtt-subscription-.*qos[01]$/s;
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
 
@@ -241,6 +259,7 @@ function queueOf(listed: Fields, { major, version = String(major), policies, con
     bindings: [],
     consumers: consumers && [],
     statistics: consumers && statisticsOf(listed),
+    usesOtherProtocol: MQTT_QUEUE.test(name) || undefined,
   };
 }
 

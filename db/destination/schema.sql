@@ -139,6 +139,11 @@ CREATE TABLE ingestion.forgotten (
 );
 ALTER TABLE ingestion.forgotten REPLICA IDENTITY FULL;
 
+CREATE TABLE ingestion.given_back_queues (
+  source text NOT NULL, never_died boolean NOT NULL,
+  CONSTRAINT given_back_queues_pkey PRIMARY KEY (source)
+);
+
 CREATE TABLE ingestion.groups (
   lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
   rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone,
@@ -283,6 +288,11 @@ CREATE TABLE ingestion.lost_letters (
   CONSTRAINT lost_letters_single_check CHECK (single)
 );
 
+CREATE TABLE ingestion.matched_patterns (
+  flag text NOT NULL, pattern text NOT NULL,
+  CONSTRAINT matched_patterns_pkey PRIMARY KEY (flag, pattern)
+);
+
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
   kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone, life bigint,
@@ -350,6 +360,11 @@ CREATE TABLE ingestion.operations (
 CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at, id);
 CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);
 CREATE INDEX operations_with_body ON ingestion.operations USING gin (message_ids) WHERE (body IS NOT NULL);
+
+CREATE TABLE ingestion.other_protocol_queues (
+  id uuid NOT NULL,
+  CONSTRAINT other_protocol_queues_pkey PRIMARY KEY (id)
+);
 
 CREATE TABLE ingestion.pairing (
   single boolean NOT NULL DEFAULT true, marker uuid, prefix text NOT NULL, database_id text NOT NULL,

@@ -3,10 +3,11 @@ import type { ConsumerPart, PartContext } from '../../consumer/plugin.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import { needsSendOrder } from '../../messages/message-kind.ts';
 import { hasRetention, heartbeatIntervalOf } from '../../messages/retention.ts';
-import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../../rabbitmq/declare.ts';
 import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
 import { realName } from '../../rabbitmq/topology.ts';
+import { isRefusedVirtualHost } from '../../rabbitmq/virtual-hosts.ts';
 import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
@@ -66,9 +67,9 @@ export const consumeQueues: ConsumerPart = async (context) => {
   await Promise.all(
     readings.map((one) => {
       const { source, patterns } = one.queue;
-      function onProblem(problem: string | undefined): void {
+      function onProblem(problem: string | undefined, staysReady = false): void {
         onFailing(source, problem !== undefined);
-        problems.set(source, problem && `${source}: ${problem}`);
+        problems.set(source, problem && !staysReady ? `${source}: ${problem}` : undefined);
         report();
       }
       return patterns ? consumeVirtualHosts(one, context, onProblem, onFailing) : consumeQueue(one, context, onProblem);
@@ -80,7 +81,7 @@ export const consumeQueues: ConsumerPart = async (context) => {
 async function consumeQueue(
   read: ReadQueue & { tallies: Tallies },
   context: PartContext,
-  onProblem: (problem: string | undefined) => void,
+  onProblem: (problem: string | undefined, staysReady: boolean) => void,
 ): Promise<void> {
   const { kind, queue } = read;
   const { configuration, kinds, pool, stop } = context;
@@ -93,7 +94,9 @@ async function consumeQueue(
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = needsSendOrder(kind) ? createSoleReader(queue, pool) : undefined;
 
-  const steps = createSteps(`queue ${queueName}`, { ...context, logger }, onProblem);
+  /** A team may delete its dead-letter queue or its virtual host. That is reported, but must not make the consumer of all other teams unready. */
+  let isDeleted = false;
+  const steps = createSteps(`queue ${queueName}`, { ...context, logger }, (problem) => onProblem(problem, isDeleted));
   const { problems, report, fails, succeeds, tryOnce } = steps;
   const stalls = createStallMonitor({ ...context, logger }, { isFailing: () => problems.size > 0 });
   const withFloodLimit = createFloodLimit(kind, context);
@@ -229,6 +232,7 @@ async function consumeQueue(
         // This also notices a lost connection or a deleted queue while we are not reading.
         const outlook = await unlessAborted(lookout.look(connection), stop);
         const { obstacle } = outlook;
+        isDeleted = false;
         succeeds('opening');
         if (obstacle?.verdict === 'refuse') fails('checking it', new Error(describeHazard(obstacle)));
         else succeeds('checking it');
@@ -254,8 +258,16 @@ async function consumeQueue(
     }
   }
 
+  async function checkForDeletion(error: unknown): Promise<never> {
+    const isMissing = replyCodeOf(error) === 404 || (queue.url !== undefined && isRefusedVirtualHost(error));
+    // A name that has never worked is more likely a typo.
+    if (!isMissing || !custody) isDeleted = false;
+    else isDeleted ||= await unlessAborted(custody.hasRead(queueName), stop).catch(() => false);
+    throw error;
+  }
+
   try {
-    await keepRunning(session, { stop, onFailure: (error) => fails(step, error) });
+    await keepRunning((works) => session(works).catch(checkForDeletion), { stop, onFailure: (error) => fails(step, error) });
   } finally {
     await Promise.all([lane.close(), custody?.leave()]);
   }

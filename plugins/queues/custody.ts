@@ -1,7 +1,8 @@
 // Before a consumer reads dead-letter queues, it makes sure that its letters belong to this virtual host, and that it owns the queues.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { IN_USE_FOR, leaveOrigin, touchOrigin, type VirtualHost } from '../../db/destination/dead-letters/origins.ts';
-import { noteOwnReading } from '../../db/destination/dead-letters/seen-queues.ts';
+import { noteOwnReading, readSeenQueues } from '../../db/destination/dead-letters/seen-queues.ts';
+import { readReceivingSources } from '../../db/destination/totals.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import { changeClaims, claimsIn, isOfDesk } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
@@ -11,6 +12,7 @@ import { findTwin, holderOf, isAt, settleOrigin, WrongVirtualHostError } from '.
 import { createBookkeeping } from './dead-letters/reading/bookkeeping.ts';
 import { sendersOf } from './dead-letters/reading/progress.ts';
 import { surveyorOf } from './inspect.ts';
+import { hasAnnounced } from './plan/evidence.ts';
 import { OWN_READING_LASTS } from './plan/observer.ts';
 import { deskOf } from './plan/selection.ts';
 import { hashOfQueue, type ReadQueue } from './queue.ts';
@@ -123,6 +125,13 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
       if (at - (announcedAt.get(name) ?? -Infinity) < RENEW_INTERVAL) return;
       await noteOwnReading(pool, [hashOfQueue(queue, name)], OWN_READING_LASTS);
       announcedAt.set(name, at);
+    },
+
+    /** Whether a consumer has ever read the kind's queue. Rejects if the database is unavailable. */
+    async hasRead(name: string): Promise<boolean> {
+      const id = hashOfQueue(queue, name);
+      if (hasAnnounced((await readSeenQueues(pool, [id])).get(id))) return true;
+      return (await readReceivingSources(pool)).includes(queue.source);
     },
 
     /** Never rejects. */

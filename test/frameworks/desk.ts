@@ -2,7 +2,7 @@
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { definitionOf } from '../../cli/desk-config.ts';
 import type { DeskFlags } from '../../cli/desk-flags.ts';
-import { requireMatches } from '../../cli/desk-run.ts';
+import { checkPatterns } from '../../cli/desk-patterns.ts';
 import { settingsIn } from '../../cli/desk-settings.ts';
 import { createWebClient } from '../../cli/desk/client.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
@@ -24,7 +24,7 @@ export async function openDesk({ url, broker, onTestFinished }: World) {
     plan: () => readPlan(settingsIn(brokerSettings)),
     /** `desk --take`. Resolves with a client of its API. */
     async take(flags: DeskFlags) {
-      await requireMatches(flags, env);
+      await checkPatterns(flags, env);
       const config = defineConfig(definitionOf(flags, {}, false));
       const consumer = await startConsumer(config, { env, logger: silent });
       onTestFinished(() => consumer.stop());

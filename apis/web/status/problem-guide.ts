@@ -215,7 +215,8 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: RABBITMQ,
     meaning:
       'We do not read a queue that a kind names, or that a pattern has taken before. Another program or desk reads it, it is down, or its letters also reach a queue that we read.',
-    action: 'Apply the remedy that the problem names. Reading resumes automatically.',
+    action:
+      'Apply the remedy that the problem names. Reading resumes automatically. To leave the queue to another program, stop the desk, and run `desk --give-back --queue NAME`.',
     fields: ['`queue`', 'the remedy in `detail`'],
   },
   queue_flooded: {
@@ -230,7 +231,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     meaning:
       "We hold messages with no record of a death, from a queue that may be a service's own. Its service has not received them.",
     action:
-      'Stop the desk, and run `desk --give-back --queue NAME`. If they are failed messages, take the queue by its exact name.',
+      'Stop the desk, and run `desk --give-back --queue NAME`. Patterns then leave that queue alone. If they are failed messages, take the queue by its exact name.',
     fields: ['`queue`', '`count`, and the command in `detail`'],
   },
   redrive_waiting: {

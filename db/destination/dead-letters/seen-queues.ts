@@ -7,23 +7,27 @@ export interface SeenQueue {
   readerSeenAgo: number | null;
   /** Whether the statistics have shown that the queue was read before we took it. */
   wasUsed: boolean;
-  /** Whether we have lately subscribed to the queue or polled it in vain, so that RabbitMQ's counts may include us. */
-  mayCountUs: boolean;
-  /** Whether that has ever been the case, so that the running totals may include us. */
-  hasCountedUs: boolean;
+  /**
+   * When the last announcement of one of our readers ends, as a value of `performance.now()`. A reader announces itself if RabbitMQ may
+   * count it as a consumer or a poller. Null if none ever has.
+   */
+  oursUntil: number | null;
 }
 
 /** Maps the IDs of those queues of which we have seen anything. A plan also asks a database that we have not migrated yet. */
 export async function readSeenQueues(database: Database, ids: readonly string[]): Promise<Map<string, SeenQueue>> {
   if (!(await relationExists(database, 'ingestion.seen_queues'))) return new Map();
-  const rows = await rowsOf<SeenQueue & { id: string }>(
+  const rows = await rowsOf<Omit<SeenQueue, 'oursUntil'> & { id: string; oursFor: number | null }>(
     database,
     `select id, date_part('epoch', now() - reader_seen_at) * 1000 as "readerSeenAgo", use_seen_at is not null as "wasUsed",
-            (ours_until > now()) is true as "mayCountUs", ours_until is not null as "hasCountedUs"
+            date_part('epoch', ours_until - now()) * 1000 as "oursFor"
        from ingestion.seen_queues where id = any ($1::uuid[])`,
     [ids],
   );
-  return new Map(rows.map(({ id, ...seen }) => [id, seen]));
+  const now = performance.now();
+  return new Map(
+    rows.map(({ id, oursFor, ...seen }) => [id, { ...seen, oursUntil: oursFor === null ? null : now + oursFor }]),
+  );
 }
 
 async function note(database: Database, column: string, ids: readonly string[], inMilliseconds = 0): Promise<void> {
@@ -53,6 +57,22 @@ export async function keepOnlyListed(database: Database, ids: readonly string[])
      delete from ingestion.seen_queues where id in (
        select id from ingestion.seen_queues where id <> all ($1::uuid[]) and listed_at < now() - interval '30 days' for update skip locked)`,
     [ids],
+  );
+}
+
+/** Returns the IDs of the queues whose service last consumed over AMQP 1.0 or MQTT. */
+export async function readOtherProtocols(database: Database): Promise<Set<string>> {
+  if (!(await relationExists(database, 'ingestion.other_protocol_queues'))) return new Set();
+  const rows = await rowsOf<{ id: string }>(database, 'select id from ingestion.other_protocol_queues');
+  return new Set(rows.map(({ id }) => id));
+}
+
+export async function noteOtherProtocols(database: Database, added: readonly string[], removed: readonly string[]) {
+  if (added.length + removed.length === 0) return;
+  await database.query(
+    `with removed as (delete from ingestion.other_protocol_queues where id = any ($2::uuid[]))
+     insert into ingestion.other_protocol_queues select id from unnest($1::uuid[]) id order by id on conflict do nothing`,
+    [added, removed],
   );
 }
 

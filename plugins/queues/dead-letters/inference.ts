@@ -4,6 +4,7 @@ import { feedersOf } from '../../../rabbitmq/dead-lettering.ts';
 import { isRedriveExchange, originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { matchesTopic, routeOf } from '../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
+import { isRouteOfDeaths } from '../plan/live-bindings.ts';
 import { firstAnswer, frameworksOf, isDelayQueue } from './frameworks/all.ts';
 import type { FailedMessage } from './frameworks/framework.ts';
 
@@ -71,12 +72,26 @@ const oneOf = (candidates: string[]): Inference => ({
   candidates,
 });
 
-export function inferQueue(message: FailedMessage, route: Address, survey: Survey | undefined): Inference {
-  const isPossible = (name: string) => name !== message.queue && !isDelayQueue(name);
-  const ofFramework = firstAnswer(frameworksOf(message), (framework) => {
-    const queues = framework.queuesOf?.(message, survey).filter(isPossible);
+const mayReturnTo = (name: string, message: FailedMessage): boolean => name !== message.queue && !isDelayQueue(name);
+
+const queuesByFramework = (message: FailedMessage, survey: Survey | undefined): string[] | undefined =>
+  firstAnswer(frameworksOf(message), (framework) => {
+    const queues = framework.queuesOf?.(message, survey).filter((name) => mayReturnTo(name, message));
     return queues?.length ? queues : undefined;
   });
+
+/**
+ * Whether a message has no record of a death, and has not arrived the way that dead letters do. It may then be a live message, which
+ * the service behind the same exchange has already processed. `how` is the recorded reason of its death.
+ */
+export function mayBeLive(message: FailedMessage, death: Address & { how?: string | undefined }, survey: Survey | undefined): boolean {
+  if (death.how !== undefined || death.routingKey !== undefined || queuesByFramework(message, survey)) return false;
+  return !survey || !isRouteOfDeaths(survey, message.queue, message.exchange, message.routingKey);
+}
+
+export function inferQueue(message: FailedMessage, route: Address, survey: Survey | undefined): Inference {
+  const isPossible = (name: string) => mayReturnTo(name, message);
+  const ofFramework = queuesByFramework(message, survey);
   if (!survey) return oneOf(ofFramework ?? []);
 
   const feeders = feedersFor(message, survey);

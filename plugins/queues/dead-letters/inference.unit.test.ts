@@ -48,3 +48,19 @@ test('a parked letter is not blamed on the delay queue that it has once passed',
     last: 'reported',
   });
 });
+
+test('a live message is not blamed on the service whose deaths share its exchange', () => {
+  const survey = surveyLike({
+    queues: { archive: {}, label: { ...SERVED, 'dead-letter-exchange': 'bus', 'dead-letter-routing-key': 'failed' } },
+    exchanges: { bus: 'topic' },
+    bindings: [
+      ['bus', 'print', 'label'],
+      ['bus', '#', 'archive'],
+    ],
+  });
+  const inferredFor = (routingKey: string, headers = {}) =>
+    deathOf(messageOf({ queue: 'archive', exchange: 'bus', routingKey, headers }, Buffer.alloc(0)), { survey }).inferredQueue;
+  expect(inferredFor('print')).toBeUndefined();
+  expect(inferredFor('failed')).toBe('label');
+  expect(inferredFor('print', { 'x-error': 'out of paper' })).toBe('label');
+});

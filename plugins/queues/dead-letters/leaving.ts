@@ -4,8 +4,9 @@ import { readPrefix } from '../../../db/destination/prefix.ts';
 import { checkLeaving } from '../../../db/destination/recovery/leave-broker.ts';
 import { isTiedToBroker } from '../../../db/destination/recovery/pairing.ts';
 import { listBrokerUsers } from '../../../db/destination/status/presence.ts';
+import { readReceivingSources } from '../../../db/destination/totals.ts';
 import { type Pool, withClient } from '../../../db/pool.ts';
-import { changeClaims, claimsIn, passOnReleased } from '../../../rabbitmq/claims.ts';
+import { changeClaims, claimsIn, isOfDesk, passOnReleased } from '../../../rabbitmq/claims.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { formerBroker } from '../../../rabbitmq/former-broker.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
@@ -14,7 +15,16 @@ import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
 import { boundQueue, DEAD_LETTER_QUEUE, isOwnQueue, OWN_EXCHANGES, realName } from '../../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { type Look, withDatabase, withSurvey } from '../plan/look.ts';
+import { deskOf } from '../plan/selection.ts';
+import { sourceOfQueue } from '../queue.ts';
 import { findExchangeUser } from './exchange-users.ts';
+
+/** Lists the queues of a virtual host that we have claimed or have stored letters from. */
+export async function listTakenQueues(pool: Pool, { survey, place, rabbitmq }: Look): Promise<string[]> {
+  const sources = new Set(await readReceivingSources(pool));
+  const isOurs = (name: string) => (claimsIn(survey).get(name) ?? []).some((one) => isOfDesk(one, deskOf(rabbitmq)));
+  return [...survey.queues.keys()].filter((name) => sources.has(sourceOfQueue(name, place)) || isOurs(name));
+}
 
 /** Lets another desk take the queues from which we hold nothing any more. */
 export async function releaseClaims(pool: Pool, { survey, connection }: Look, isDone: (queue: string) => boolean) {

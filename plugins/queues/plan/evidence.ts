@@ -1,4 +1,5 @@
 // Works out what we have seen of a queue's readers, from the survey, the counts of AMQP, and what we have stored.
+import type { GivenBackQueue } from '../../../db/destination/dead-letters/given-back-queues.ts';
 import type { SeenQueue } from '../../../db/destination/dead-letters/seen-queues.ts';
 import { isOurs } from '../../../rabbitmq/hazards/hazard.ts';
 import { HIDDEN_CONSUMER, type SurveyedQueue } from '../../../rabbitmq/survey.ts';
@@ -10,10 +11,15 @@ export interface Evidence {
   wasUsed: boolean;
   /** Whether a program or an operator has just asked it for a message. The next surveys show whether that goes on. */
   mayBePolled: boolean;
+  /** Whether it has a consumer that may be another program or a hanging connection of a desk. This is never stored. */
+  hasUnknownConsumer: boolean;
+  /** Whether its service consumes over AMQP 1.0 or MQTT, or did so when we last saw it. */
+  usesOtherProtocol: boolean;
   /** False if neither the survey nor AMQP counts its consumers. */
   canCountReaders: boolean;
-  /** Whether we have taken the queue before. */
+  /** Whether we have taken the queue, and have not given it back by name since. */
   isTaken: boolean;
+  givenBack: GivenBackQueue | undefined;
   /** How many dead letters we hold from this queue. */
   dead: number;
   /** How many of those have no record of a death. */
@@ -22,12 +28,16 @@ export interface Evidence {
   ready: number | undefined;
 }
 
-export interface Sources extends Pick<Evidence, 'isTaken' | 'dead' | 'neverDied'> {
+export interface Sources extends Pick<Evidence, 'isTaken' | 'givenBack' | 'dead' | 'neverDied'> {
   stored: SeenQueue | undefined;
   /** Undefined if we have not asked over AMQP, or were refused. */
   counted: { ready: number; consumers: number } | undefined;
   /** Whether any desk has read the queue, so that the running totals of the statistics include a desk's polls. */
   wasReadByDesk: boolean;
+  /** Whether a desk with another database has claimed the queue. We cannot see when that desk reads. */
+  hasRival: boolean;
+  /** Whether we have stored that its service consumes over AMQP 1.0 or MQTT. */
+  usedOtherProtocol: boolean;
   /** Whether an older release may be reading it, which does not announce that. */
   hasOlderReader: boolean;
 }
@@ -41,6 +51,9 @@ const POLL_WINDOW = 3_600_000;
 /** The polls that have found a queue empty since we began to count. Times are values of `performance.now()`. */
 export interface Polls {
   since: number;
+  /** When the last survey began, and its running total of the deliveries to consumers. */
+  surveyedAt: number;
+  delivered: number | undefined;
   /** The running total in the last survey. Undefined if that lacked it, so that a gap in the statistics does not look like a rise. */
   total: number | undefined;
   polls: number;
@@ -55,10 +68,17 @@ export function weigh(
   before: Polls | undefined,
 ): { evidence: Evidence; polls: Polls } {
   const { consumers: tags = [], statistics } = queue;
-  const { stored, counted, isTaken, dead, neverDied } = sources;
-  const mayCountUs = stored?.mayCountUs === true || sources.hasOlderReader || tags.some(isOurs);
+  const { stored, counted, isTaken, givenBack, dead, neverDied } = sources;
+  // A survey shows what has happened since the previous one, which can be long ago after an outage.
+  const wasAnnounced = (stored?.oursUntil ?? -Infinity) > (before?.surveyedAt ?? takenAt);
+  const mayCountUs = wasAnnounced || sources.hasOlderReader || tags.some(isOurs);
   const hasNamedConsumer = tags.some((tag) => tag !== HIDDEN_CONSUMER && !isOurs(tag));
-  const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0);
+  // A quorum queue counts each polled message as a consumer until it is acknowledged.
+  const holdsPolled = queue.type === 'quorum' && hasAnnounced(stored) && Number(statistics?.unacknowledged) > 0;
+  const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0 || holdsPolled);
+  // A desk's connection can hang for any length of time, but it then gets no new deliveries.
+  const getsDeliveries = tags.length > 0 && Number(statistics?.delivered) > Number(before?.delivered);
+  const mayBeDesk = (hasAnnounced(stored) || sources.hasRival) && !getsDeliveries;
 
   const total = statistics?.emptyPolls ?? 0;
   const rise = before?.total === undefined ? undefined : total - before.total;
@@ -68,6 +88,8 @@ export function weigh(
   const earlier = before && takenAt - before.since < POLL_WINDOW ? before : { since: takenAt, polls: 0, surveys: 0 };
   const polls = {
     since: earlier.since,
+    surveyedAt: takenAt,
+    delivered: statistics?.delivered,
     total: statistics?.emptyPolls,
     polls: earlier.polls + (mayBePolled ? (rise ?? 0) : 0),
     surveys: earlier.surveys + Number(mayBePolled),
@@ -75,22 +97,27 @@ export function weigh(
   const hasPolledOften = sources.wasReadByDesk
     ? polls.surveys >= POLLER.surveys || polls.polls >= POLLER.polls
     : total > POLLS_OF_OPERATOR;
-  const hasReader = hasNamedConsumer || hasNamelessConsumer || (mayBePolled && hasPolledOften);
+  const hasReader = hasNamedConsumer || (hasNamelessConsumer && !mayBeDesk) || (mayBePolled && hasPolledOften);
 
   const evidence = {
     readerSeenAgo: hasReader ? 0 : (stored?.readerSeenAgo ?? undefined),
     wasUsed: stored?.wasUsed === true || showsUse(queue, sources),
     canCountReaders: statistics !== undefined || counted !== undefined,
     ready: (counted ?? statistics)?.ready,
-    ...{ mayBePolled, isTaken, dead, neverDied },
+    hasUnknownConsumer: hasNamelessConsumer && !hasReader,
+    usesOtherProtocol: queue.usesOtherProtocol ?? sources.usedOtherProtocol,
+    ...{ mayBePolled, isTaken, givenBack, dead, neverDied },
   };
   return { evidence, polls };
 }
+
+/** Whether RabbitMQ may ever have counted one of our readers as a consumer or a poller of the queue. */
+export const hasAnnounced = (stored: SeenQueue | undefined): boolean => typeof stored?.oursUntil === 'number';
 
 function showsUse(queue: SurveyedQueue, { stored, wasReadByDesk, hasOlderReader }: Sources): boolean {
   const { delivered = 0, finished = 0, emptyPolls = 0 } = queue.statistics ?? {};
   if (!wasReadByDesk) return delivered > 0 || finished > 0 || emptyPolls > POLLS_OF_OPERATOR;
   // A pattern only polls, unless the queue has a single active consumer. So deliveries to a consumer were to another program.
-  const mayHaveSubscribed = stored?.hasCountedUs === true || hasOlderReader || queue.hasSingleActiveConsumer === true;
+  const mayHaveSubscribed = hasAnnounced(stored) || hasOlderReader || queue.hasSingleActiveConsumer === true;
   return delivered > 0 && !mayHaveSubscribed;
 }

@@ -31,6 +31,8 @@ export interface Match extends Candidate {
   evidence: Evidence;
   /** Whether a pattern is its name. */
   isExact: boolean;
+  /** Whether a pattern for error queues matches it. */
+  isConventional: boolean;
   /** Set if the verdict keeps us from reading it. */
   objection: Hazard | undefined;
   hazards: Hazard[];
@@ -58,15 +60,24 @@ export function matchesIn(survey: Survey, selection: Selection, evidenceOf: Evid
   const chosen = chooseAmong(survey, [...selection.namedIn(survey), ...free.map(({ queue }) => queue.name)]);
 
   return judged.map((match) => {
-    const { name, isDown } = match.queue;
+    const { name } = match.queue;
     // An outage must not change which of two queues we choose, so it comes last.
     const later = obstacleIn(match.hazards)
       ? undefined
-      : (ofCopies(survey, name, { desk, isReadInstead: (other) => chosen.has(other) }) ??
-        (isDown ? queueDown(name) : undefined));
+      : (ofCopies(survey, name, { desk, isReadInstead: (other) => chosen.has(other) }) ?? outageOf(match));
     const hazards = later ? [...match.hazards, later] : match.hazards;
     return { ...match, hazards, obstacle: obstacleIn(hazards) };
   });
+}
+
+function outageOf({ queue: { name, isDown }, evidence }: Pick<Match, 'queue' | 'evidence'>): Hazard | undefined {
+  if (isDown) return queueDown(name);
+  if (!evidence.hasUnknownConsumer) return undefined;
+  return hazard(
+    'wait',
+    `queue ${name} has a consumer that RabbitMQ does not name, which is another program or a desk whose connection hangs`,
+    'Reading continues once that consumer is gone',
+  );
 }
 
 function judge(survey: Survey, candidate: Candidate, selection: Selection, evidenceOf: EvidenceOf) {
@@ -94,7 +105,7 @@ function judge(survey: Survey, candidate: Candidate, selection: Selection, evide
       hazard('wait', `another of our consumers reads queue ${name}`, 'Let only one installation read it'),
     objection,
   ].filter((one) => typeof one === 'object');
-  return { ...candidate, verdict, evidence, isExact, objection, hazards };
+  return { ...candidate, verdict, evidence, isExact, isConventional, objection, hazards };
 }
 
 export const matchesNothing = (pattern: string): string =>

@@ -17,6 +17,14 @@ function match(described: Described, known: Record<string, Known> = {}, selectio
 const taken = (...args: Parameters<typeof match>) =>
   match(...args).flatMap(({ queue, obstacle }) => (obstacle ? [] : queue.name));
 
+/** A service gets the key `new` from the exchange `bus`, and dead-letters to it with the key `failed`. Queue `x` is bound with `keys`. */
+const onBus = (keys: string[], more: Described['bindings'] = []): Described => ({
+  queues: { a: { 'dead-letter-exchange': 'bus', 'dead-letter-routing-key': 'failed', consumers: 1 }, x: {} },
+  exchanges: { bus: 'topic', other: 'fanout' },
+  bindings: [['bus', 'new', 'a'], ...keys.map((key): [string, string, string] => ['bus', key, 'x']), ...more],
+});
+const GIVEN_BACK = { givenBack: { neverDied: true } };
+
 type Row = [situation: string, described: Described, known?: Record<string, Known>];
 const counted = (consumers: number) => ({ counted: { ready: 0, consumers } });
 
@@ -26,6 +34,11 @@ describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
     true,
     true,
     [
+      ['it is bound to a shared exchange only with the key of deaths', onBus(['failed'])],
+      ['its wildcard matches no key of a service', onBus(['failed.#'])],
+      ['our own exchange is bound to it', onBus(['failed'], [['x.ingestion-redrive.bus', 'new', 'x']])],
+      ['its service has left AMQP 1.0', { queues: { a: SERVED, x: {} } }, { a: { usedOtherProtocol: true } }],
+      ['we have given back its dead letters', { queues: { a: SERVED, x: {} } }, { x: { givenBack: { neverDied: false } } }],
       ['its service is running', { queues: { a: SERVED, x: {} } }],
       ['we have once seen its service', { queues: { a: to('x'), x: {} } }, { a: { readerSeenAgo: 1e9 } }],
       ['its service has had deliveries', { queues: { a: { ...to('x'), ...statistics({ deliver: 1 }) }, x: {} } }],
@@ -47,6 +60,18 @@ describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
     false,
     true,
     [
+      ['it is also bound with a key that no death has', onBus(['failed', 'canceled'])],
+      ['its wildcard also matches the key of a service', onBus(['#'])],
+      ['it is also bound to an exchange that no death passes', onBus(['failed'], [['other', '', 'x']])],
+      ['its service uses AMQP 1.0', { queues: { a: { ...to('x'), links: 1 }, x: {} } }],
+      ['its service uses MQTT', { queues: { 'mqtt-subscription-aqos1': SERVED, x: {} } }],
+      [
+        'its stopped service has used AMQP 1.0',
+        { queues: { a: to('x'), x: {} } },
+        { a: { readerSeenAgo: 5, usedOtherProtocol: true } },
+      ],
+      ['we have given back its messages that never died', { queues: { a: SERVED, x: {} } }, { x: GIVEN_BACK }],
+      ['we have taken it, and got live messages by its binding', onBus(['#']), { x: { isTaken: true, neverDied: 1 } }],
       ['nothing has ever read the queue that feeds it', { queues: { a: to('x'), x: {} } }],
       [
         'an operator has looked into its delay queue',
@@ -74,6 +99,7 @@ describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
     true,
     true,
     [
+      ['we have taken it before, and got only deaths', onBus(['#']), { x: { isTaken: true } }],
       ['we have taken it before', { queues: { a: to('x'), x: {} } }, { x: { isTaken: true, neverDied: 1 } }],
       [
         'we have taken it before, with its dead-letter exchange',
@@ -133,6 +159,12 @@ test("an exact name takes an error queue to which a policy has given a dead-lett
   expect(taken(described, {}, { patterns: ['errors', 'work'] })).toEqual(['errors']);
 });
 
+test('a pattern for error queues leaves one to which we have given back messages that never died', () => {
+  const [described, selection] = [{ queues: { 'a.failed': {} } }, { patterns: ['*.failed'] }];
+  expect(taken(described, {}, selection)).toEqual(['a.failed']);
+  expect(taken(described, { 'a.failed': GIVEN_BACK }, selection)).toEqual([]);
+});
+
 test('a queue belongs to the desk that has claimed it first', () => {
   const queues = { a: SERVED, x: {} };
   const [ours, theirs] = [DESK.prefix, 'other.'].map((prefix): [string, string] => [prefix, 'x']);
@@ -179,6 +211,10 @@ describe('if one death reaches two queues', () => {
 
   test("we leave the copies of another desk's letters alone", () => {
     expect(taken({ ...described, claims: [['other.', 'x.all']] })).toEqual([]);
+  });
+
+  test('a hanging connection at the chosen one does not make us take the others', () => {
+    expect(taken(described, { 'x.all': { isTaken: true, oursUntil: -1, ...counted(1) } })).toEqual([]);
   });
 
   test('an outage of the chosen one does not make us take the others', () => {

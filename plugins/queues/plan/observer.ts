@@ -1,10 +1,13 @@
 // Gathers the evidence about the queues of a virtual host. Consumers store it, and other processes only read it.
+import { readGivenBackQueues } from '../../../db/destination/dead-letters/given-back-queues.ts';
 import { countDeadBySource, type DeadFromSource } from '../../../db/destination/dead-letters/queues.ts';
 import {
   hasOlderConsumer,
   keepOnlyListed,
+  noteOtherProtocols,
   noteReaders,
   noteUse,
+  readOtherProtocols,
   readSeenQueues,
   type SeenQueue,
 } from '../../../db/destination/dead-letters/seen-queues.ts';
@@ -28,7 +31,8 @@ const CLEANUP_INTERVAL = 3_600_000;
 
 const NO_EVIDENCE: Evidence = {
   ...{ readerSeenAgo: undefined, wasUsed: false, mayBePolled: false, canCountReaders: false },
-  ...{ isTaken: false, dead: 0, neverDied: 0, ready: undefined },
+  ...{ hasUnknownConsumer: false, usesOtherProtocol: false },
+  ...{ isTaken: false, givenBack: undefined, dead: 0, neverDied: 0, ready: undefined },
 };
 
 interface Options extends Pick<Selection, 'desk' | 'patterns'> {
@@ -95,6 +99,16 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
     cleanedAt = survey.takenAt;
   }
 
+  /** A service's protocol only shows while it is connected, and matters only if its queue dead-letters. */
+  async function storeProtocols(survey: Survey, stored: ReadonlySet<string>, database: Pool): Promise<void> {
+    const idsWhere = (uses: boolean) =>
+      [...survey.queues.values()]
+        .filter((queue) => queue.deadLettering && queue.usesOtherProtocol === uses)
+        .map(({ name }) => idOf(name))
+        .filter((id) => stored.has(id) !== uses);
+    await noteOtherProtocols(database, idsWhere(true), idsWhere(false));
+  }
+
   /** Call this once for each survey. Rejects if a server is unavailable. */
   return async (survey: Survey, count: Count): Promise<EvidenceOf> => {
     const ids = new Map([...survey.queues.keys()].map((name) => [name, idOf(name)]));
@@ -111,16 +125,23 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
     if (counts.size > 0) storedOf = await readStored();
     const sources = new Set(pool && (await readReceivingSources(pool)));
     const deadBySource = pool && (await readDead(pool));
+    const givenBackBySource = pool && (await readGivenBackQueues(pool));
+    const otherProtocols = new Set(pool && (await readOtherProtocols(pool)));
     if (pool && (await hasOlderConsumer(pool))) olderConsumerSeenAt = survey.takenAt;
 
     const [evidence, nextPolls] = [new Map<string, Evidence>(), new Map<string, Polls>()];
     for (const [name, queue] of survey.queues) {
       const source = sourceOfQueue(name, place);
-      const isTaken = sources.has(source) || (claimsIn(survey).get(name) ?? []).some((one) => isOfDesk(one, desk));
+      const claims = claimsIn(survey).get(name) ?? [];
+      const wasTaken = sources.has(source) || claims.some((one) => isOfDesk(one, desk));
+      const givenBack = givenBackBySource?.get(source);
+      const isTaken = wasTaken && !givenBack;
       const known = {
-        ...{ isTaken, stored: storedOf(name), counted: counts.get(name) },
+        ...{ isTaken, givenBack, stored: storedOf(name), counted: counts.get(name) },
         ...(deadBySource?.get(source) ?? { dead: 0, neverDied: 0 }),
-        wasReadByDesk: isTaken || wasClaimed(survey, name),
+        wasReadByDesk: wasTaken || wasClaimed(survey, name),
+        hasRival: claims.some((one) => !isOfDesk(one, desk)),
+        usedOtherProtocol: otherProtocols.has(ids.get(name) ?? ''),
         hasOlderReader: isTaken && survey.takenAt - olderConsumerSeenAt < OWN_READING_LASTS,
       };
       const weighed = weigh(queue, known, survey.takenAt, polls.get(name));
@@ -128,6 +149,7 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
       nextPolls.set(name, weighed.polls);
     }
     if (pool && stores) await store(survey, evidence, storedOf, pool);
+    if (pool && stores) await storeProtocols(survey, otherProtocols, pool);
     polls = nextPolls;
     return (name) => evidence.get(name) ?? NO_EVIDENCE;
   };

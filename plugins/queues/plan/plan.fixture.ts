@@ -9,11 +9,12 @@ export const DESK = { prefix: 'ingestion.', home: '%2F' };
 /** Has the facts about a queue that the survey lacks. */
 export type Known = Partial<Omit<Sources, 'stored'> & SeenQueue>;
 
-export function sourcesOf({ readerSeenAgo = null, wasUsed = false, mayCountUs = false, ...known }: Known): Sources {
-  const { isTaken = false, hasCountedUs = mayCountUs } = known;
+export function sourcesOf({ readerSeenAgo = null, wasUsed = false, oursUntil = null, ...known }: Known): Sources {
+  const { isTaken = false } = known;
   return {
+    ...{ givenBack: undefined, hasRival: false, usedOtherProtocol: false },
     ...{ counted: undefined, dead: 0, neverDied: 0, hasOlderReader: false, wasReadByDesk: isTaken, isTaken, ...known },
-    stored: { readerSeenAgo, wasUsed, mayCountUs, hasCountedUs },
+    stored: { readerSeenAgo, wasUsed, oursUntil },
   };
 }
 

@@ -1,9 +1,11 @@
 // Keeps the list of the queues that the patterns of a kind take, for the consumer that reads them.
 import type { Pool } from '../../../db/pool.ts';
+import { noteTakenAgain } from '../../../db/destination/dead-letters/given-back-queues.ts';
 import { hasOlderConsumer, noteReaders, readSeenQueues } from '../../../db/destination/dead-letters/seen-queues.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
-import { hashOfQueue, type ReadQueue } from '../queue.ts';
+import { hashOfQueue, type ReadQueue, sourceOfQueue } from '../queue.ts';
+import { hasAnnounced } from './evidence.ts';
 import type { Match } from './matches.ts';
 import { type Count, createObserver } from './observer.ts';
 import { matchesOfKind, selectionOf } from './selection.ts';
@@ -28,6 +30,11 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
       listedAt = new Map([...survey.queues.keys()].map((name) => [name, listedAt.get(name) ?? survey.takenAt]));
       const matches = matchesOfKind(read, survey, selection, evidenceOf);
       const open = matches.filter(({ obstacle, evidence }) => !obstacle && !evidence.mayBePolled);
+      const takenAgain = open.filter((match) => match.evidence.givenBack && knownAt(match, survey) <= survey.takenAt);
+      await noteTakenAgain(
+        pool,
+        takenAgain.map(({ queue }) => sourceOfQueue(queue.name, many)),
+      );
       const young = open.map((match) => knownAt(match, survey)).filter((at) => at > survey.takenAt);
       return {
         matches,
@@ -36,10 +43,10 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
       };
     },
 
-    /** Call this if AMQP has counted a consumer of the queue. It is stored as a reader, unless it may be our own. */
+    /** Call this if AMQP has counted a consumer of the queue. It is stored as a reader, unless it may be a hanging connection of ours. */
     async isOfAnotherProgram(name: string): Promise<boolean> {
       const id = hashOfQueue(many, name);
-      if ((await readSeenQueues(pool, [id])).get(id)?.mayCountUs || (await hasOlderConsumer(pool))) return false;
+      if (hasAnnounced((await readSeenQueues(pool, [id])).get(id)) || (await hasOlderConsumer(pool))) return false;
       await noteReaders(pool, [id]);
       return true;
     },

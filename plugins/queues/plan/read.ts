@@ -92,12 +92,12 @@ export const readPlans = async (
 /** Patterns for dead-letter queues, and for the queues of services. */
 export type QueuePatterns = Record<'deadLetterQueues' | 'services', readonly string[]>;
 
-/** Resolves with the patterns that match in none of the virtual hosts. If we can look at none, there is no evidence against a pattern. */
+/** Resolves with the patterns that match in none of the virtual hosts. Resolves with undefined if we can look at none. */
 export async function findUnmatched(
   env: NodeJS.ProcessEnv,
   patterns: QueuePatterns,
   virtualHosts: readonly string[] | undefined,
-): Promise<QueuePatterns> {
+): Promise<QueuePatterns | undefined> {
   const { deadLetterQueues, services } = patterns;
   const unmatchedHere = ({ survey, virtualHost }: Look): QueuePatterns => ({
     deadLetterQueues: unmatchedIn(candidatesIn(survey, deadLetterQueues), deadLetterQueues),
@@ -109,7 +109,8 @@ export async function findUnmatched(
   const names = await chooseVirtualHosts(env, virtualHosts);
   const looks = await lookAtEach(env, deadLetterQueues.length + services.length > 0 ? names : [], unmatchedHere);
   const found = looks.flatMap((one) => ('error' in one ? [] : one));
+  if (found.length === 0) return undefined;
   const inNone = (sort: keyof QueuePatterns) =>
-    patterns[sort].filter((pattern) => found.length > 0 && found.every((one) => one[sort].includes(pattern)));
+    patterns[sort].filter((pattern) => found.every((one) => one[sort].includes(pattern)));
   return { deadLetterQueues: inNone('deadLetterQueues'), services: inNone('services') };
 }

@@ -133,13 +133,12 @@ async function countOnce({ queue }: ReadQueue, rabbitmq: BrokerSettings, names: 
 
 /**
  * Whether an operator expects us to read the queue, so that an obstacle is worth a warning. A pattern also matches queues that are not for
- * us, such as delay queues. One that we have given up to another program counts again if its letters pile up without a reader.
+ * us, such as delay queues. One that we have taken counts until an operator gives it back.
  */
-function isExpected({ from, verdict, evidence, isExact, objection, obstacle }: Match): boolean {
+function isExpected({ from, evidence, isExact, isConventional, obstacle }: Match): boolean {
   if (!obstacle || isExact) return true;
-  if (!evidence.isTaken || from.length === 0) return false;
-  const isAbandoned = verdict.is === 'ask' || (evidence.readerSeenAgo ?? 0) > COURTESY;
-  return objection ? isAbandoned && Number(evidence.ready) > 0 : obstacle.topic !== 'copies';
+  // We still get each death of a queue that we leave for its copy, and `*` does not ask for error queues.
+  return evidence.isTaken && obstacle.topic !== 'copies' && (from.length > 0 || isConventional);
 }
 
 function leftAlone(match: Match, place: Place, isOwnedByRival: boolean): QueueNotice[] {

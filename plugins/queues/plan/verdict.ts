@@ -5,6 +5,7 @@ import type { Survey, SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { shellWord } from '../../../runtime/shell.ts';
 import type { Candidate } from './candidates.ts';
 import type { Evidence } from './evidence.ts';
+import { liveBindingOf } from './live-bindings.ts';
 
 /** `why` begins in lowercase, and has no period. */
 export type Verdict = { is: 'dead-letter queue' } | { is: 'ask' | 'service'; why: string };
@@ -13,21 +14,32 @@ export type EvidenceOf = (queue: string) => Evidence;
 
 export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf: EvidenceOf): Verdict {
   const { name } = queue;
-  const { readerSeenAgo, wasUsed, canCountReaders } = evidenceOf(name);
+  const { readerSeenAgo, wasUsed, canCountReaders, givenBack } = evidenceOf(name);
   const hasExchange = passesDeathsOn(survey, queue);
   if (readerSeenAgo === 0) return { is: 'service', why: `another program reads queue ${name}` };
   if (readerSeenAgo !== undefined || (wasUsed && hasExchange))
     return { is: 'service', why: `another program has read queue ${name}` };
 
   const ask = (why: string): Verdict => ({ is: 'ask', why });
+  if (givenBack?.neverDied) return ask(`we have given messages that never died back to queue ${name}`);
   if (from.length === 0 && !wasUsed) return ask(`no queue dead-letters to queue ${name}, but a program may fill it`);
   if (hasExchange) return ask(`queue ${name} has a dead-letter exchange, as the queue of a service has`);
   if (from.length > 0 && !from.some((feeder) => hasHadReader(survey.queues.get(feeder), evidenceOf(feeder))))
     return ask(
       `we have never seen a program read ${listOf(from)}, so queue ${name} may get delayed messages for a stopped service`,
     );
+  const live = from.length > 0 ? liveBindingOf(survey, queue) : undefined;
+  if (live)
+    return ask(
+      `queue ${name} may also get live messages, because no death is routed by the key ${JSON.stringify(live.key)} of exchange ${live.source}`,
+    );
   if (!canCountReaders) return ask(`RabbitMQ does not show us whether another program reads queue ${name}`);
   if (wasUsed) return ask(`the statistics show that queue ${name} has been read, perhaps by a program that is stopped`);
+  const converted = from.filter((feeder) => evidenceOf(feeder).usesOtherProtocol);
+  if (converted.length > 0)
+    return ask(
+      `a service reads ${listOf(converted)} over AMQP 1.0 or MQTT, and the messages that we take from queue ${name} lose the properties that AMQP 0-9-1 lacks`,
+    );
   return { is: 'dead-letter queue' };
 }
 
@@ -64,10 +76,10 @@ export function objectionTo(
   const leave = (remedy: string) => hazard('wait', verdict.why, remedy);
   const hasExchange = passesDeathsOn(survey, queue);
   if (verdict.is === 'ask') {
-    const wasTakenByMistake = wasUsed || (hasExchange && neverDied > 0);
+    const wasTakenByMistake = wasUsed || (neverDied > 0 && (hasExchange || liveBindingOf(survey, queue) !== undefined));
     // A pattern for error queues answers whether a program fills the queue, but not whether a stopped one reads it.
-    const isAnswered =
-      from.length === 0 ? isConventional && canCountReaders && !wasUsed : isTaken && !wasTakenByMistake;
+    const isErrorQueue = isConventional && canCountReaders && !wasUsed && !known.givenBack?.neverDied;
+    const isAnswered = from.length === 0 ? isErrorQueue : isTaken && !wasTakenByMistake;
     if (isExact || isAnswered) return undefined;
     return leave(`If it only holds failed messages, take it with ${takeFlagFor(queue.name)}`);
   }

@@ -9,7 +9,7 @@ import { firstAnswer, frameworksOf, isDelayQueue } from '../frameworks/all.ts';
 import type { FailedMessage, Headers, Report } from '../frameworks/framework.ts';
 import { asksForRetry, errorOfHeader, handmade } from '../frameworks/handmade.ts';
 import { textOf, textsOf } from '../frameworks/values.ts';
-import { inferQueue, routeAfterDelay } from '../inference.ts';
+import { inferQueue, mayBeLive, routeAfterDelay } from '../inference.ts';
 
 export interface Death extends Omit<Route, 'queue'> {
   message: string;
@@ -164,12 +164,13 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   const queue = report.queue ?? textOf(entry?.queue);
   const hasGivenUp = meaning === 'given up' || (isParked && (report.error !== undefined || (latest && !entry)));
   const ofService = asksForRetry(headers) ? 'rejected' : hasGivenUp ? 'reported' : undefined;
+  const how = ofService ?? textOf(entry?.reason);
   const inference = queue === undefined && survey ? inferQueue(message, route ?? {}, survey) : undefined;
   return {
     message: report.error ?? (entry ? describe(entry, options.virtualHost) : unexplained(options)),
     stack: report.stack,
     queue,
-    inferredQueue: inference?.queue,
+    inferredQueue: inference?.queue && !mayBeLive(message, { ...route, how }, survey) ? inference.queue : undefined,
     isAmbiguous: inference !== undefined && inference.candidates.length > 1,
     isParked,
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
@@ -182,7 +183,7 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
     hasTime: entries.length > 0 || report.time !== undefined,
     diedAt: timeOf(report, entry, entries),
     last: meaning === 'copied' ? meaning : (ofService ?? textOf(latest?.reason)),
-    how: ofService ?? textOf(entry?.reason),
+    how,
   };
 }
 

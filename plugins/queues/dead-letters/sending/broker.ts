@@ -106,14 +106,11 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
     /** Returns the broker operations for one batch of letters. */
     async begin(startedAt = performance.now()): Promise<Broker> {
       const deadline = startedAt + timeout;
-      const { major, found } = await request(deadline, async (_, { connection }) => ({
-        major: connection.major,
-        found: await surveyor.read(validSince, SURVEY_INTERVAL),
-      }));
+      const found = await request(deadline, () => surveyor.read(validSince, SURVEY_INTERVAL));
       // An old survey would be wrong about consumers and bindings, and we are more cautious without one.
       const view = found.error === undefined ? found : { error: found.error };
       return {
-        ...{ view, major, deadline },
+        ...{ view, deadline },
         async depthOf(name, since) {
           const counts = await request(deadline, ({ counter }) => counter(name)(since));
           return withStatistics(counts, name, view.survey, pollerCheckOf(name)(view.survey));

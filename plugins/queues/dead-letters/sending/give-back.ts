@@ -1,6 +1,7 @@
 // Decides which dead and retrying letters can return to the dead-letter queues that we took them from, and leaves the broker afterward.
 import { writeAudit } from '../../../../db/destination/access/users.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../../db/destination/dead-letters/fates.ts';
+import { noteGivenBack } from '../../../../db/destination/dead-letters/given-back-queues.ts';
 import { readVirtualHostNames } from '../../../../db/destination/dead-letters/origins.ts';
 import { prepareDestination } from '../../../../db/destination/prepare.ts';
 import { isTiedToBroker } from '../../../../db/destination/recovery/pairing.ts';
@@ -16,9 +17,10 @@ import { ConfigurationError } from '../../../../runtime/configuration.ts';
 import { createLogger } from '../../../../runtime/logger.ts';
 import { shellWord } from '../../../../runtime/shell.ts';
 import { brokerIn, homeOf, type Look, withDatabase, withSurvey } from '../../plan/look.ts';
+import { sourceOfQueue } from '../../queue.ts';
 import { findKindsWithLetters, heldLetters } from './held.ts';
 import type { KeptLetter } from '../kept.ts';
-import { releaseClaims, removeExchanges } from '../leaving.ts';
+import { listTakenQueues, releaseClaims, removeExchanges } from '../leaving.ts';
 import {
   belongsTo,
   describePlace,
@@ -140,12 +142,18 @@ async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }
 /** Fills in what the visit would give back. With patterns, a virtual host that we cannot enter does not stop the others. */
 async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, options: GivingBack): Promise<void> {
   try {
-    await withSurvey(env, options.virtualHosts && visit.virtualHost, async ({ survey, connection }) => {
+    await withSurvey(env, options.virtualHosts && visit.virtualHost, async (look) => {
+      const { survey, connection } = look;
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
       visit.planned = await planReturns(pool, visit, options, (kind, letter) => checks.get(kind)?.(letter));
+      // A queue can be given back without letters, so that we stop expecting to read it.
+      const { queue } = options;
+      const taken = queue !== undefined && visit.planned.length === 0 ? await listTakenQueues(pool, look) : [];
+      for (const name of taken.filter((one) => isWanted(one, visit.virtualHost, options)))
+        visit.planned.push({ kind: DESK_KIND, name, queue: shownName(name, look.place), letters: 0, ids: [], bytes: 0 });
       visit.place = describePlace(placeOf(connection));
-      for (const one of visit.planned.filter(isOpen)) {
+      for (const one of visit.planned.filter((each) => isOpen(each) && each.letters > 0)) {
         const hazards = await hazardsOf(one, survey, connection);
         [one.refusal, one.warning] = [obstacleIn(hazards), hazards[0]].map((found) => found && describeHazard(found));
       }
@@ -160,6 +168,7 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
 async function returnAll(pool: Pool, look: Look, { virtualHost, kinds, planned }: Visit, options: GivingBack) {
   const publisher = createPublisher(look.connection);
   const here = planned.filter(isOpen);
+  if (options.queue !== undefined) for (const one of here) await noteGivenBack(pool, sourceOfQueue(one.queue), one.ids);
   for (const one of here) await returnLetters(pool, kinds, one, publisher);
   const left = planned.filter(({ letters }) => letters > 0);
   await releaseClaims(

@@ -41,8 +41,6 @@ export interface Plan {
 
 export interface Lookups extends Pick<Surroundings, 'depthOf'> {
   view: View;
-  /** The broker's major version. */
-  major: number;
   /** Lists the permissions that we lack to send through an exchange. */
   missingPermissions: (through: Through) => Promise<string[]>;
 }
@@ -93,7 +91,8 @@ export function createPlanner(lookups: Lookups) {
       isCanary: options.isCanary,
       isRetry: options.retriesOf !== undefined,
       parked: parkedThrough(letter, queue),
-      mayBeConverted: broker.major >= 4 || Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
+      mayBeConverted:
+        survey?.queues.get(queue)?.usesOtherProtocol ?? Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
     };
   }
 
@@ -243,8 +242,8 @@ function inferKey(
     : { exchange: undefined, routingKey: undefined };
 }
 
-/** Headers that RabbitMQ adds when it converts a message from another protocol. Most converted messages have none. */
-const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$|message-id$|correlation-id$)/;
+/** Headers that RabbitMQ adds when it converts a message from another protocol. They only decide if we cannot see the service's consumers. */
+const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$)/;
 
 /** Says how the message that the service receives differs from the one that it received the first time. */
 function changesOf({ route, mayBeConverted }: Needs, through: Through): Hazard[] {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { type Described, surveyLike } from '../../../../rabbitmq/survey.fixture.ts';
 import type { View } from '../../../../rabbitmq/survey.ts';
 import { deathOf } from '../reading/death.ts';
@@ -42,7 +42,7 @@ function plan(
 ) {
   const death = { ...deathOf(messageOf({ queue: 'dead', headers }, Buffer.alloc(0))), hashes };
   const planReturn = createPlanner({
-    ...{ view, major: 3 },
+    view,
     depthOf(name) {
       if (name === down) return Promise.resolve('down');
       const queue = survey.queues.get(name);
@@ -215,4 +215,42 @@ test.each([
     verdict: 'wait',
     text: expect.stringContaining('the dead-letter queue dead is down') as string,
   });
+});
+
+describe('a message with no record of a death', () => {
+  const live = { exchange: 'shop', routingKey: 'refund' };
+  const view = { survey: surveyLike({ ...BROKER, queues: { ...BROKER.queues, strict: {} } }) };
+  const inferring = { options: {}, view };
+
+  test('is refused if it has not come by a route of deaths', async () => {
+    expect(await plan({}, { exchange: 'errors', routingKey: 'any' }, inferring)).toEqual({
+      ...refused('no record of a death'),
+      candidates: ['mail'],
+    });
+  });
+
+  test('is refused without a survey, although an earlier release has inferred its queue', async () => {
+    const letter = { ...live, death: { inferredQueue: 'mail', hashes } };
+    expect(await plan({}, letter, { options: {}, view: {} })).toEqual(refused('no record of a death'));
+  });
+
+  test('goes to the queue that an operator has chosen', async () => {
+    expect(await plan({}, { ...live, sendTo: 'refunds' }, inferring)).toMatchObject({ route: { queue: 'refunds' } });
+  });
+
+  test('returns to the only feeder if it has come the way that its deaths do', async () => {
+    expect(await plan({}, {}, inferring)).toMatchObject({ route: { queue: 'mail' } });
+  });
+});
+
+test.each<[service: string, Described['queues'][string], headers: object, isWarned: boolean]>([
+  ['consumes over AMQP 0-9-1', { consumers: 1 }, { 'x-opt-tenant': 'a' }, false],
+  ['consumes over AMQP 1.0', { links: 1 }, {}, true],
+  ['is stopped', {}, { 'x-correlation-id': 'a' }, false],
+  ['is stopped, and the letter has an annotation', {}, { 'x-opt-tenant': 'a' }, true],
+])('the warning about lost properties if the service %s', async (_, billing, headers, isWarned) => {
+  const view = { survey: surveyLike({ ...BROKER, queues: { ...BROKER.queues, billing } }) };
+  const planned = await plan({ ...died('billing', 'rejected'), ...headers }, {}, { view });
+  expect(planned).toHaveProperty('route');
+  expect(JSON.stringify(planned).includes('AMQP 1.0')).toBe(isWarned);
 });

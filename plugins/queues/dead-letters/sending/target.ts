@@ -9,7 +9,7 @@ import { deadLetterRouteOf } from '../../../../rabbitmq/routing.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { ownQueuesIn } from '../../plan/candidates.ts';
 import { prefixedIn, recordedRouteOf } from '../frameworks/handmade.ts';
-import { boundByKey, type Inference, inferQueue, reachedBy, routeAfterDelay } from '../inference.ts';
+import { boundByKey, type Inference, inferQueue, mayBeLive, reachedBy, routeAfterDelay } from '../inference.ts';
 import type { KeptLetter } from '../kept.ts';
 import { messageOfKept } from '../message.ts';
 import { deadLetteringOf, deathOf, frameworkReportOf, lastDeathOf } from '../reading/death.ts';
@@ -75,6 +75,8 @@ export async function targetOf(
       `it expired in ${origin.delayedIn}, which has no consumer and may be a delay queue before its own${hint}`,
     );
   if (queue === undefined) return refuse(`its headers do not name the queue in which it died${hint}`);
+  if (given === undefined && neverDied(origin, letter, options, broker.survey))
+    return refuse(`it has no record of a death, so it may be a live message that a service has already processed`);
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
   const isNamedByService =
@@ -90,6 +92,11 @@ export async function targetOf(
   // The message is going to a different queue, so drop the routing key if it is just the original queue's name.
   const isOtherAddress = routingKey === recorded.queue && exchange === undefined && basis !== 'routingKey';
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
+}
+
+function neverDied(origin: Origin, letter: KeptLetter, { errorHeader }: SendingBack, survey: Survey | undefined) {
+  const message = messageOfKept(letter);
+  return mayBeLive(message, { ...origin, how: deathOf(message, { errorHeader }).how }, survey);
 }
 
 const isOfDesk = (queue: string, survey: Survey): boolean => claimsIn(survey).has(queue) || ownQueuesIn(survey)(queue);

@@ -1,0 +1,91 @@
+// Checks the patterns in the flags of `desk`. A typo is refused, but a queue that a team has deleted must not stop the desk of all others.
+import { destinationIn } from '../config/database.ts';
+import {
+  type FlagPattern,
+  noteMatchedPatterns,
+  readMatchedPatterns,
+  readQueuesOfLetters,
+} from '../db/destination/dead-letters/matched-patterns.ts';
+import type { Pool } from '../db/pool.ts';
+import { matchesQueue } from '../messages/virtual-hosts.ts';
+import { brokerIn, findUnmatched, homeOf, matchesNothing, withDatabase } from '../plugins/preset/desk.ts';
+import { ConfigurationError } from '../runtime/configuration.ts';
+import { retry } from '../runtime/keep-running.ts';
+import type { Host } from '../runtime/lifecycle.ts';
+import { fits } from '../runtime/wildcards.ts';
+import type { DeskFlags } from './desk-flags.ts';
+import { settingsIn } from './desk-settings.ts';
+import { plain } from './desk/text.ts';
+
+const patternsOf = (take: readonly string[], noRetry: readonly string[]): FlagPattern[] => [
+  ...take.map((pattern) => ({ flag: '--take' as const, pattern })),
+  ...noRetry.map((pattern) => ({ flag: '--no-retry' as const, pattern })),
+];
+
+const isAmong = (patterns: readonly FlagPattern[], { flag, pattern }: FlagPattern): boolean =>
+  patterns.some((one) => one.flag === flag && one.pattern === pattern);
+
+const describeTypo = ({ flag, pattern }: FlagPattern): string =>
+  flag === '--take'
+    ? `--take: ${matchesNothing(pattern)}`
+    : `--no-retry: the pattern ${JSON.stringify(pattern)} matches no queue of a service. Name the queue in which the messages die, and not its dead-letter queue`;
+
+const describeRetired = ({ flag, pattern }: FlagPattern): string =>
+  `${flag}: the pattern ${JSON.stringify(pattern)} no longer matches a queue. If that queue is gone for good, remove the flag`;
+
+/** Returns a pattern that has never matched. The stored letters also count, because they can be older than the record of matches. */
+async function findTypo(pool: Pool, unmatched: readonly FlagPattern[], home: string): Promise<FlagPattern | undefined> {
+  const matched = await readMatchedPatterns(pool);
+  const unknown = unmatched.filter((one) => !isAmong(matched, one));
+  if (unknown.length === 0) return undefined;
+  const queues = await readQueuesOfLetters(pool);
+  // The shown name of a queue in another virtual host ends with that host.
+  const matches = (pattern: string, name: string) =>
+    matchesQueue(pattern, { name, virtualHost: home }) || fits(`${pattern}@*`.split('*'), name);
+  return unknown.find(({ flag, pattern }) =>
+    flag === '--take'
+      ? !queues.some(({ takenFrom }) => matches(pattern, takenFrom))
+      : !queues.some(({ takenFrom, diedIn }) => diedIn !== takenFrom && matches(pattern, diedIn)),
+  );
+}
+
+export interface CheckedPatterns {
+  matched: FlagPattern[];
+  /** Has a text for each pattern that has matched before, but no longer does. */
+  warnings: string[];
+}
+
+/** Rejects with a `ConfigurationError` if a pattern has never matched. A misspelled exemption would run messages twice. */
+export async function checkPatterns(
+  { take = [], noRetry = [], vhost }: DeskFlags,
+  env: NodeJS.ProcessEnv,
+): Promise<CheckedPatterns> {
+  const settings = settingsIn(env);
+  const deadLetterQueues = take.filter((pattern) => pattern !== '*');
+  const found = await findUnmatched(settings, { deadLetterQueues, services: noRetry }, vhost);
+  if (!found) return { matched: [], warnings: [] };
+  const unmatched = patternsOf(found.deadLetterQueues, found.services);
+  const url = destinationIn(settings);
+  const typo =
+    url === undefined || unmatched.length === 0
+      ? unmatched[0]
+      : await withDatabase(url, 'desk: checking', (pool) => findTypo(pool, unmatched, homeOf(brokerIn(settings))));
+  if (typo) throw new ConfigurationError(plain(describeTypo(typo)));
+  return {
+    matched: patternsOf(deadLetterQueues, noRetry).filter((one) => !isAmong(unmatched, one)),
+    warnings: unmatched.map((one) => plain(describeRetired(one))),
+  };
+}
+
+/** Stores the matches in the background, because the consumer may still have to migrate the database. */
+export function rememberMatches(url: string, matched: readonly FlagPattern[], { closers, logger }: Host): void {
+  if (matched.length === 0) return;
+  const stopping = new AbortController();
+  const store = () => withDatabase(url, 'desk: storing patterns', (pool) => noteMatchedPatterns(pool, matched));
+  const onFailure = (err: unknown) => logger.debug({ err }, 'storing the matched patterns failed and will be retried');
+  const storing = retry(store, { stop: stopping.signal, onFailure }).catch(onFailure);
+  closers.push('matched patterns', async () => {
+    stopping.abort();
+    await storing;
+  });
+}
