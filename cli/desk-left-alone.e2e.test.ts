@@ -85,7 +85,9 @@ test('the desk starts although the queues in its flags were deleted, but still r
   const service = await startFailing(channel, 'mail');
   const flags = ['--take', '*', '--take', 'mail.*', '--retry', '1s', '--no-retry', 'mai*'];
   const first = await startDesk(env, flags);
-  await eventually(async () => expect(await queryOnce(database.url, 'table ingestion.matched_patterns')).toHaveLength(2));
+  await eventually(async () =>
+    expect(await queryOnce(database.url, 'table ingestion.matched_patterns')).toHaveLength(2),
+  );
   await first.stop();
   await service.stop();
   for (const queue of ['mail', 'mail.dlq']) await channel.deleteQueue(queue);

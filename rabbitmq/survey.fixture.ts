@@ -4,7 +4,10 @@ import { CONSUMER_TAG } from './subscription.ts';
 import { type Survey, surveyOf } from './survey.ts';
 
 /** A queue's other fields are its arguments, without `x-`. `listed` overrides fields of the management API. `links` counts consumers of AMQP 1.0. */
-type DescribedQueue = { type?: string; consumers?: number; ours?: number; links?: number; listed?: object } & Record<string, unknown>;
+type DescribedQueue = { type?: string; consumers?: number; ours?: number; links?: number; listed?: object } & Record<
+  string,
+  unknown
+>;
 
 export interface Described {
   queues: Record<string, DescribedQueue>;

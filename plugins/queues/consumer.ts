@@ -267,7 +267,10 @@ async function consumeQueue(
   }
 
   try {
-    await keepRunning((works) => session(works).catch(checkForDeletion), { stop, onFailure: (error) => fails(step, error) });
+    await keepRunning((works) => session(works).catch(checkForDeletion), {
+      stop,
+      onFailure: (error) => fails(step, error),
+    });
   } finally {
     await Promise.all([lane.close(), custody?.leave()]);
   }

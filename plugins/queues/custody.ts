@@ -58,7 +58,9 @@ export function createCustody(read: ReadQueue, { configuration, pool, logger, st
       pool,
       logger,
       placeOf: (connection) =>
-        settled?.connection === connection ? { marker: settled.host.marker, survey: surveyor.last().survey } : undefined,
+        settled?.connection === connection
+          ? { marker: settled.host.marker, survey: surveyor.last().survey }
+          : undefined,
       hasSent: () => sendersOf(configuration.rabbitmq).delete(kind.name),
     }),
     /**

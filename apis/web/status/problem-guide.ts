@@ -174,7 +174,8 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   data_lost: {
     topic: PROCESSES,
-    meaning: "Your database has lost commits, or RabbitMQ has started without its data. For other programs' dead letters, it names the queues and the period.",
+    meaning:
+      "Your database has lost commits, or RabbitMQ has started without its data. For other programs' dead letters, it names the queues and the period.",
     action: 'Follow [Recovery](../recovery.md), and then run `recovery done`.',
     fields: ['', '`since`, and what was lost in `detail`'],
   },

@@ -26,7 +26,9 @@ test('the migration forgets only those readers that may have been our own hangin
   );
   const folder = new URL('../migrations/', import.meta.url);
   const file = readdirSync(folder).find((name) => name.endsWith('_queue_history.sql')) ?? expect.unreachable();
-  await pool.query('drop table ingestion.given_back_queues, ingestion.other_protocol_queues, ingestion.matched_patterns');
+  await pool.query(
+    'drop table ingestion.given_back_queues, ingestion.other_protocol_queues, ingestion.matched_patterns',
+  );
   await pool.query(readFileSync(new URL(file, folder), 'utf8'));
 
   const seen = await readSeenQueues(pool, [hung, neverRead, longAfter]);

@@ -84,7 +84,11 @@ const queuesByFramework = (message: FailedMessage, survey: Survey | undefined): 
  * Whether a message has no record of a death, and has not arrived the way that dead letters do. It may then be a live message, which
  * the service behind the same exchange has already processed. `how` is the recorded reason of its death.
  */
-export function mayBeLive(message: FailedMessage, death: Address & { how?: string | undefined }, survey: Survey | undefined): boolean {
+export function mayBeLive(
+  message: FailedMessage,
+  death: Address & { how?: string | undefined },
+  survey: Survey | undefined,
+): boolean {
   if (death.how !== undefined || death.routingKey !== undefined || queuesByFramework(message, survey)) return false;
   return !survey || !isRouteOfDeaths(survey, message.queue, message.exchange, message.routingKey);
 }

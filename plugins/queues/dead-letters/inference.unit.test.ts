@@ -59,7 +59,8 @@ test('a live message is not blamed on the service whose deaths share its exchang
     ],
   });
   const inferredFor = (routingKey: string, headers = {}) =>
-    deathOf(messageOf({ queue: 'archive', exchange: 'bus', routingKey, headers }, Buffer.alloc(0)), { survey }).inferredQueue;
+    deathOf(messageOf({ queue: 'archive', exchange: 'bus', routingKey, headers }, Buffer.alloc(0)), { survey })
+      .inferredQueue;
   expect(inferredFor('print')).toBeUndefined();
   expect(inferredFor('failed')).toBe('label');
   expect(inferredFor('print', { 'x-error': 'out of paper' })).toBe('label');

@@ -1,4 +1,5 @@
 // Finds the queues of a virtual host that may hold dead letters. It is a pure function of the survey.
+import { claimsIn } from '../../../rabbitmq/claims.ts';
 import { feedersOf } from '../../../rabbitmq/dead-lettering.ts';
 import { isServed } from '../../../rabbitmq/hazards/hazard.ts';
 import { MARKER } from '../../../rabbitmq/markers.ts';
@@ -50,12 +51,17 @@ const isDelayFor = (feeder: SurveyedQueue, queue: SurveyedQueue): boolean =>
 export function candidatesIn(survey: Survey, patterns: readonly string[]): Candidate[] {
   const { queues, fed } = queuesIn(survey);
   const named = patterns.flatMap((name) => survey.queues.get(name) ?? []);
+  // A taken queue stays a candidate when another program begins to consume it, so that we can say why we leave it alone.
+  const isContested = (queue: SurveyedQueue) => isServed(queue) && claimsIn(survey).has(queue.name);
   const conventional = queues.filter(
-    (queue) => isShared(queue) && patterns.some((one) => matchesPattern(one, queue.name)) && isErrorQueue(queue),
+    (queue) =>
+      isShared(queue) &&
+      patterns.some((one) => matchesPattern(one, queue.name)) &&
+      (isErrorQueue(queue) || isContested(queue)),
   );
   const isFed = new Set(fed.map(({ queue }) => queue));
   const unfed = [...new Set([...named, ...conventional])].filter(
-    (queue) => !isNamedByMistake(queue) && !isFed.has(queue),
+    (queue) => (!isNamedByMistake(queue) || isContested(queue)) && !isFed.has(queue),
   );
   return [...fed, ...unfed.map((queue) => ({ queue, from: [] }))];
 }

@@ -22,7 +22,9 @@ test.each(['paid.eu', '*.eu', '#', 'a'])('a death that keeps its routing key can
 });
 
 test('a death cannot use a key that its queue never gets', () => {
-  expect(liveKeyOf(TOPICS, [...SERVICE, ...binding('dlx', 'paid.*', 'x'), ...binding('dlx', 'sent', 'x')])).toBe('sent');
+  expect(liveKeyOf(TOPICS, [...SERVICE, ...binding('dlx', 'paid.*', 'x'), ...binding('dlx', 'sent', 'x')])).toBe(
+    'sent',
+  );
 });
 
 test('a death can have any key if its queue is bound to a fanout exchange', () => {

@@ -38,7 +38,11 @@ describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
       ['its wildcard matches no key of a service', onBus(['failed.#'])],
       ['our own exchange is bound to it', onBus(['failed'], [['x.ingestion-redrive.bus', 'new', 'x']])],
       ['its service has left AMQP 1.0', { queues: { a: SERVED, x: {} } }, { a: { usedOtherProtocol: true } }],
-      ['we have given back its dead letters', { queues: { a: SERVED, x: {} } }, { x: { givenBack: { neverDied: false } } }],
+      [
+        'we have given back its dead letters',
+        { queues: { a: SERVED, x: {} } },
+        { x: { givenBack: { neverDied: false } } },
+      ],
       ['its service is running', { queues: { a: SERVED, x: {} } }],
       ['we have once seen its service', { queues: { a: to('x'), x: {} } }, { a: { readerSeenAgo: 1e9 } }],
       ['its service has had deliveries', { queues: { a: { ...to('x'), ...statistics({ deliver: 1 }) }, x: {} } }],
@@ -164,6 +168,15 @@ test('a pattern for error queues leaves one to which we have given back messages
   expect(taken(described, {}, selection)).toEqual(['a.failed']);
   expect(taken(described, { 'a.failed': GIVEN_BACK }, selection)).toEqual([]);
 });
+
+test.each(['errors', '*errors'])(
+  '%s says why it leaves a taken error queue that another program consumes',
+  (pattern) => {
+    const described: Described = { queues: { errors: { consumers: 1 } }, claims: [[DESK.prefix, 'errors']] };
+    const [found] = match(described, { errors: { isTaken: true } }, { patterns: [pattern] });
+    expect(found?.obstacle?.text).toBe('another program reads queue errors');
+  },
+);
 
 test('a queue belongs to the desk that has claimed it first', () => {
   const queues = { a: SERVED, x: {} };

@@ -49,7 +49,11 @@ export const selectAll = (desk: Selection['desk']): Selection => ({
 function errorQueueOf({ queue, verdict, evidence, objection, hazards }: Match): ErrorQueue {
   const { name } = queue;
   const pattern = errorQueuePatternOf(queue) ?? name;
-  const needsName = evidence.wasUsed || evidence.givenBack?.neverDied === true || verdict.is !== 'ask' || !namesErrorQueue(pattern, queue);
+  const needsName =
+    evidence.wasUsed ||
+    evidence.givenBack?.neverDied === true ||
+    verdict.is !== 'ask' ||
+    !namesErrorQueue(pattern, queue);
   const obstacle = obstacleIn(hazards.filter((one) => one !== objection || verdict.is !== 'ask'));
   return {
     queue: name,

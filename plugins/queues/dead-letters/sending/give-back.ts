@@ -151,7 +151,14 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       const { queue } = options;
       const taken = queue !== undefined && visit.planned.length === 0 ? await listTakenQueues(pool, look) : [];
       for (const name of taken.filter((one) => isWanted(one, visit.virtualHost, options)))
-        visit.planned.push({ kind: DESK_KIND, name, queue: shownName(name, look.place), letters: 0, ids: [], bytes: 0 });
+        visit.planned.push({
+          kind: DESK_KIND,
+          name,
+          queue: shownName(name, look.place),
+          letters: 0,
+          ids: [],
+          bytes: 0,
+        });
       visit.place = describePlace(placeOf(connection));
       for (const one of visit.planned.filter((each) => isOpen(each) && each.letters > 0)) {
         const hazards = await hazardsOf(one, survey, connection);

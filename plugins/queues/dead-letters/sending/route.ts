@@ -92,7 +92,8 @@ export function createPlanner(lookups: Lookups) {
       isRetry: options.retriesOf !== undefined,
       parked: parkedThrough(letter, queue),
       mayBeConverted:
-        survey?.queues.get(queue)?.usesOtherProtocol ?? Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
+        survey?.queues.get(queue)?.usesOtherProtocol ??
+        Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
     };
   }
 
