@@ -19,7 +19,8 @@ export function addressesOf(running: readonly Running[], password: string | unde
     // The URL of a user-provided server may contain a password, so redact it.
     if (isOwn) return [[title, withoutPassword(url), noteIfOwn ?? `your ${settings[0] ?? ''}`]];
     const login = asksForLogin ? `user ${USER}, password ${password ?? 'from SERVERS_PASSWORD, see .env'}` : note;
-    const address = [numbered(title, copy), (password === undefined ? withoutPassword(url) : url) + path, login];
+    const shown = password === undefined && url.includes('@') ? withoutPassword(url) : url;
+    const address = [numbered(title, copy), shown + path, login];
     if (copy > 1) return [address];
     const pages = isWeb(service) ? [...links, ['dead-letter desk', '/desk', desk] as const] : links;
     return [address, ...pages.map(([name, page, about]) => [name, url + page, about])];

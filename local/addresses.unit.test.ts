@@ -178,3 +178,10 @@ test('the hint for a kind that needs a token says where to get it', () => {
     /\. '\/data\/running\.env'\n +curl .*\$INGESTION_TOKEN/,
   );
 });
+
+test('without the password, the addresses differ only where it was', () => {
+  const { running } = layOut(demonstration, { ...PLACE, password: 'made-up' }, {});
+  const urlsWith = (password?: string) => addressesOf(running, password, '').map(([, url = '']) => url);
+  expect(urlsWith()).toEqual(urlsWith('made-up').map((url) => url.replace('made-up', '***')));
+  expect(addressesOf(running, undefined, '').join()).not.toContain('made-up');
+});

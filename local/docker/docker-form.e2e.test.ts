@@ -99,7 +99,7 @@ test('several storefronts are shown with the ports that Docker chose, and make b
   await untilItSays(launcher, 'Ctrl-C stops everything');
   const shown = launcher.output();
   expect(shown).toMatch(
-    /storefront +http:\/\/127\.0\.0\.1:18000 .*\n +shop .*\n +dead-letter desk .*:18000\/desk .*first-password/,
+    /storefront +http:\/\/127\.0\.0\.1:18000 .*\n +shop .*\n +dead-letter desk .*:18000\/desk .*operator-password/,
   );
   expect(shown).toMatch(/storefront_2 +http:\/\/127\.0\.0\.1:18003 .*\n +storefront_3 +http:\/\/127\.0\.0\.1:18004 /);
   expect(await readFile(join(folder, 'data', 'running.env'), 'utf8')).toContain(`BALANCE_URL='http://127.0.0.1:18000'`);
