@@ -84,9 +84,9 @@ function judge(survey: Survey, candidate: Candidate, selection: Selection, evide
   const { queue } = candidate;
   const { name, type, isAutoDelete, consumers } = queue;
   const { desk, patterns, retriesOf, isForbidden } = selection;
-  const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf), evidenceOf(name)];
   const isExact = patterns.includes(name);
   const isConventional = patterns.some((pattern) => namesErrorQueue(pattern, queue));
+  const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf, isConventional), evidenceOf(name)];
   const objection = objectionTo(survey, candidate, verdict, { ...evidence, isExact, isConventional });
   const hazards = [
     isForbidden?.(name) &&

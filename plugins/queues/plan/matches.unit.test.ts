@@ -178,6 +178,16 @@ test.each(['errors', '*errors'])(
   },
 );
 
+test('a pattern for error queues explains the binding by which a service parks its failures beside its rejections', () => {
+  const described: Described = {
+    queues: { a: { ...to('a.failed'), consumers: 1 }, 'a.failed': {} },
+    exchanges: { errors: 'fanout' },
+    bindings: [['errors', '', 'a.failed']],
+  };
+  expect(taken(described)).toEqual([]);
+  expect(taken(described, {}, { patterns: ['*.failed'] })).toEqual(['a.failed']);
+});
+
 test('a queue belongs to the desk that has claimed it first', () => {
   const queues = { a: SERVED, x: {} };
   const [ours, theirs] = [DESK.prefix, 'other.'].map((prefix): [string, string] => [prefix, 'x']);

@@ -12,7 +12,8 @@ export type Verdict = { is: 'dead-letter queue' } | { is: 'ask' | 'service'; why
 
 export type EvidenceOf = (queue: string) => Evidence;
 
-export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf: EvidenceOf): Verdict {
+/** `isConventional` says that a pattern for error queues matches it, which explains the bindings by which a program parks its failures. */
+export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf: EvidenceOf, isConventional: boolean): Verdict {
   const { name } = queue;
   const { readerSeenAgo, wasUsed, canCountReaders, givenBack } = evidenceOf(name);
   const hasExchange = passesDeathsOn(survey, queue);
@@ -28,7 +29,7 @@ export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf
     return ask(
       `we have never seen a program read ${listOf(from)}, so queue ${name} may get delayed messages for a stopped service`,
     );
-  const live = from.length > 0 ? liveBindingOf(survey, queue) : undefined;
+  const live = from.length > 0 && !isConventional ? liveBindingOf(survey, queue) : undefined;
   if (live)
     return ask(
       `queue ${name} may also get live messages, because no death is routed by the key ${JSON.stringify(live.key)} of exchange ${live.source}`,
