@@ -11,6 +11,7 @@ import {
   parsedOf,
   parsedOfKept,
 } from './body.ts';
+import { hasCredentials } from './credentials.ts';
 import { isInvalidMessage, isPlain, storableText, textOf } from './failure.ts';
 import { type Mask, maskOf, maskOfBody, withResults } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
@@ -57,6 +58,7 @@ export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersi
       withDecodedBody(content.kind, parsed),
       'message' in content && content.message,
     );
+  else if ('metadata' in content && hasCredentials(parsed)) content.mask = maskOf([], parsed);
   return content;
 }
 
@@ -181,10 +183,10 @@ function readKept(message: Message, kinds: Kinds): Content {
   }
 }
 
-/** Returns a mask that redacts this message's hidden values from text such as errors, or undefined if the kind has no `hide` option. */
+/** Returns a mask that redacts this message's hidden values from text such as errors, or undefined if it has nothing to hide. */
 export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined {
   const kind = kinds.get(message.kind);
-  if (!kind?.hide) return undefined;
+  if (!kind?.hide) return message.content && 'kind' in message.content ? message.content.mask : undefined;
   const content = contentOf(message, kinds);
   if ('kind' in content) return content.mask;
   const body = message.asciiBody ?? message.body();

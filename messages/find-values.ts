@@ -2,6 +2,7 @@
 // one layer at a time and searches each layer. The depth is capped, which keeps the running time linear in the text length.
 import { isUtf8 } from 'node:buffer';
 import { decodeHTMLStrict } from 'entities/decode';
+import { HIDDEN } from '../runtime/added-values.ts';
 
 export interface Span {
   from: number;
@@ -61,6 +62,37 @@ export function createFinder(values: Iterable<string>): (text: string, only?: 'w
   return (text, only) => (exact.length === 0 ? [] : find(text, MAX_LAYERS, false, only ? wholeIn : inFolded));
 }
 
+/** Runs `search` on the text, and again after decoding each layer of escapes. The spans refer to the given text. */
+export function searchLayers(text: string, search: (layer: string) => Span[], layers = MAX_LAYERS): Span[] {
+  const below = (decoded: string) =>
+    layers === 0 || decoded === text ? [] : searchLayers(decoded, search, layers - 1);
+  return [...search(text), ...through(ESCAPES, text, below)];
+}
+
+/** Sorts the spans, and joins those that overlap. */
+export function mergeSpans(spans: readonly Span[]): Span[] {
+  const merged: Span[] = [];
+  for (const { from, to } of spans.toSorted((a, b) => a.from - b.from)) {
+    const last = merged.at(-1);
+    if (last && from < last.to) last.to = Math.max(last.to, to);
+    else merged.push({ from, to });
+  }
+  return merged;
+}
+
+/** Replaces the spans with the placeholder. It leaves earlier placeholders alone, because a stored text can be masked again. */
+export function maskSpans(text: string, spans: readonly Span[]): string {
+  const isInPlaceholder = ({ from, to }: Span) =>
+    text.slice(Math.max(0, to - HIDDEN.length), from + HIDDEN.length).includes(HIDDEN) && to - from <= HIDDEN.length;
+  let masked = '';
+  let end = 0;
+  for (const { from, to } of mergeSpans(spans.filter((span) => !isInPlaceholder(span)))) {
+    masked += text.slice(end, from) + HIDDEN;
+    end = to;
+  }
+  return (masked + text.slice(end)).toWellFormed();
+}
+
 function occurrencesIn(text: string, values: readonly string[]): Match[] {
   const matches: Match[] = [];
   for (const value of values) {
@@ -78,7 +110,11 @@ function standsAlone(text: string, { from, to, length }: Match): boolean {
 }
 
 /** Rewrites the text, searches the result, and maps the match positions back to the original text. */
-function through([pattern, convert]: Rewrite, text: string, search: (rewritten: string) => Match[]): Match[] {
+function through<Found extends Span>(
+  [pattern, convert]: Rewrite,
+  text: string,
+  search: (rewritten: string) => Found[],
+): Found[] {
   const rewritten = text.replace(pattern, convert);
   const matches = search(rewritten);
   if (matches.length === 0 || rewritten === text) return matches;

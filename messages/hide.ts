@@ -2,9 +2,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { outlineOf } from './cause.ts';
+import { credentialsOf, hideCredentials } from './credentials.ts';
 import { type Failure, LONGEST_STACK, RESUMES_AFTER, storableError } from './failure.ts';
-import { createFinder, SHORT, type Span } from './find-values.ts';
+import { createFinder, maskSpans, SHORT } from './find-values.ts';
 import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
+import { findNamedValues } from './named-values.ts';
 import { HIDDEN } from '../runtime/added-values.ts';
 import { isError } from '../runtime/errors.ts';
 
@@ -94,7 +96,7 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
   // Another program's dead letter may quote hidden values in its headers. If its payload is unreadable, we don't know those values, so
   // `maskOfBody` masks everything that looks like a value.
   const mask = fieldsOf(body.received).death ? maskOfBody(hide, body) : maskOf(hide, body);
-  const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, mask));
+  const shown = fieldsOf(replaceHidden(hide, hideCredentials(body), () => HIDDEN, mask));
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   if (isObject(shown.received)) {
     const { error } = shown.received;
@@ -140,12 +142,15 @@ const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
   shown.length !== now.length ||
   now.filter((item, n) => !isDeepStrictEqual(item, shown[n])).length > 1;
 
-/** Returns a mask that redacts a message's hidden values. On first use, it collects them from all the given representations of the message. */
+/**
+ * Returns a mask that redacts a message's hidden values and credentials, and whatever a text gives as the value of a hidden field. On first
+ * use, it collects the values from all the given representations of the message.
+ */
 export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   let mask: Mask | undefined;
   return (text, only) => {
     if (!mask) {
-      const values: unknown[] = [];
+      const values: unknown[] = forms.flatMap(credentialsOf);
       for (const form of hide.length > 0 ? forms : []) {
         replaceHidden(hide, form, (value) => values.push(value));
         const { data, received } = fieldsOf(form);
@@ -155,7 +160,8 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
       }
       mask = maskOfValues(values);
     }
-    return mask(text, only);
+    const masked = mask(text, only);
+    return only ? masked : maskSpans(masked, findNamedValues(hide, masked));
   };
 }
 
@@ -204,14 +210,4 @@ function collect(value: unknown, found: Set<string>, depth = 0): void {
     collect(jsonIn(value), found, depth + 1);
   } else if (isObject(value) && !ArrayBuffer.isView(value) && depth < 24)
     for (const part of Object.values(value)) collect(part, found, depth + 1);
-}
-
-function maskSpans(text: string, spans: Span[]): string {
-  let masked = '';
-  let end = 0;
-  for (const { from, to } of spans.sort((a, b) => a.from - b.from)) {
-    if (from >= end) masked += text.slice(end, from) + HIDDEN;
-    end = Math.max(end, to);
-  }
-  return (masked + text.slice(end)).toWellFormed();
 }

@@ -14,7 +14,8 @@ import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
 import { withDecodedBody } from './fields/body.ts';
 import { foreignDeathOf } from './foreign-death.ts';
-import { maskFailure, maskOfBody } from './hide.ts';
+import { maskOfReceived } from './fields/mask.ts';
+import { maskFailure } from './hide.ts';
 import { ignoredTypeOf } from './ignored.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './message-kind.ts';
@@ -182,7 +183,7 @@ function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming):
   const { kind, payload, metadata } = incoming;
   const received = kind.hide && kind.sendsBack ? { ...metadata, bytes: incoming.bytes.toString('base64') } : metadata;
   const body = withDecodedBody(kind, { data: 'data' in payload ? payload.data : undefined, received });
-  const mask = kind.hide && maskOfBody(kind.hide, body);
+  const mask = maskOfReceived(kind, body);
   const error = mask ? maskFailure(given, mask) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };
   return {

@@ -58,13 +58,13 @@ export interface KindDefinition<
    * inside `card`. If the data is a string, or a body is not JSON, all of it is hidden.
    *
    * The values are also masked in titles, errors and the context's `log`. This works even if a value is truncated, differs in case, accents
-   * or punctuation, or is escaped up to five times, including once as Base64 or hexadecimal.
+   * or punctuation, or is escaped up to five times, including once as Base64 or hexadecimal. A text that names a hidden field, as in
+   * `email=ann@example.com`, loses that value, too.
    *
    * These places still show a value:
    *
    * - other fields of the data that repeat it, and follow-ups whose kind does not hide it
    * - text in which your code has changed it, and the output of `console` or your own logger
-   * - titles and errors that were saved before you hid the field
    * - the copies in RabbitMQ's `dlq_queue`
    * - other fields of a kept result, if the value is part of a longer word or is a number below 100
    * - a dashboard whose config lacks the kind, from a week after the last process with that kind has stopped
@@ -72,8 +72,8 @@ export interface KindDefinition<
    * Hiding also limits operators. They cannot download the original payload, and can find a job by a hidden value only if that is its whole
    * key or group. An edit can change only one item of an array with hidden values. The lane shows no group keys.
    *
-   * When you add a field, consumers mask it in existing results as they start. If a result has the value under another name, they can only
-   * find it while the job's data is still kept.
+   * When you add a field, the dashboard masks it in the stored titles and errors before it shows any, and consumers mask it in the kept
+   * results. That cannot be undone. Unless such a text names the field, we can only find the value while the job's data is still kept.
    */
   hide?: readonly Hidden[] | readonly string[];
   /**

@@ -36,7 +36,8 @@ import { registerKeyedSchedules } from './scheduler/keyed-schedules.ts';
 import { registerSchedules } from './scheduler/schedules.ts';
 import { registerHistory } from './history.ts';
 
-const SHOWS_CONTENT = /messages|dead-letters|groups/;
+const SHOWS_CONTENT =
+  /^GET .*\/v0\/([a-z-]*(messages|dead-letters|groups)|operations|queues?|running-jobs)\b|^POST .*\/v0\/dead-letters\b/;
 
 /** Builds the web server (pages, the `/ws` feed and the API) without starting it. */
 export async function createApp(
@@ -82,7 +83,9 @@ export async function createApp(
   });
   app.addHook('preHandler', async ({ method, routeOptions }) => {
     if (method === 'POST') await services.locate?.();
-    if (method === 'GET' && SHOWS_CONTENT.test(routeOptions.url ?? '')) await services.learnHidden?.();
+    if (!SHOWS_CONTENT.test(`${method} ${routeOptions.url ?? ''}`)) return;
+    await services.learnHidden?.();
+    await services.masking?.requireDone();
   });
   const isPrivate = login.reading === 'private';
   const pages = await pagesOf(kinds, services.sourceApis, isPrivate);

@@ -58,6 +58,7 @@ import type { Authenticator } from './access/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './access/first-operator.ts';
 import { createLoginLink } from './access/link.ts';
 import { createPasswords } from './access/passwords.ts';
+import { createMasking } from './masking.ts';
 import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
 import { createHealth } from './status/facts.ts';
@@ -186,7 +187,9 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
     let notReady: string | undefined = 'the totals have not been read yet';
     const monitor = createMonitor({ pool: operatorPool, queues, lanes, ...route, notReady: () => notReady }, host);
-    const readers = { pool, deskPool, queues, readSchedulerCounts, monitor };
+    const tasks = createTasks(logger);
+    const masking = createMasking({ pool: deskPool, kinds, attemptLog, stop: tasks.signal });
+    const readers = { pool, deskPool, queues, readSchedulerCounts, monitor, masking };
     const services = { ...configuration, ...readers, env, kinds, sources, lanes, metrics, logger };
     const health = await createHealth(services);
     const tickets = createTickets(transport.announce, lanes, logger);
@@ -224,7 +227,6 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await Promise.all([app.close(), once(intake.close(), 'close')]).finally(() => clearTimeout(timer));
     });
 
-    const tasks = createTasks(logger);
     const { isIdle, noteActivity } = watchActivity(app, clients.count);
     const shared = { kinds, feed, metrics, stop: tasks.signal, logger };
     const totals = await feedTotalsTask({
@@ -251,7 +253,14 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       },
     });
     const showsFailures = login.reading !== 'login';
-    const audience = { ...shared, showsFailures, isIdle, onAttempts: noteActivity, onConnection: monitor.onConnection };
+    const audience = {
+      ...shared,
+      showsFailures,
+      hasLaxConsumer: masking.hasLaxConsumer,
+      isIdle,
+      onAttempts: noteActivity,
+      onConnection: monitor.onConnection,
+    };
     const listening = transport.follow(audience, tasks);
     const desk = startWorker({
       ...configuration,
@@ -269,6 +278,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     closers.push('the tasks and the feed', () => Promise.all([tasks.stop(), listening]));
     tasks.start(
       { ...totals, isIdle },
+      { ...masking.task, isIdle, runOnce: async (stop) => (hasJoined ? masking.task.runOnce(stop) : undefined) },
       monitor.task,
       monitor.snapshotsTask,
       ...feedTasks(feed, clients),

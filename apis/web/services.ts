@@ -12,6 +12,7 @@ import type { Tracing } from '../../runtime/tracing.ts';
 import type { ProcessReport } from '../../runtime/reports.ts';
 import type { SourceApi } from './configuration.ts';
 import type { Guard } from './access/guard.ts';
+import type { Masking } from './masking.ts';
 import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
 import type { SchedulerCounts } from './scheduler/counts.ts';
@@ -59,6 +60,8 @@ export interface Services {
   readSchedulerCounts: () => Promise<SchedulerCounts>;
   /** `probeWrites` resolves with the reason why the destination takes no writes, if any. */
   monitor: { read: () => Promise<Monitored>; probeWrites: () => Promise<string | undefined> };
+  /** If omitted, stored titles and errors are shown as they are. */
+  masking?: Pick<Masking, 'isDone' | 'requireDone'>;
   /** Persists attempt records. */
   record: RecordContext['record'];
   /** Announces new messages in the background. */

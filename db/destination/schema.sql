@@ -293,6 +293,11 @@ CREATE TABLE ingestion.matched_patterns (
   CONSTRAINT matched_patterns_pkey PRIMARY KEY (flag, pattern)
 );
 
+CREATE TABLE ingestion.masked_kinds (
+  kind text NOT NULL, fields text NOT NULL, masked_at timestamp with time zone NOT NULL,
+  CONSTRAINT masked_kinds_pkey PRIMARY KEY (kind, fields)
+);
+
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
   kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone, life bigint,

@@ -57,7 +57,7 @@ export function fieldsIn({ properties, headers, body, hide }: View, wanted?: rea
     const value = (holder as Record<string, unknown>)[key];
     if (value === undefined || name.length > LONGEST_FIELD) return;
     if (wanted?.some((one) => one.startsWith(name)) === false) return;
-    if (hide.length > 0 && (isHiddenBy(hide, name) || (typeof value === 'string' && value.includes(HIDDEN))))
+    if ((hide.length > 0 && isHiddenBy(hide, name)) || (typeof value === 'string' && value.includes(HIDDEN)))
       fields.masked.add(name);
     else if (typeof value === 'string' && hasLongNumbers(holder, key))
       add(name, /^-?\d+$/.test(value) ? BigInt(value) : Number(value));

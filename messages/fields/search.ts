@@ -1,9 +1,8 @@
 // Decides whether a message has the words of a search.
-import { fieldsOf, parsedOfKept } from '../body.ts';
-import { jsonIn, maskOf } from '../hide.ts';
+import { fieldsOf } from '../body.ts';
+import { jsonIn } from '../hide.ts';
 import { DEEPEST_NESTING } from '../json.ts';
-import type { Kinds } from '../message-kind.ts';
-import { withDecodedBody } from './body.ts';
+import { isForeign, type Kinds } from '../message-kind.ts';
 import { type Named, type View, viewOf } from './view.ts';
 
 /** RabbitMQ and we add these headers to each letter. Their counts, times and IDs would match numbers by accident. */
@@ -60,14 +59,12 @@ export function matchOf(
     return words.every((word) => (isExact ? hasWhole(searched, folded(word)) : searched.includes(folded(word))));
   }
   if (message.title && isIn(message.title)) return 'title';
-  const { messageId, error, hasData } = message;
-  const kind = kinds.get(message.kind);
-  // The error may be older than `hide`.
-  const masked = (text: string) =>
-    kind?.hide && body ? maskOf(kind.hide, withDecodedBody(kind, parsedOfKept(messageId, body)))(text) : text;
-  if (error && isIn(masked(error))) return 'error';
+  const { error, hasData } = message;
+  if (error && isIn(error)) return 'error';
   if (!hasData || !body) return undefined;
   const view = viewOf(kinds, message, body);
   if (isIn(textOf(view))) return 'data';
+  // The database has ruled out other messages by their stored text, so counting one would reveal what its hidden body contains.
+  if (!isForeign(kinds, message.kind)) return undefined;
   return view.body.format === 'json' || 'text' in view.body ? undefined : 'unread';
 }

@@ -1,5 +1,6 @@
 // A stored message as readers see it. The desk, searches, filters, links and the explanation all use this view, so none can find more.
 import { fieldsOf, parsedOfKept } from '../body.ts';
+import { hasCredentials, hideCredentials } from '../credentials.ts';
 import { type Hide, hideInBody } from '../hide.ts';
 import { inheritLongNumbers, writeJson } from '../json.ts';
 import type { Kinds } from '../message-kind.ts';
@@ -38,13 +39,15 @@ export function viewOf(kinds: Kinds, { messageId, kind }: Named, stored: Buffer)
   const hide = hideOf(kinds, kind, fieldsOf(envelope).origin);
   const sendsBack = kinds.get(kind)?.sendsBack;
   const foreign = sendsBack?.bodyOf(envelope);
-  const shown = hide ? hideInBody(hide, foreign ? withBody(envelope, foreign) : envelope) : envelope;
+  const isMasked = hide !== undefined || hasCredentials(envelope);
+  const decoded = isMasked && foreign ? withBody(envelope, foreign) : envelope;
+  const shown = hide ? hideInBody(hide, decoded) : isMasked ? hideCredentials(decoded) : envelope;
   const read = foreign ?? unparsedBodyOf(parsed, stored);
   const own = (): LetterBody => ({ format: 'json', json: dataIn(shown), bytes: stored.length });
   return {
     properties: propertiesOf(shown, sendsBack?.exchangeOf),
     headers: fieldsOf(receivedOf(shown)?.headers),
-    body: !read ? own() : hide ? withoutHidden(read, shown) : read,
+    body: !read ? own() : hide ? withoutHidden(read, shown) : isMasked ? asShown(read, shown) : read,
     hide: hide ?? [],
     envelope,
   };
@@ -57,6 +60,12 @@ function unparsedBodyOf(parsed: unknown, stored: Buffer): LetterBody | undefined
   const payload = typeof received?.bytes === 'string' ? received.bytes : '';
   const bytes = received ? Buffer.from(payload, 'base64') : stored;
   return { format: 'text', text: bytes.toString(), bytes: bytes.length };
+}
+
+function asShown(body: LetterBody, shown: unknown): LetterBody {
+  if (body.format === 'json') return { ...body, json: dataIn(shown) };
+  const { text } = fieldsOf(receivedOf(shown));
+  return 'text' in body && typeof text === 'string' ? { ...body, text } : body;
 }
 
 function withoutHidden(body: LetterBody, shown: unknown): LetterBody {

@@ -4,6 +4,7 @@ import { withBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { sampleNewest, scanAllLetters } from '../../../db/destination/dead-letters/samples.ts';
 import type { Pool } from '../../../db/pool.ts';
+import { isCredentialName } from '../../../messages/credentials.ts';
 import { fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
 import { type Named, PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
 import type { Where } from '../../../messages/fields/where.ts';
@@ -53,7 +54,9 @@ export async function requireKnownFields(
     if (unseen.size === 0) return;
   }
   const until = performance.now() + responseTimeout(SCAN_TIME);
-  const isHidden = (field: string) => [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
+  const isHidden = (field: string) =>
+    (field.startsWith('header.') && isCredentialName(field)) ||
+    [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
   // Without a selected letter, there is nothing to suggest from. So we then read all letters, and not only those that may have the field.
   const isSuggesting = names.size === 0;
   for (const field of unseen) {

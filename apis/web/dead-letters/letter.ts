@@ -167,7 +167,9 @@ const downloadSchema = (summary: string) => ({
 });
 const DOWNLOADS = {
   body: downloadSchema('Download the complete body of a dead letter, as it is stored, but without hidden fields'),
-  original: downloadSchema('Download the payload of a webhook or of a message from another queue, as it arrived'),
+  original: downloadSchema(
+    'Download the payload of a webhook or of a message from another queue, as it arrived, but without credentials',
+  ),
 };
 
 export type LetterServices = Pick<
@@ -261,8 +263,8 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
           'BODY_HIDDEN',
           'Its kind hides fields, which the original would show. Download the body instead.',
         );
-      const bytes =
-        part === 'body' ? withoutHidden(kinds, letter, body) : originalOf(splitBody(messageId, body).received);
+      const shownBody = withoutHidden(kinds, letter, body);
+      const bytes = part === 'body' ? shownBody : originalOf(splitBody(messageId, shownBody).received);
       if (!bytes) {
         const why =
           'An original is only kept if it could not be decoded, or may have to be sent back. Download the body instead.';

@@ -1,6 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { endedEarly, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { claimedSource } from '../../../messages/body.ts';
+import { HIDDEN } from '../../../messages/hide.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { readRecords, readTally, type Tally } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerAccess, type BrokerConnection, openConnection } from '../../../rabbitmq/connection.ts';
@@ -27,6 +28,8 @@ export interface Audience {
   feed: Feed;
   /** If false, failed attempts are counted but not listed, so that their errors are not exposed on a feed that needs no login. */
   showsFailures: boolean;
+  /** Whether a consumer that hides less may be running this kind. The feed then has no titles and errors of it. */
+  hasLaxConsumer?: (kind: string) => boolean;
   metrics: WebMetrics;
 }
 
@@ -98,7 +101,11 @@ function emit({ content, properties }: ConsumeMessage, audience: Audience): void
   }
   metrics.attempts.inc(tally?.attempts ?? 0);
   if (tally)
-    feed.successes(sourceOf(tally.example), tally, attemptEventOf({ ...tally.example, outcome: 'succeeded' }, kinds));
+    feed.successes(
+      sourceOf(tally.example),
+      tally,
+      attemptEventOf({ ...shownRecord(tally.example, audience), outcome: 'succeeded' }, kinds),
+    );
   showAttempts(records, audience);
 }
 
@@ -107,7 +114,8 @@ export function showAttempts(records: readonly AttemptRecord[], audience: Audien
   const { kinds, feed, showsFailures, metrics } = audience;
   audience.onAttempts();
   metrics.attempts.inc(count);
-  for (const [index, record] of records.entries()) {
+  for (const [index, given] of records.entries()) {
+    const record = shownRecord(given, audience);
     const weight = Math.ceil((count - index) / records.length);
     const { outcome, cycle, processing, step_attempt, step_number = 1 } = record;
     const position = {
@@ -126,6 +134,12 @@ export function showAttempts(records: readonly AttemptRecord[], audience: Audien
       feed.arrived({ message_id, ...kind, source: sourceOf(record), ...shortTitleOf(record), at });
     }
   }
+}
+
+function shownRecord(record: AttemptRecord, { hasLaxConsumer }: Audience): AttemptRecord {
+  if (!hasLaxConsumer?.(record.kind ?? '')) return record;
+  const { title, error } = record;
+  return { ...record, ...(title && { title: HIDDEN }), ...(error && { error: { ...error, message: HIDDEN } }) };
 }
 
 /** The source of a message, or `unknown` if the message could not be parsed. */

@@ -4,6 +4,7 @@ import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-lette
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
+import { hasCredentials, hideCredentials } from '../../../messages/credentials.ts';
 import { withDecodedBody } from '../../../messages/fields/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';
 import { inheritLongNumbers, writeJson } from '../../../messages/json.ts';
@@ -133,12 +134,18 @@ export async function readWholeBody(pool: Pool, { message, size }: Sized): Promi
 
 type Named = Pick<KeptMessage, 'messageId' | 'kind'>;
 
-/** Redacts hidden fields from a message body. Every whole body returned by the API passes through here. */
+const RECEIVED = ',"received":{';
+
+/** Redacts hidden fields and credentials from a message body. Every whole body returned by the API passes through here. */
 export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Buffer): Buffer {
-  if (!mayHide(kinds, kind)) return body;
+  if (!mayHide(kinds, kind) && !body.includes(RECEIVED)) return body;
   const parsed = parsedOfKept(messageId, body);
   const hide = hideOf(kinds, kind, fieldsOf(parsed).origin);
-  return hide ? Buffer.from(writeJson(hideInBody(hide, withDecodedBody(kinds.get(kind), parsed)))) : body;
+  if (hide) return Buffer.from(writeJson(hideInBody(hide, withDecodedBody(kinds.get(kind), parsed))));
+  // The history has only the start of a large body, in which we cannot find the credentials.
+  if (parsed === undefined && body.length === MAX_SHOWN_BYTES && body.includes(RECEIVED))
+    return body.subarray(0, body.indexOf(RECEIVED));
+  return hasCredentials(parsed) ? Buffer.from(writeJson(hideCredentials(parsed))) : body;
 }
 
 function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): ShownContent {

@@ -126,7 +126,7 @@ test('a message shows its state, its actions, and to a viewer its data and resul
 test('searches find values in errors and data, but nothing that the reader cannot see', async () => {
   const { app, endput, token, add, get } = await setUp();
   const json = String.raw`{"customer":"cus_1013","email":"ana@example.com","names":["M\u00DCller","Ærø","\ud83c\udf75","a\/b \"it's\" c\\d"]}`;
-  const letter = await add(json, death('ÉCHEC for ana@example.com'));
+  const letter = await add(json, death('ÉCHEC for [hidden]'));
   const escaped = await add(String.raw`["\u0063us_2000"]`, death());
   const large = await add(`["${'x'.repeat(9_000)} cus_3000"]`, death());
   const search = async (q: string) => {

@@ -16,6 +16,7 @@ import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { currentName } from '../by-kind.ts';
 import { explainLetters } from '../dead-letters/explain.ts';
+import type { Masking } from '../masking.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { RULES } from '../status/problems.ts';
 import type { Counted } from './counted.ts';
@@ -28,6 +29,7 @@ import type { HealthCheck } from './select.ts';
 export interface DeliveryContext {
   pool: Pool;
   kinds: Kinds;
+  masking?: Pick<Masking, 'isDone'>;
   checkHealth: () => Promise<HealthCheck>;
   deskUrl: () => string | undefined;
   metrics: Pick<WebMetrics, 'notifications'>;
@@ -132,13 +134,14 @@ async function load(context: DeliveryContext, channel: ConfiguredChannel, notifi
 
 /** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
-  { pool, kinds, checkHealth, logger }: DeliveryContext,
+  { pool, kinds, masking, checkHealth, logger }: DeliveryContext,
   queues: string[] | undefined,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
   if (type !== 'dead_letters')
     return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
+  if ((await masking?.isDone()) === false) return new Map();
   const examples = troubles.map(async (problem) => {
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));

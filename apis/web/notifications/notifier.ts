@@ -14,7 +14,7 @@ import { type Outage, watchDestination } from './outage.ts';
 import { planNotifications } from './plan.ts';
 import { selectProblems } from './select.ts';
 
-interface NotifierOptions extends Pick<Services, 'pool' | 'monitor' | 'kinds' | 'metrics' | 'logger'> {
+interface NotifierOptions extends Pick<Services, 'pool' | 'monitor' | 'masking' | 'kinds' | 'metrics' | 'logger'> {
   channels: readonly ConfiguredChannel[];
   deskUrl: () => string | undefined;
   /** False until the destination has been migrated. */

@@ -72,7 +72,7 @@ const MAX_UNKNOWN = 50;
 
 /** Creates the readers shared by routes, metrics and notifications. Each reader rejects if the destination cannot be read. */
 export async function createHealth(
-  services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources' | 'monitor'>,
+  services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources' | 'monitor' | 'masking'>,
 ) {
   const { pool, kinds, sources = {}, sourceApis, logger } = services;
   // Sources report schema-qualified table names, so qualify these names too.
@@ -173,9 +173,12 @@ export async function createHealth(
     const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
     const omitted = new Set(unknown.slice(MAX_UNKNOWN).map(({ kind }) => kind));
     const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
-    const causes = await readTopCauses(pool, new Map(names.filter(([, name]) => !omitted.has(name))));
+    const showsErrors = (await services.masking?.isDone()) ?? true;
+    const causes = showsErrors
+      ? await readTopCauses(pool, new Map(names.filter(([, name]) => !omitted.has(name))))
+      : [];
     const streaks = await parts.streaks();
-    const failures = streaks && (await withErrors(streaks, services));
+    const failures = streaks && (await withErrors(streaks, pool, showsErrors));
     const losses = await readLosses(pool);
     const sendingBack = namesOfForeign(kinds);
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];

@@ -7,7 +7,6 @@ import {
 } from '../../../db/destination/dead-letters/retried.ts';
 import { type FailureStreak, findFailureStreaks, readRetryErrors } from '../../../db/destination/status/failures.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { causeOf } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { shownName } from '../../../messages/virtual-hosts.ts';
@@ -28,17 +27,13 @@ export async function readStreaks({ deskPool, kinds }: Pick<Services, 'deskPool'
 /** Streaks are cached, but their errors are not, because a message may have been erased since. */
 export async function withErrors(
   streaks: readonly FailureStreak[],
-  { pool, kinds }: Pick<Services, 'pool' | 'kinds'>,
+  pool: Pool,
+  showsErrors: boolean,
 ): Promise<Failures[]> {
-  const errors = await readRetryErrors(
-    pool,
-    streaks.flatMap(({ examples }) => examples),
-  );
+  const errors = await readRetryErrors(pool, showsErrors ? streaks.flatMap(({ examples }) => examples) : []);
   return streaks.map(({ examples, ...streak }) => {
     const { error } = errors.find(({ id }) => examples.includes(id)) ?? {};
-    // Errors are masked before they are stored, but this one may be older than the kind's `hide`.
-    const shown = error && kinds.get(streak.kind)?.hide ? causeOf(error) : error;
-    return { ...streak, ...(shown && { error: storableError(shown, LONGEST_ERROR).replaceAll(/\s+/g, ' ') }) };
+    return { ...streak, ...(error && { error: storableError(error, LONGEST_ERROR).replaceAll(/\s+/g, ' ') }) };
   });
 }
 

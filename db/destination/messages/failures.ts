@@ -105,6 +105,17 @@ export async function readTrail(pool: Pool, messageId: string): Promise<Trail> {
   };
 }
 
+/** Applies `mask` to the errors of a history. Drops a truncated first entry, which nothing shows. */
+export function maskHistory(failures: string, mask: (error: string) => string): string {
+  const lines = failures.split('\n').slice(1);
+  const masked = lines.map((line) => {
+    const parsed = JSON.parse(line) as Line;
+    const error = mask(parsed[7]);
+    return error === parsed[7] ? line : escapeUnicode(JSON.stringify(parsed.with(7, error)));
+  });
+  return masked.every((line, n) => line === lines[n]) ? failures : masked.map((line) => `\n${line}`).join('');
+}
+
 function failureOf(line: string): FailedAttempt {
   const [cycle, attempt, at, delay, durationMs, consumer, kind, message, version, step] = JSON.parse(line) as Line;
   return {

@@ -23,3 +23,16 @@ export const TAKES_PLACEMENT = {
   priority: 'case when i.lane is null then m.priority else i.priority end',
   debounce: 'case when i.lane is null then m.debounce else i.debounce end',
 };
+
+/** The columns of a message that may quote its data. */
+export type QuotingTexts = Record<'title' | 'error_message' | 'error_stack' | 'failures' | 'died_in', string | null>;
+
+export const QUOTING: Columns<QuotingTexts> = {
+  title: ['text', ({ title }) => title ?? undefined],
+  error_message: ['text', ({ error_message: message }) => message ?? undefined],
+  error_stack: ['text', ({ error_stack: stack }) => stack ?? undefined],
+  failures: ['text', ({ failures }) => failures ?? undefined],
+  died_in: ['text', ({ died_in: queue }) => queue ?? undefined],
+};
+/** An erasure clears these texts without a new revision, so the revision alone cannot tell whether they have changed. */
+export const DIGEST_OF_TEXTS = `hashtextextended(row(m.revision, m.${Object.keys(QUOTING).join(', m.')})::text, 0)::text`;

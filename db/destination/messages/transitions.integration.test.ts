@@ -25,6 +25,7 @@ import {
   uuidOf,
 } from './changes.fixture.ts';
 import * as ofLetters from './letter-transitions.ts';
+import { DIGEST_OF_TEXTS } from './transition-parts.ts';
 import * as ofAll from './transitions.ts';
 
 const transitions = { ...ofAll, ...ofLetters };
@@ -70,6 +71,8 @@ const causeOf = (message: string) => uuidOf(causeKey('attempts_exhausted', 'tran
 const NEW_ERROR = { error_kind: 'invalid_message', error_message: 'new', error_stack: 'new' };
 const takeBack = (retryAt: Date | undefined) => (message: KeptMessage) =>
   change(pool, transitions.takeBack, [{ ...message, dead, retryAt }]);
+const MASKED = { title: 'new', error_message: 'new', error_stack: 'new', failures: 'new', died_in: 'new' };
+const DIGEST_AS_INSERTED = `select ${DIGEST_OF_TEXTS} as digest from json_populate_record(null::messages, '${JSON.stringify(rowIn('stored'))}') m`;
 const NEW_BODY = { body: 'new', progress: null };
 const PLACED = { lane: 'new', group_key: '' };
 const NEW_VERSION = {
@@ -226,6 +229,14 @@ const CASES: Record<string, Case> = {
       ]),
     changes: from(['dead', 'discarded'], { error_message: 'new', cause_key: causeOf('new'), not_retried: 'old' }),
     unless: ['revision = 8', `reason = 'canceled'`],
+  },
+  maskTexts: {
+    async run({ messageId }) {
+      const [{ digest } = expect.unreachable()] = await rowsOf<{ digest: string }>(pool, DIGEST_AS_INSERTED);
+      return change(pool, transitions.maskTexts, [{ ...MASKED, messageId, digest, causeKey: NEW }]);
+    },
+    changes: from(STATES, { ...MASKED, cause_key: NEW }),
+    unless: ['revision = 8', 'title = null'],
   },
   discardCopy: { run: apply(transitions.discardCopy), changes: { dead: { ...REVISED, state: 'discarded' } } },
   reuseKey: { run: apply(transitions.reuseKey), changes: from(STATES, { reused_as: NEW }) },

@@ -12,7 +12,15 @@ import { type Columns, columnsVia } from '../../bulk.ts';
 import { PLACEMENT } from '../scheduler/pending.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
-import { ANY_STATE, AT_POSITION, POSITION, TAKES_PLACEMENT } from './transition-parts.ts';
+import {
+  ANY_STATE,
+  AT_POSITION,
+  DIGEST_OF_TEXTS,
+  POSITION,
+  QUOTING,
+  type QuotingTexts,
+  TAKES_PLACEMENT,
+} from './transition-parts.ts';
 
 // Attempts
 
@@ -68,6 +76,22 @@ export const repeat: Transition<Message> = {
   to: 'waiting',
   input: POSITION,
   where: `${AT_POSITION} and (select i.was = 'waiting' or kept_cycle = i.cycle from ingestion.message_bodies where message_id = i.message_id)`,
+};
+
+export type MaskedTexts = Identified & QuotingTexts & { digest: string; causeKey: string | undefined };
+
+/** Replaces the texts of a message after its kind has begun to hide more. No letter enters or leaves a cause that an operation is working on. */
+export const maskTexts: Transition<MaskedTexts> = {
+  from: ANY_STATE,
+  input: { ...QUOTING, digest: ['text', ({ digest }) => digest], cause_key: ['uuid', (one) => one.causeKey] },
+  where: `${DIGEST_OF_TEXTS} = i.digest`,
+  set: {
+    ...copied(QUOTING),
+    cause_key: `case when i.cause_key is null or exists (
+      select from ingestion.operations where finished_at is null and (filter ->> 'cause_key')::uuid in (m.cause_key, i.cause_key))
+      then m.cause_key else i.cause_key end`,
+  },
+  notifies: false,
 };
 
 /** Points an idempotency key's first message at its latest message. */

@@ -88,7 +88,10 @@ export interface DeadLettersOptions {
    * @defaultValue the config's `keep`
    */
   keep?: AnyKind['keep'];
-  /** The fields and headers to hide, by name. A body that is not JSON is then hidden as a whole. A redrive still sends the real values. */
+  /**
+   * The fields and headers to hide, by name, also in the letters that we already have. A body that is not JSON is then hidden as a whole.
+   * Headers that look like credentials, such as `Authorization`, are always hidden. A redrive still sends the real values.
+   */
   hide?: readonly string[];
   /**
    * Turns a body in another format, such as Protobuf, into JSON data for the desk, as `from.decode` does. It gets the bytes as they arrived,

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
 import type { LetterChanges, LetterDraft } from '../../../../apis/web/dead-letters/editor.ts';
 import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../../../messages/body.ts';
+import { hasCredentials, hideCredentials, restoreCredentials } from '../../../../messages/credentials.ts';
 import { withDecodedBody } from '../../../../messages/fields/body.ts';
 import type { QueueDelivery } from '../../../../messages/from.ts';
 import { HIDDEN, hideInBody, restoreHidden } from '../../../../messages/hide.ts';
@@ -35,6 +36,8 @@ export function letterIn(envelope: unknown): KeptLetter {
   return letter;
 }
 
+const payloadIn = (envelope: unknown): string => Buffer.from(receivedOf(envelope)?.bytes ?? '', 'base64').toString();
+
 function whyBodyStays(kind: AnyKind, envelope: unknown): string | undefined {
   const { bytes: base64, headers = {}, properties = {} } = letterIn(envelope);
   const bytes = Buffer.from(base64, 'base64');
@@ -63,13 +66,12 @@ function isFree({ sendsBack }: AnyKind, letter: KeptLetter, name: string): boole
 /** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
 export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
   const letter = letterIn(envelope);
-  const { bytes } = letter;
   const wires = new Map(propertiesOfKept(letter).headers);
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
-  const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : envelope;
+  const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : hideCredentials(envelope);
   const refusal = whyBodyStays(kind, envelope) ?? null;
-  const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : Buffer.from(bytes, 'base64').toString());
+  const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : payloadIn(shown));
   const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>
     isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
       ? [[name, String(value as string | number | boolean)]]
@@ -85,14 +87,15 @@ function bytesOf(kind: AnyKind, envelope: unknown, text: string): Buffer {
   if (bytes.toString() !== text || bytes.length > MAX_BODY_BYTES)
     throw new BodyError(`the text must be valid Unicode of at most ${MAX_BODY_BYTES} bytes`);
   const decoded = decodeJson(bytes);
+  const restored = () => Buffer.from(restoreCredentials(envelope, payloadIn(envelope), text));
   const { message_id: id, data } = fieldsOf(envelope);
   if ('error' in decoded) {
     if (data !== undefined) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
-    return bytes;
+    return restored();
   }
   if (fieldsOf(decoded.data).message_id === id)
     throw new BodyError('the text is our envelope. Give only the body that the service should receive');
-  if (!kind.hide) return bytes;
+  if (!kind.hide) return restored();
   return Buffer.from(writeJson(fieldsOf(restoreHidden(kind.hide, { data: decoded.data }, envelope)).data));
 }
 
@@ -127,7 +130,8 @@ export function applyChanges(
     if (!isShortText(name) || name === '') throw new BodyError('the name of a header must have 1 to 255 bytes');
     if (!isFree(kind, letter, name))
       throw new BodyError(`the header ${name} cannot be edited, because a redrive changes it`);
-    if (kind.hide && value?.includes(HIDDEN)) throw new BodyError(`replace ${HIDDEN} in the header ${name}`);
+    if ((kind.hide ?? hasCredentials(envelope)) && value?.includes(HIDDEN))
+      throw new BodyError(`replace ${HIDDEN} in the header ${name}`);
     if (value === null) {
       if (wrapper?.headers.some(([inner]) => inner === name))
         throw new BodyError(

@@ -3,7 +3,7 @@ import type { Message } from 'amqplib';
 import { fieldsOf } from '../../../../messages/body.ts';
 import { causeOf } from '../../../../messages/cause.ts';
 import { storableError } from '../../../../messages/failure.ts';
-import { maskOfBody } from '../../../../messages/hide.ts';
+import { maskOfReceived } from '../../../../messages/fields/mask.ts';
 import type { Kinds } from '../../../../messages/message-kind.ts';
 import { onChannel, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { getMessage } from '../../../../rabbitmq/frames.ts';
@@ -37,8 +37,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
     const message = messageOf(metadata, delivery.content);
     const death = deathOf(message, { errorHeader });
     const { data } = message.wrapper ? message : fieldsOf(payload);
-    const mask =
-      kind.hide && maskOfBody(kind.hide, { data, received: { ...metadata, headers: message.headers, death } });
+    const mask = maskOfReceived(kind, { data, received: { ...metadata, headers: message.headers, death } });
     const cause = causeOf(storableError(mask?.(death.message) ?? death.message));
     const key = JSON.stringify([cause, death.queue]);
     groups.set(key, { cause, queue: death.queue, count: (groups.get(key)?.count ?? 0) + 1 });

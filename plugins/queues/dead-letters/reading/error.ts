@@ -1,6 +1,6 @@
 import { LONGEST_STACK, type Failure, storableError } from '../../../../messages/failure.ts';
-import { withDecodedBody } from '../../../../messages/fields/body.ts';
-import { maskFailure, maskOfBody } from '../../../../messages/hide.ts';
+import { maskOfReceived } from '../../../../messages/fields/mask.ts';
+import { maskFailure } from '../../../../messages/hide.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { keptLetterOf } from '../kept.ts';
 import { deadOf } from '../letter.ts';
@@ -12,7 +12,7 @@ export function errorOfKept(kind: AnyKind, body: unknown): { death: Death; error
   const letter = keptLetterOf(body);
   const failed = letter ? messageOfKept(letter) : messageOf({}, Buffer.alloc(0));
   const death = deathOf(failed, { errorHeader: kind.sendsBack?.errorHeader, virtualHost: kind.virtualHost });
-  const mask = kind.hide && maskOfBody(kind.hide, withDecodedBody(kind, body));
+  const mask = maskOfReceived(kind, body);
   const { error } = deadOf(death);
   const { message, stack } = mask ? maskFailure(error, mask) : error;
   return {

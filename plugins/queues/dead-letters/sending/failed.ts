@@ -6,8 +6,7 @@ import {
   type Send,
 } from '../../../../db/destination/dead-letters/sends.ts';
 import { type Failure, storableError } from '../../../../messages/failure.ts';
-import { withDecodedBody } from '../../../../messages/fields/body.ts';
-import { maskOfBody } from '../../../../messages/hide.ts';
+import { maskOfReceived } from '../../../../messages/fields/mask.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import type { Query } from '../../../../messages/steps.ts';
 import { undoRedirect } from '../editing/redirect.ts';
@@ -34,7 +33,7 @@ export async function returnFailed(query: Query, kind: AnyKind, letters: readonl
     // The stored message comes first, because the config of an import or of an earlier release may have read other headers.
     const ofHeaders = errorOfKept(kind, body).error;
     const message = error?.message ?? before.get(send.messageId) ?? ofHeaders.message;
-    const mask = (kind.hide && maskOfBody(kind.hide, withDecodedBody(kind, body))) ?? String;
+    const mask = maskOfReceived(kind, body) ?? String;
     const restoredBody = state === 'not_sent' ? undoRedirect(body, send.cycle) : undefined;
     return { ...send, state, restoredBody, why: storableError(mask(why)), error: { ...ofHeaders, message } };
   });
