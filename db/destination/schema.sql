@@ -288,14 +288,14 @@ CREATE TABLE ingestion.lost_letters (
   CONSTRAINT lost_letters_single_check CHECK (single)
 );
 
-CREATE TABLE ingestion.matched_patterns (
-  flag text NOT NULL, pattern text NOT NULL,
-  CONSTRAINT matched_patterns_pkey PRIMARY KEY (flag, pattern)
-);
-
 CREATE TABLE ingestion.masked_kinds (
   kind text NOT NULL, fields text NOT NULL, masked_at timestamp with time zone NOT NULL,
   CONSTRAINT masked_kinds_pkey PRIMARY KEY (kind, fields)
+);
+
+CREATE TABLE ingestion.matched_patterns (
+  flag text NOT NULL, pattern text NOT NULL,
+  CONSTRAINT matched_patterns_pkey PRIMARY KEY (flag, pattern)
 );
 
 CREATE TABLE ingestion.message_bodies (
