@@ -1,6 +1,4 @@
-import { randomUUID } from 'node:crypto';
 import { defineKind, type JobContext, Type, waitFor } from 'order-ingestion';
-import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { countDeclined, forgetDeclined } from '../db/destination/steps/declined.ts';
 import { createApplicationPool } from '../test/harness/databases.ts';
@@ -68,25 +66,4 @@ test('a message from the broker continues once the kind says what its steps have
   await deploy(['pay', 'mail'], { charge: 'pay', broken: null });
   await untilStates({ stored: 1 });
   expect(runs).toEqual(['charge()', 'mail(pay)']);
-});
-
-test('steps wait until the consumers of release 1.5.0 are gone, even frozen ones, which then cannot return', async () => {
-  const { deploy, publisher, runs, query, urls, untilStates, untilDeclined } = await open();
-  await deploy(['prepare', 'pay']);
-  const listing = `insert into ingestion.processes select '${randomUUID()}', 'consumer on old:1', true, '{primary}', now()`;
-  const older = new pg.Client(urls.endput);
-  await older.connect();
-  await older.query(listing);
-  await publisher.send('refund', {});
-  await publisher.send(approval, {});
-  await untilDeclined([]);
-  await untilStates({ stored: 1, waiting: 1 });
-  expect(runs).toEqual([]);
-
-  await older.query(`update ingestion.processes set seen_at = now() - interval '1 min' where format is null`);
-  expect(await query('select exclude_older_consumers() as done')).toEqual([{ done: false }]);
-  await older.end();
-  await untilStates({ stored: 2 });
-  expect(await query('select opens_from from store_format')).toEqual([{ opens_from: 8 }]);
-  await expect(query(listing)).rejects.toThrow('Upgrade this consumer');
 });

@@ -35,9 +35,8 @@ async function openLog() {
 
 test('a database that only a newer release can open is refused before anything is changed', async () => {
   const endput = await newDatabase();
-  // Releases before 1.1.0 would not find the tables.
   const recorded = await queryOnce(endput, 'select format, opens_from, release from ingestion.store_format');
-  expect(recorded).toEqual([{ ...FORMAT, opens_from: 3 }]);
+  expect(recorded).toEqual([{ ...FORMAT, opens_from: FORMAT.format }]);
   await queryOnce(endput, `update ingestion.store_format set format = 99, opens_from = 99, release = '9.0.0'`);
   const tooNew = { code: 'STORE_TOO_NEW', message: expect.stringContaining('start release 9.0.0 or later') as string };
   await expect(prepareDestination(endput, noKinds, logger)).rejects.toMatchObject(tooNew);

@@ -14,7 +14,7 @@ export interface StoreFormat {
 }
 
 /** This release's format. Migrations record it in every database they change. */
-export const FORMAT: StoreFormat = { format: 10, opens_from: 1, release: '1.8.0' };
+export const FORMAT: StoreFormat = { format: 11, opens_from: 1, release: '2.0.0' };
 
 /** Throws a `CodedError` if the store requires a newer release. `store` is the name to use in the error message. */
 export function requireKnownFormat(store: string, found: StoreFormat | undefined): void {

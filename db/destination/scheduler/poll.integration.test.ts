@@ -23,15 +23,6 @@ const atMost = (concurrency: number) => ({ concurrency, rate: undefined });
 const perHour = (starts: number) => ({ concurrency: Infinity, rate: { starts, milliseconds: HOUR } });
 const REDRIVE = `state = 'waiting', due_at = now(), died_at = null, cycle = cycle + 1, attempt = 0`;
 
-test('release 1.2.0 can open the destination until a message uses the scheduler', async () => {
-  const opensFrom = () => rowsOf(pool, 'select opens_from from ingestion.store_format');
-  const scheduler = await openScheduler({ ordered: true });
-  await scheduler.poll();
-  expect(await opensFrom()).toEqual([{ opens_from: 3 }]);
-  await scheduler.accept(['a1']);
-  expect(await opensFrom()).toEqual([{ opens_from: 5 }]);
-});
-
 describe('an ordered group', () => {
   test('runs one message at a time in the order of acceptance, and a repeated message keeps its first place', async () => {
     const scheduler = await openScheduler({ ordered: true });
