@@ -36,14 +36,17 @@ function wasCounted(act: Action, { by, listed }: Counted, id: string): string[] 
   const { table, time } = COUNTS[by];
   const read = (value: string) => `(select ${value} from ${table} where id = ${id})`;
   // `died_at` is not enough. Another program's letter can die long before we read it, and one that is restored or not sent keeps its time.
-  // A rebuild also copies such letters, because it has emptied the queue.
-  const times = ['died_at', 'first_seen_at', ...(act === 'rebuild' ? [] : ['changed_at'])];
-  const inTime = times.map((column) => `m.${column} <= ${read(time)}`);
-  if (listed === undefined) return inTime;
-  if (listed <= SHORT_LIST) return [...inTime, `m.message_id in ${read('unnest(message_ids)')}`];
-  // `width_bucket` is a binary search. The concatenation loads the array once, instead of once for each letter.
-  const ids = read(`message_ids || '{}'::uuid[]`);
-  return [...inTime, `${ids}[width_bucket(m.message_id, ${ids})] = m.message_id`];
+  // A rebuild does take those that have changed, because it has emptied the queue.
+  const checks = [`m.first_seen_at <= ${read(time)}`, ...(act === 'rebuild' ? [] : [`m.changed_at <= ${read(time)}`])];
+  const indexed = [`m.died_at <= ${read(time)}`];
+  if (listed !== undefined && listed <= SHORT_LIST) indexed.push(`m.message_id in ${read('unnest(message_ids)')}`);
+  else if (listed !== undefined) {
+    // `width_bucket` is a binary search. The concatenation loads the array once, instead of once for each letter.
+    const ids = read(`message_ids || '{}'::uuid[]`);
+    checks.push(`${ids}[width_bucket(m.message_id, ${ids})] = m.message_id`);
+  }
+  // Without `coalesce`, the planner expects few letters to pass the checks, and sorts all of them for each batch.
+  return [...indexed, `coalesce(${checks.join(' and ')}, false)`];
 }
 
 /** The service may have processed a letter of unknown fate, so a redrive only takes it by its ID, or with the filter `fate`. */
