@@ -18,7 +18,8 @@ export const erase = asksWeb(
       'why you erase (required). The audit log keeps this text forever, so it must not name a person',
     )
     .option('--no-follow-ups', 'lists the follow-ups of the jobs, but does not erase them')
-    .option('--dry-run', 'shows what would be erased, and changes nothing'),
+    .option('--dry-run', 'shows what would be erased, and changes nothing')
+    .option('--preview <id>', 'erases only what this dry run has shown'),
 )
   .addHelpText(
     'after',

@@ -21,6 +21,7 @@ export interface EraseOptions {
   reason?: string;
   followUps?: boolean;
   dryRun?: boolean;
+  preview?: string;
 }
 
 interface Report extends Erasure {
@@ -39,11 +40,11 @@ export async function runErase(
   options: EraseOptions,
   logs = logFolder(dataFolder(resolvePrefixed({ ...readProjectSettings(process.env), ...process.env }))),
 ): Promise<number> {
-  const { reason, followUps = true, dryRun = false } = options;
+  const { reason, preview, followUps = true, dryRun = false } = options;
   const selection = selectionOf(ids, options);
   if (reason === undefined && !dryRun)
     throw new CodedError('USAGE', 'Give a --reason for the audit log, such as the number of a ticket.');
-  const request = { selection, reason, follow_ups: followUps, dry_run: dryRun };
+  const request = { selection, reason, preview, follow_ups: followUps, dry_run: dryRun };
   const erasure = await terminal.web.post<Erasure>('/v0/erasures', request);
   const report: Report = { ...erasure, dry_run: dryRun, problems: [], log_entries: 0 };
   const { id, messages, pending_deletions: deletions, unknown } = erasure;
@@ -130,6 +131,7 @@ function linesOf(report: Report, width: number): string[] {
     ...(schedules.length > 0
       ? [`${isDryRun ? 'Would remove' : 'Removed'} ${counted(schedules.length, 'schedule')}.`]
       : []),
+    ...(report.preview ? [`To erase only these, replace --dry-run with: --preview ${report.preview}`] : []),
     ...(report.log_entries > 0
       ? [`Blanked ${report.log_entries.toLocaleString('en-US')} of the entries in the log files.`]
       : []),

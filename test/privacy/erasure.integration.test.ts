@@ -348,6 +348,19 @@ test('a key still selects a message that retention has deleted', async () => {
   expect(await idsWith('forever')).toEqual([]);
 });
 
+test('an erasure with a preview leaves the messages that have arrived since, and lists them', async () => {
+  const group = 'grace@example.com';
+  const first = await send('event', group, 'pass', 'before the dry run');
+  await reaches(first, { state: 'stored' });
+  const { preview = '' } = await erase([], { kind: 'event', group, dryRun: true });
+  const later = await send('event', group, 'pass', 'after the dry run');
+  await reaches(later, { state: 'stored' });
+  const erasure = await erase([], { kind: 'event', group, preview });
+  expect(erasure).toMatchObject({ code: 2, messages: [{ message_id: first }], unknown: [] });
+  expect(erasure.incomplete).toContainEqual(expect.objectContaining({ message_ids: [later] }));
+  expect(await rowOf(later)).toMatchObject({ erased_cycle: null });
+});
+
 test('the erasure of a group is incomplete while an invalid message may belong to it, or its queue or an outbox is not being emptied', async () => {
   const group = 'edsger@example.com';
   await system.publisher.send('event', { to: group }, { key: 'invalid' });

@@ -69,11 +69,10 @@ export async function countUnknownFates(pool: Pool, command: Command): Promise<L
   return letters > 0 ? { unknown_fates: letters } : {};
 }
 
-async function requirePreview(pool: Pool, id: string) {
+export async function requirePreview(pool: Pool, id: string) {
   const found = await onDestination(() => findPreview(pool, id));
   if (found) return found;
-  const message =
-    'This preview does not exist, or is more than a day old. Nothing was changed. Count the letters again.';
+  const message = 'This preview does not exist, or is more than a day old. Nothing was changed. Repeat the dry run.';
   throw new ApiError(409, 'PREVIEW_UNKNOWN', message);
 }
 

@@ -1,4 +1,5 @@
 import Type, { type Static } from 'typebox';
+import { readPreviewedIds, storeIds } from '../../../db/destination/dead-letters/previews.ts';
 import { eraseMessages, type FoundMessage, LATE_ATTEMPT_WINDOW } from '../../../db/destination/erasure/erase.ts';
 import { readProgress } from '../../../db/destination/erasure/pending.ts';
 import { findRunsOfKeyed } from '../../../db/destination/scheduler/keyed-schedules.ts';
@@ -10,9 +11,10 @@ import { counted } from '../../../runtime/progress.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { readSource } from '../balance/source-apis.ts';
+import { requirePreview } from '../dead-letters/selection.ts';
 import type { Feed } from '../feed/feed.ts';
 import { onDestination, plainText } from '../requests.ts';
-import { named, nullable, strict } from '../schemas.ts';
+import { named, nullable, strict, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { cleanFeed } from './feed.ts';
 import { select, Selection, type SelectionServices } from './selection.ts';
@@ -32,6 +34,9 @@ export const EraseCommand = strict('EraseCommand', {
   follow_ups: Type.Optional(
     Type.Boolean({ default: true, description: 'Whether to erase the follow-ups of these messages, and theirs.' }),
   ),
+  preview: Type.Optional(
+    Uuid('The `preview` of a dry run. Only what it has shown is erased, and `incomplete` lists the rest.'),
+  ),
   dry_run: Type.Optional(Type.Boolean({ default: false, description: 'Only report what the request would do.' })),
 });
 
@@ -39,6 +44,7 @@ const State = Type.Enum(['waiting', 'stored', 'deleted', 'dead', 'discarded']);
 const Ids = (description: string) => Type.Array(Type.String(), { description });
 export const Erasure = named('Erasure', {
   id: nullable(Type.Integer(), 'For GET /v0/erasures/{id}. Null for a dry run, and if nothing was selected.'),
+  preview: Type.Optional(Type.String({ description: 'Only a dry run has this. It lasts for a day.' })),
   messages: Type.Array(
     Type.Object({
       message_id: Type.String(),
@@ -80,7 +86,7 @@ const eraseSchema = {
     'The destination is changed at once: waiting and dead messages become discarded, and cannot be restored. The attempt log and the ' +
     'queues follow in the background. A request can be repeated.',
   body: EraseCommand,
-  response: { 200: Erasure },
+  response: { 200: Erasure, ...errorAnswers({ 409: 'There is no such preview.' }) },
 };
 const progressSchema = {
   tags,
@@ -97,18 +103,24 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
   const onRequest = guard.requireRole('operator');
 
   app.post('/v0/erasures', { onRequest, schema: eraseSchema }, async (request): Promise<Erasure> => {
-    const { selection, reason, follow_ups: withFollowUps = true, dry_run: isDryRun = false } = request.body;
+    const { selection, reason, preview, follow_ups: withFollowUps = true, dry_run: isDryRun = false } = request.body;
     const comment = plainText('reason', reason);
     if (comment === null && !isDryRun) throw invalidRequest('An erasure needs a "reason" for the audit log.');
     const by = comment === null || isDryRun ? undefined : { actor: guard.actorOf(request).name, comment };
+    const previewed = preview === undefined ? undefined : await readPreviewed(deskPool, preview);
     // Read in the order that messages flow (outboxes, queues, destination), so that no message is missed.
     const outboxes = 'group' in selection ? await readOutboxes(services) : [];
     const backlogs = await readBacklogs(services);
     const backlogged = [...backlogs.keys()].flatMap((lane) => lanes.namesIn(lane));
-    const { messageIds, orphans, doubtful, schedules } = await select(selection, services, by?.actor);
+    const { messageIds, orphans, doubtful, schedules, newSchedules } = await select(
+      selection,
+      services,
+      by?.actor,
+      previewed,
+    );
     const repeated = await onDestination(() => findRunsOfKeyed(deskPool, messageIds, schedules));
     const erasure = await onDestination(() =>
-      eraseMessages(deskPool, { messageIds, orphans, backlogged, withFollowUps, by }),
+      eraseMessages(deskPool, { messageIds, orphans, backlogged, withFollowUps, previewed, by }),
     );
     if (by) await cleanFeed(pool, feed).catch((err: unknown) => logger.warn({ err }, 'the feed will be cleaned later'));
     const found = new Set(erasure.messages.map(({ messageId }) => messageId));
@@ -120,16 +132,21 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
       { reason: REPEATED, message_ids: repeated },
       { reason: DOUBTFUL, message_ids: [...new Set(doubtful)].filter((id) => !found.has(id)) },
     ].filter(({ message_ids: ids }) => ids.length > 0);
+    if (erasure.notPreviewed.length + newSchedules > 0)
+      left.push({ reason: NOT_PREVIEWED, message_ids: erasure.notPreviewed });
     // The queues may still hold more messages of the group, or more versions of an erased row, so report any backlog for those kinds.
     const openKinds =
       'group' in selection ? [selection.kind] : erasure.messages.flatMap((one) => (one.isRow ? one.kind : []));
     const unsearched = new Set([...outboxes, ...openKinds.flatMap((kind) => backlogs.get(lanes.of(kind)) ?? [])]);
     return {
       id: erasure.request ?? null,
+      ...(isDryRun && {
+        preview: await onDestination(() => storeIds(deskPool, [...messageIds, ...found, ...schedules])),
+      }),
       messages: erasure.messages.filter((one) => !one.pending).map(shownErased),
       pending_deletions: erasure.messages.flatMap((one) => (one.pending ? one.messageId : [])),
       incomplete: [...left, ...[...unsearched].map((why) => ({ reason: why, message_ids: [] }))],
-      unknown: messageIds.filter((id) => !found.has(id)),
+      unknown: messageIds.filter((id) => !found.has(id) && (previewed?.has(id) ?? true)),
       follow_ups_left: erasure.followUps,
       ...(schedules.length > 0 && { schedules }),
       out_of_reach: [...(await readOutOfReach(queues)), ...OUT_OF_REACH],
@@ -141,6 +158,11 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
     if (progress) return progress;
     throw new ApiError(404, 'ERASURE_UNKNOWN', `There is no erasure ${id}. Check the ID.`);
   });
+}
+
+async function readPreviewed(pool: Services['pool'], id: string): Promise<Set<string>> {
+  await requirePreview(pool, id);
+  return onDestination(() => readPreviewedIds(pool, id));
 }
 
 const shownErased = ({ messageId, kind, state, isFollowUp, rowExists }: FoundMessage): Erasure['messages'][number] => ({
@@ -163,6 +185,8 @@ const PENDING: Record<NonNullable<FoundMessage['pending']>, string> = {
     'The latest version of a row, or the key of a deleted one, was kept because it has to run again if a late attempt restores older data. ' +
     `Erase again ${LATE_ATTEMPT_WINDOW} after its last change, and after the end of any handler that still runs for it.`,
 };
+const NOT_PREVIEWED =
+  'Some messages or schedules were not in the dry run, and are left as they are. Check them with another dry run, and erase again.';
 const REPEATED = 'Some messages are runs of a schedule that still has their data. Erase it by its kind and key.';
 const DOUBTFUL =
   'Some messages may belong to the group, but are invalid, or their bodies or parents are deleted. Check them with messages show, and erase them by ID.';

@@ -62,13 +62,16 @@ interface Selected {
   doubtful: string[];
 }
 
-/** If `actor` is set, this first removes the selected schedules, so that they create no run after the search. */
+/** If `actor` is set, this first removes the selected schedules, so that they create no run after the search. `previewed` limits the schedules. */
 export async function select(
   selection: Selection,
   services: SelectionServices,
   actor?: string,
-): Promise<Selected & { schedules: string[] }> {
-  const { schedules, runs } = await onDestination(() => selectSchedules(selection, services, actor));
+  previewed?: ReadonlySet<string>,
+): Promise<Selected & { schedules: string[]; newSchedules: number }> {
+  const { schedules, newSchedules, runs } = await onDestination(() =>
+    selectSchedules(selection, services, actor, previewed),
+  );
   const selected =
     'group' in selection
       ? await selectGroup(selection, services)
@@ -77,20 +80,30 @@ export async function select(
   // The destination may still have messages of a kind that was removed from the config.
   if (ids.length + schedules.length === 0 && 'kind' in selection && !services.kinds.has(selection.kind))
     throw invalidRequest(`The config has no kind "${selection.kind}", and no such message was found. Check the name.`);
-  return { ...selected, messageIds: [...new Set([...selected.messageIds, ...runs])], schedules };
+  return { ...selected, messageIds: [...new Set([...selected.messageIds, ...runs])], schedules, newSchedules };
 }
 
-async function selectSchedules(selection: Selection, { deskPool: pool, kinds }: SelectionServices, actor?: string) {
+async function selectSchedules(
+  selection: Selection,
+  { deskPool: pool, kinds }: SelectionServices,
+  actor?: string,
+  previewed?: ReadonlySet<string>,
+) {
   const [given, ...more] = 'group' in selection ? [selection.group] : 'key' in selection ? valuesOf(selection.key) : [];
-  if (!('kind' in selection) || !given || more.length > 0) return { schedules: [], runs: [] };
+  if (!('kind' in selection) || !given || more.length > 0) return { schedules: [], newSchedules: 0, runs: [] };
   plainText('kind', selection.kind);
   const [kind, names] = [kinds.get(selection.kind), namesFor(selection.kind, kinds)];
   const by = 'key' in selection ? 'key' : 'group_key';
-  const schedules = await findKeyed(pool, names, by, textOfKey(given) ?? given);
+  const found = await findKeyed(pool, names, by, textOfKey(given) ?? given);
+  const schedules = found.filter((id) => previewed?.has(id) ?? true);
   if (actor !== undefined && schedules.length > 0) await removeKeyed(pool, schedules, actor);
   // The runs of a key outlive its schedule.
-  const ids = kind && by === 'key' ? [...schedules, idOfSchedule(kind, given)] : schedules;
-  return { schedules, runs: ids.length > 0 ? await findRuns(pool, names, ids) : [] };
+  const ids = kind && by === 'key' ? [...found, idOfSchedule(kind, given)] : found;
+  return {
+    schedules,
+    newSchedules: found.length - schedules.length,
+    runs: ids.length > 0 ? await findRuns(pool, names, ids) : [],
+  };
 }
 
 /** The batch size for reading bodies. */

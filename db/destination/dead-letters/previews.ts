@@ -17,8 +17,14 @@ export interface Preview {
 
 type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
 
-/** Each new preview deletes those that are older than this. */
-const KEPT_FOR = '1 day';
+/** Each new preview deletes those that are older than a day. */
+const EXPIRED = `expired as (
+  delete from ingestion.previews
+   where id in (select id from ingestion.previews where counted_at < now() - interval '1 day' for update skip locked))`;
+
+/** Returns CTEs that store the preview `$1`. `ids` is SQL for a set of IDs. */
+const storing = (ids: string) => `${EXPIRED}, stored as (
+  insert into ingestion.previews (id, counted_at, message_ids) values ($1, clock_timestamp(), array(select ${ids} order by 1)))`;
 
 /** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
 export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
@@ -43,13 +49,7 @@ async function storePreview(client: PoolClient, command: Selecting): Promise<Pre
     `with fitting as materialized (
        select m.source, m.kind, m.cause_key, count(*)::int as count, array_agg(m.message_id) as ids
          from ${lettersOf(command)} m where ${sql} group by 1, 2, 3
-     ), stored as (
-       insert into ingestion.previews (id, counted_at, message_ids)
-       values ($1, clock_timestamp(), array(select unnest(ids) from fitting order by 1))
-     ), expired as (
-       delete from ingestion.previews
-        where id in (select id from ingestion.previews where counted_at < now() - interval '${KEPT_FOR}' for update skip locked)
-     )
+     ), ${storing('unnest(ids) from fitting')}
      select coalesce(sum(count), 0)::int as count,
             coalesce((select json_agg(s order by s.source)
                         from (select source, sum(count)::int as count from fitting group by 1) s), '[]') as sources,
@@ -64,6 +64,18 @@ async function storePreview(client: PoolClient, command: Selecting): Promise<Pre
     [id, ...values],
   );
   return { id, count: 0, sources: [], kinds: [], causes: [], ...rows[0] };
+}
+
+/** Stores the preview of an erasure, and resolves with its ID. */
+export async function storeIds(pool: Pool, ids: readonly string[]): Promise<string> {
+  const id = randomUUID();
+  await pool.query(`with ${storing('distinct unnest($2::uuid[])')} select`, [id, ids]);
+  return id;
+}
+
+export async function readPreviewedIds(pool: Pool, id: string): Promise<Set<string>> {
+  const text = 'select unnest(message_ids) as id from ingestion.previews where id = $1';
+  return new Set((await rowsOf<{ id: string }>(pool, text, [id])).map((row) => row.id));
 }
 
 /** Resolves with undefined if the preview has been deleted, or has never existed. */

@@ -14,6 +14,8 @@ export interface EraseCommand {
   /** Kinds whose queue has a backlog. Such a queue may still redeliver a message that a consumer was running when it lost its connection. */
   backlogged: readonly string[];
   withFollowUps: boolean;
+  /** The IDs that a dry run has shown. If this is set, other messages are left as they are. */
+  previewed?: ReadonlySet<string> | undefined;
   /** Omit for a dry run. */
   by?: { actor: string; comment: string } | undefined;
 }
@@ -42,6 +44,8 @@ export interface Erasure {
   messages: FoundMessage[];
   /** Follow-ups that were skipped because `withFollowUps` is false. */
   followUps: string[];
+  /** Messages that were skipped because they are not among the `previewed`. */
+  notPreviewed: string[];
 }
 
 /**
@@ -67,13 +71,15 @@ const LAST_CYCLE = 2 ** 31 - 1;
  */
 export const eraseMessages = (
   pool: Pool,
-  { messageIds, orphans, backlogged, withFollowUps, by }: EraseCommand,
+  { messageIds: selected, orphans, backlogged, withFollowUps, previewed, by }: EraseCommand,
 ): Promise<Erasure> =>
   inTransaction(pool, async (client) => {
     await holdRetention(client);
+    const mayErase = (id: string) => previewed?.has(id) ?? true;
+    const messageIds = selected.filter(mayErase);
     const unlinked = [...orphans, ...(await readOrphans(client, [...messageIds, ...orphans]))];
     const named = new Set(messageIds);
-    const family = new Set(named);
+    const family = new Set(selected);
     const messages: FoundMessage[] = [];
     const followUps: string[] = [];
     // Lock each message before reading its follow-ups, so that an in-flight attempt cannot add more.
@@ -85,9 +91,10 @@ export const eraseMessages = (
         (id) => !family.has(id) && family.add(id),
       );
       if (!withFollowUps) for (const id of sent) followUps.push(id);
-      generation = withFollowUps ? sent : [];
+      generation = withFollowUps ? sent.filter(mayErase) : [];
     } while (generation.length > 0);
-    if (!by || named.size + messages.length === 0) return { request: undefined, messages, followUps };
+    const notPreviewed = [...(withFollowUps ? family : selected)].filter((id) => !mayErase(id));
+    if (!by || named.size + messages.length === 0) return { request: undefined, messages, followUps, notPreviewed };
 
     const erasable = messages.filter((one) => !one.pending);
     const erased = erasable.map(({ messageId }) => messageId);
@@ -111,7 +118,7 @@ export const eraseMessages = (
     await client.query('select ingestion.forget_waits($1::uuid[])', [erased]);
     await eraseRemarks(client, erased);
     await releaseGroups(client, erased);
-    return { request, messages, followUps };
+    return { request, messages, followUps, notPreviewed };
   });
 
 const readMessages = (
