@@ -190,8 +190,7 @@ export const sinkNameOf = (kind: AnyKind): SinkName =>
  * delays the job.
  *
  * A request that repeats an `Idempotency-Key` and its body within `IDEMPOTENCY_KEY_TTL` (24 hours) adds no job. With another body, it gets
- * 409. Without a key, the same body adds no job within `REPEATED_BODY_TTL` (5 minutes), unless the first job has failed, or the kind has
- * `ordered`, `debounce` or `unique`.
+ * 409. Without a key, each request adds a job, unless you set `REPEATED_BODY_TTL`.
  *
  * The OpenAPI document at `/docs` shows schemas from TypeBox, Zod 4.2 or newer, ArkType, and Valibot with `toStandardJsonSchema`. Other
  * schemas appear as objects with any fields.
@@ -222,8 +221,8 @@ export interface HttpRoute {
    */
   complete?(data: object, context: { query: Query; acceptLanguage: string | undefined }): Promise<object>;
   /**
-   * Resolves with true if a job has ended without success for the client, for example because a payment was declined. The same request
-   * without an `Idempotency-Key` then creates a new job.
+   * Resolves with true if a job has ended without success for the client, for example because a payment was declined. A repeated request
+   * then gets `failed: true`, or creates a new job if only `REPEATED_BODY_TTL` makes it a repetition.
    *
    * @defaultValue Dead and discarded jobs have failed.
    */

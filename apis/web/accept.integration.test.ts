@@ -31,8 +31,7 @@ const storefront = await system.embedStorefront();
 const messages = () =>
   system.endput(`select message_id, kind, source, owner, state, cycle, attempt from messages order by first_seen_at`);
 
-test('an order is stored before the response, and a repeated request does not store it again', async () => {
-  expect((await post(storefront, ORDER)).status).toBe(202);
+test('an order is stored before the response, and a repeated key does not store it again', async () => {
   const { status, headers, answer } = await post(storefront, ORDER);
   expect({ status, message: answer.message }).toEqual({ status: 202, message: 'Order queued successfully' });
   const row = { kind: 'new-order', source: 'storefront', owner: null, state: 'waiting', cycle: 0, attempt: 0 };
@@ -73,7 +72,17 @@ test('an order is stored before the response, and a repeated request does not st
   expect((await post(storefront, ORDER, { authorization: 'Bearer x' })).status).toBe(401);
 });
 
-test('a repeated request is answered as such until its key expires, and a failed order can be sent again', async () => {
+test('equal requests without a key are separate messages', async () => {
+  const before = (await messages()).length;
+  const all = [await post(storefront, ORDER), ...(await Promise.all([post(storefront, ORDER), post(storefront, ORDER)]))];
+  expect(all.map(({ headers }) => headers.get('idempotency-replayed'))).toEqual([null, null, null]);
+  expect(new Set(all.map(({ answer }) => answer.message_id)).size).toBe(3);
+  expect(await messages()).toHaveLength(before + 3);
+});
+
+test('a request repeats another until its key or REPEATED_BODY_TTL expires, and a failed order can be sent again', async () => {
+  const settings = { REPEATED_BODY_TTL: '5m' };
+  const storefront = await system.embedStorefront(settings);
   const body = { ...ORDER, medicationId: 'insulin-10' };
   const key = { 'idempotency-key': 'monthly' };
   const change = (id: string, set: string) => system.endput(`update messages set ${set} where message_id = $1`, [id]);
@@ -91,7 +100,7 @@ test('a repeated request is answered as such until its key expires, and a failed
 
   // Several equal requests at two storefronts store one further message, and later ones repeat that one.
   await change(message_id, `first_seen_at = now() - interval '6 minutes'`);
-  const other = await system.embedStorefront();
+  const other = await system.embedStorefront(settings);
   const later = await Promise.all([storefront, other, storefront, other].map((one) => post(one, body)));
   expect(later.map(replayed).sort()).toEqual([null, 'true', 'true', 'true']);
   const ids = new Set(later.map(({ answer }) => answer.message_id));

@@ -49,7 +49,7 @@ export function registerIntake(app: HttpServer, services: Services, messagePath 
 export interface Received {
   kind: AnyKind;
   data: unknown;
-  /** The idempotency key. Without a key, requests are deduplicated by their data, unless the kind is ordered or debounced. */
+  /** The idempotency key. A request without one is a new message, unless `REPEATED_BODY_TTL` is set. */
   key?: string | undefined;
   when?: When | undefined;
   /** The sender's username. */
@@ -75,7 +75,8 @@ function createAccept(services: Services): Accept {
     const at = requestedTime(when);
     const asked = at && (when.delay ?? at.toISOString());
     // Never deduplicate ordered or debounced kinds by body. In a sequence such as lock, unlock, lock, the repeated body is a new event.
-    const name = key !== undefined ? { key } : needsSendOrder(kind) ? { key: randomUUID() } : { body: given, asked };
+    const isNamedByBody = key === undefined && repeats.bodyTtl > 0 && !needsSendOrder(kind);
+    const name = isNamedByBody ? { body: given, asked } : { key: key ?? randomUUID() };
     const bodyWith = (data: unknown) =>
       rememberingLast((id: string) => bodyOf(kind, envelopeOf({ id, source: HTTP_SOURCE, data }), refuse));
     const idUnder = (type: string, ...period: number[]) => idOfRequest(type, owner, name, ...period);
@@ -177,7 +178,7 @@ const Headers = Type.Object({
       minLength: 1,
       description:
         'Repeat a request with the same key, and it is processed once. A key expires after `IDEMPOTENCY_KEY_TTL`. Without ' +
-        'a key, the same body counts as a repetition for `REPEATED_BODY_TTL`, unless the first message has failed or the kind is ordered or debounced.',
+        'a key, each request is a new message, unless the server has set `REPEATED_BODY_TTL`.',
     }),
   ),
 });

@@ -22,7 +22,7 @@ const startConsumer = () =>
   system.startConsumer({ PAYMENT_URL: provider.url, MAX_ATTEMPTS: '3', RETRY_DELAYS: '100ms' });
 beforeAll(async () => {
   [system, provider] = await Promise.all([createSharedSystem({ sources: 2 }), startPaymentProvider()]);
-  [storefront, consumer] = await Promise.all([system.embedStorefront(), startConsumer()]);
+  [storefront, consumer] = await Promise.all([system.embedStorefront({ REPEATED_BODY_TTL: '5m' }), startConsumer()]);
 });
 afterAll(async () => {
   await provider.stop();

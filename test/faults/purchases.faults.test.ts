@@ -25,9 +25,9 @@ test('after any kill, purchases are paid at most once, and stock, invoices and t
     ...{ RABBITMQ_HEARTBEAT: '3', OUTAGE_HOLD: '5s', SWEEP_INTERVAL: '1s', SWEEP_OVERDUE: '5s' },
   });
   try {
-    const storefront = await system.startStorefront();
+    const storefront = await system.startStorefront({ REPEATED_BODY_TTL: '5m' });
     let consumer = await system.startConsumer();
-    /** Places an order and, like the page, repeats the request during an outage. */
+    /** Places an order and repeats the request during an outage. */
     const buy = (n: number): Promise<string> => {
       const order = { cliente: `Customer ${n}`, itens: [MUG], valorTotal: '9.90', data: '2026-12-20T10:00:00Z' };
       return despiteOutage(async () => {

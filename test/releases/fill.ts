@@ -96,7 +96,7 @@ export async function fillStores(
     expect({ status, answer }).toMatchObject({ status: 202 });
     return (answer as { message_id: string }).message_id;
   };
-  /** Requests with the same body are the same purchase, so each has another time. */
+  /** Each purchase has another time. */
   let minute = 0;
   const buy = (cliente: string, item: object = {}) => {
     const bought = { ...MUG, ...item };
