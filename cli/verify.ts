@@ -105,6 +105,8 @@ function verdictOf({ code, tables }: VerifyReport, repairs: boolean): string {
   if (code === 0) {
     if (results.some(({ waited_for: reason }) => reason !== null))
       return 'No difference was found, but some changes have not arrived yet. Verify again once they have.';
+    if (results.some(({ overruled }) => overruled > 0))
+      return 'No difference was found, except in rows that an operator has edited or discarded.';
     return tables.some(({ after_repair: repaired }) => repaired) ? 'Repaired: the tables are equal.' : 'Equal.';
   }
   if (results.every((result) => result.dead === differencesIn(result)))

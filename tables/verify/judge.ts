@@ -16,11 +16,13 @@ export interface Fault {
   columns: string[];
   /** The current version is a dead letter, so the balance already accounts for it. */
   isDead: boolean;
+  /** The row has changed since its message was discarded, so a repair has to restore the message. */
+  isDiscarded: boolean;
   /** The destination has processed the current version, so no message in flight can explain the fault. */
   isCertain: boolean;
 }
 
-/** 'kept' means that the source row was deleted, but deletes are not copied. 'overruled' means that an operator edited or discarded the message. */
+/** 'kept' means that the source row was deleted, but deletes are not copied. 'overruled' means that an operator edited or discarded the current version. */
 type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
 
 /** Compares a source row with its state in the destination. `source` is null if the source cannot read a row with this key. */
@@ -38,8 +40,9 @@ export function judgeRow(
   const mayBeCurrent = isCurrent || (exists && message?.version === null);
   const type = typeOf(source, destination, { evidence, exists, mayBeCurrent });
   if (type === undefined) return 'equal';
-  if (message?.state === 'discarded' || (message?.isEdited && mayBeCurrent && message.state !== 'dead'))
-    return 'overruled';
+  const isDiscarded = message?.state === 'discarded';
+  const hasDecision = isDiscarded ? !message.isIgnored : message?.isEdited && message.state !== 'dead';
+  if (hasDecision && mayBeCurrent) return 'overruled';
   if (type === 'surplus' && table.deletes === 'keep' && isCurrent) return 'kept';
   if (source?.is_pending && !isCurrent) return 'in_flight';
   const differs = (n: number) => source?.columns && destination.columns && source.columns[n] !== destination.columns[n];
@@ -47,6 +50,7 @@ export function judgeRow(
     type,
     columns: table.columns.filter((_, n) => type === 'different' && differs(n)).map(({ name }) => name),
     isDead: isCurrent && message.state === 'dead',
+    isDiscarded,
     isCertain: isCurrent || source === null,
   };
 }
@@ -63,6 +67,6 @@ function typeOf(
     if (digest === null) return 'missing';
     return digest === source?.digest ? undefined : 'different';
   }
-  if (mayBeCurrent) return undefined;
+  if (mayBeCurrent && !message?.isIgnored) return undefined;
   return isCounted ? 'different' : 'missing';
 }

@@ -25,7 +25,9 @@ function verdictOf({ evidence = 'copy', deletes = 'follow', source, message, row
       columns: null,
     },
     {
-      message: message ? { state: 'stored', version: 1, content: null, isEdited: false, ...message } : null,
+      message: message
+        ? { state: 'stored', version: 1, content: null, isEdited: false, isIgnored: false, ...message }
+        : null,
       digest: row ?? null,
       columns: null,
     },
@@ -36,6 +38,8 @@ function verdictOf({ evidence = 'copy', deletes = 'follow', source, message, row
     ', ',
   );
 }
+
+const IGNORED = { state: 'discarded', isIgnored: true } as const;
 
 test.each<[string, string, Given]>([
   ['a damaged row', 'different', { source: 'a', message: { content: 'a' }, row: 'x' }],
@@ -59,6 +63,20 @@ test.each<[string, string, Given]>([
   ['a dead letter of a copy', 'missing, dead', { source: 'a', message: { content: 'a', state: 'dead' } }],
   ['a deletion that has failed', 'surplus, dead', { source: null, message: { state: 'dead' }, row: 'a' }],
   ['a discarded message', 'overruled', { source: 'a', message: { content: 'a', state: 'discarded' } }],
+  ['a discarded row that has changed', 'missing', { source: 'b', message: { ...IGNORED, content: 'b' } }],
+  [
+    'a discarded row of a handler that has changed',
+    'different',
+    { evidence: 'version', source: 'b', message: { ...IGNORED, content: 'b' } },
+  ],
+  ['a discarded row that has changed back', 'equal', { source: 'a', message: { ...IGNORED, content: 'a' }, row: 'a' }],
+  ['a discarded row that was deleted', 'surplus', { source: null, message: IGNORED, row: 'a' }],
+  ['a discarded row that was deleted before it was ever copied', 'equal', { source: null, message: IGNORED }],
+  [
+    'a lost change of a discarded row',
+    'missing, unless in flight',
+    { source: 'b', message: { content: 'a', state: 'discarded' } },
+  ],
   ['an edited message', 'overruled', { source: 'a', message: { content: 'a', isEdited: true }, row: 'x' }],
   [
     'an edit that has failed',

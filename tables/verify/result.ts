@@ -30,7 +30,7 @@ export const TableResult = Type.Object({
   surplus: count('Rows that only the destination has, except for those that it keeps after their deletion.'),
   dead: count('How many of these differences are dead letters, which the balance accounts for.'),
   kept: count("Deleted rows that the destination has kept because of deletes: 'keep'."),
-  overruled: count('Rows that differ because an operator has edited or discarded their message.'),
+  overruled: count('Rows that differ because an operator has edited or discarded their current version.'),
   in_flight: count('Rows that were not judged, because a change of them is on its way, or may be.'),
   waited_for: nullable(Type.String(), 'Why it is not known whether some of the rows in flight will arrive.'),
   examples: Type.Array(Difference, { description: 'The first differences.' }),

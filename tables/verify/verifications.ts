@@ -14,6 +14,8 @@ export interface RowMessage {
   content: string | null;
   /** Whether an operator has edited this version. */
   isEdited: boolean;
+  /** Whether this version arrived after an operator had discarded or canceled the message, so that it was never processed. */
+  isIgnored: boolean;
 }
 
 /** A source row's state in the destination. `digest` is null if the destination table has no such row. */
@@ -23,8 +25,14 @@ export interface DestinationRow {
   columns: string[] | null;
 }
 
+/** Only a new version changes a discarded message. A cancellation has no act, but it sets `died_at`. */
+const IS_IGNORED = `
+  m.state = 'discarded' and m.reason is distinct from 'erased'
+  and m.changed_at > greatest(m.died_at, (select at from ingestion.acts where operation = m.operation and message_id = m.message_id))`;
+
 const MESSAGE = `
-  select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED})
+  select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED},
+                           'isIgnored', ${IS_IGNORED})
     from ingestion.messages m`;
 
 /** Reads each message's state and, if the kind has a table to compare, the digests of its row there. */

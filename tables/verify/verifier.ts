@@ -11,7 +11,7 @@ import { type Difference, emptyResult, isConclusive, type TableResult, unaccount
 import { findOrphans, findSuspects } from './suspects.ts';
 import { confirmSuspects, differenceOf, type Examination, type FaultyRow } from './table.ts';
 import { change } from '../../db/destination/messages/change.ts';
-import { forgetContent } from '../../db/destination/messages/transitions.ts';
+import { forgetContent, reopen } from '../../db/destination/messages/transitions.ts';
 
 interface VerifierOptions extends FlowOptions {
   /** Awaited after each step, with the counts so far. */
@@ -44,6 +44,8 @@ export function createVerifier(options: VerifierOptions) {
     const readable = rows.filter(({ messageId }) => messageId !== undefined);
     for (const some of inParts(readable, KEYS_AT_ONCE)) {
       const known = some.flatMap(({ messageId }) => (messageId ? { messageId } : []));
+      const discarded = some.flatMap(({ messageId, fault }) => (messageId && fault.isDiscarded ? { messageId } : []));
+      await change(pool, reopen, discarded);
       await change(pool, forgetContent, known);
       await target.source.publish({ table: target.table.table, keys: some.map(({ key }) => key) });
     }

@@ -183,6 +183,9 @@ export const followVersion: Transition<Superseded> = {
   body: arrivedOf,
 };
 
+/** Restores a discarded message whose source row has changed since, so that a repair can replace it. An erased one needs no restore. */
+export const reopen: Transition = { from: ['discarded'], to: 'dead', where: `m.reason is distinct from 'erased'` };
+
 /**
  * Overwrites the content digest with a dummy value, so that a republished row is processed even if it is unchanged. Repairs need this
  * because a source can only force reprocessing for key ranges, not for scattered rows. Dead-lettered deletions are skipped, because the
