@@ -86,6 +86,7 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
     handlerTimeout: parseDuration(settings.HANDLER_TIMEOUT),
     storeTimeout: parseDuration(settings.STORE_TIMEOUT),
     outageHold: parseDuration(settings.OUTAGE_HOLD),
+    kafkaOverflow: settings.KAFKA_OVERFLOW,
     leaseTime: parseDuration(settings.LEASE_TIME),
     sweepInterval: parseDuration(settings.SWEEP_INTERVAL),
     sweepOverdue: parseDuration(settings.SWEEP_OVERDUE),

@@ -211,7 +211,7 @@ export const kafkaRelayTopology = (broker: Broker): Topology => ({
   queues: [
     quorumQueue(broker, KAFKA_QUEUE, {
       'x-max-length-bytes': MAX_BYTES_FOR_KAFKA,
-      // Nack messages when the queue is full, so that publishers can count the losses.
+      // Nack messages when the queue is full, so that consumers notice. See `consumer/broker/kafka-queue.ts`.
       'x-overflow': 'reject-publish',
       // Only one relay is active at a time, which keeps attempts in order. A standby takes over if the active relay stops.
       'x-single-active-consumer': true,

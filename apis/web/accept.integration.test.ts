@@ -74,7 +74,10 @@ test('an order is stored before the response, and a repeated key does not store 
 
 test('equal requests without a key are separate messages', async () => {
   const before = (await messages()).length;
-  const all = [await post(storefront, ORDER), ...(await Promise.all([post(storefront, ORDER), post(storefront, ORDER)]))];
+  const all = [
+    await post(storefront, ORDER),
+    ...(await Promise.all([post(storefront, ORDER), post(storefront, ORDER)])),
+  ];
   expect(all.map(({ headers }) => headers.get('idempotency-replayed'))).toEqual([null, null, null]);
   expect(new Set(all.map(({ answer }) => answer.message_id)).size).toBe(3);
   expect(await messages()).toHaveLength(before + 3);

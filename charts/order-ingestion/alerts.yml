@@ -483,7 +483,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Attempts are not published to Kafka.
-          description: Jobs still run. Attempts wait in queue kafka_events, which holds up to 1 GiB.
+          description: Attempts wait in queue kafka_events. Once it holds 1 GiB, jobs wait, too, unless KAFKA_OVERFLOW is drop.
           action: Ask the relay's /health/ready for the reason, by default on port 8005. Restore Kafka before the queue is full.
           runbook: docs/reference/alerts.md, section EventsNotPublished
 

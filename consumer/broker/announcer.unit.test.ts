@@ -6,6 +6,7 @@ import { recordOf } from '../../messages/record.ts';
 import { readRecords, written } from '../../rabbitmq/attempt-records.ts';
 import { type Publication, UnroutableError } from '../../rabbitmq/publisher.ts';
 import { createAnnouncer } from './announcer.ts';
+import type { KafkaQueue } from './kafka-queue.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
 
 const someRecord = () =>
@@ -14,16 +15,23 @@ const someRecord = () =>
 test('one record probes for a listener, and a new listener gets all records of the groups in progress', async () => {
   vi.useFakeTimers({ toFake: ['Date'] });
   onTestFinished(() => void vi.useRealTimers());
-  const announce = createAnnouncer({ ttl: 1_000, logger: pino({ level: 'silent' }), metrics: createConsumerMetrics() });
+  const announce = createAnnouncer(
+    { ttl: 1_000, logger: pino({ level: 'silent' }), metrics: createConsumerMetrics() },
+    {} as KafkaQueue,
+  );
   let isBound = false;
   /** Announces a group of three records. Resolves with them, and with the records of each published message. */
   const announceThree = async () => {
     const records = [someRecord(), someRecord(), someRecord()];
     const sent: unknown[][] = [];
-    await announce(written(records), (publications: Publication[]) => {
-      sent.push(...publications.map(({ body }) => readRecords(body)));
-      return isBound ? Promise.resolve() : Promise.reject(new UnroutableError('no queue is bound'));
-    });
+    await announce(
+      written(records),
+      (publications: Publication[]) => {
+        sent.push(...publications.map(({ body }) => readRecords(body)));
+        return isBound ? Promise.resolve() : Promise.reject(new UnroutableError('no queue is bound'));
+      },
+      new AbortController().signal,
+    );
     return { records, sent };
   };
 

@@ -18,6 +18,7 @@ import { createAnnouncer } from './announcer.ts';
 import type { Broker } from './broker.ts';
 import { messagesOf, openConnections } from './connections.ts';
 import { queueFeed } from './feed.ts';
+import { createKafkaQueue, type KafkaQueue } from './kafka-queue.ts';
 import { createLink, type LaneSubscription } from './link.ts';
 import { brokerOutlet } from './outlet.ts';
 import { createRecorder } from './recorder.ts';
@@ -30,14 +31,20 @@ const RECONNECT = { shortest: 250, longest: 5_000 };
 export function attachBroker(options: Parameters<typeof createRecorder>[0], stop: AbortSignal) {
   let onDeclared = (): void => undefined;
   const recorder = createRecorder({ ...options, declared: new Promise((resolve) => (onDeclared = resolve)) });
-  const recordListeners = [createAnnouncer(options), recorder.listener];
-  const openCarrier: CarrierContext['openCarrier'] = (session, closers) =>
-    joinBroker({ ...session, recordListeners, onDeclared }, closers);
+  const openCarrier: CarrierContext['openCarrier'] = (session, closers) => {
+    const kafka = createKafkaQueue(session);
+    const recordListeners = [createAnnouncer(options, kafka), recorder.listener];
+    return joinBroker({ ...session, recordListeners, onDeclared }, kafka, closers);
+  };
   return { openCarrier, outage: recorder.outage, recording: recorder.run(stop) };
 }
 
 /** Connects a session to the broker, and reconnects as needed. Closing the connections requeues all unacknowledged deliveries. */
-async function joinBroker(context: Parameters<typeof openConnections>[0], closers: Closers): Promise<Carrier> {
+async function joinBroker(
+  context: Parameters<typeof openConnections>[0],
+  kafka: KafkaQueue,
+  closers: Closers,
+): Promise<Carrier> {
   const { configuration, claims, trust, hold, logger, ending, onBlocked } = context;
   const names = context.served.map(({ name }) => name);
   const connect = () => openConnections(context);
@@ -101,7 +108,8 @@ async function joinBroker(context: Parameters<typeof openConnections>[0], closer
     outlet,
     openFeed,
     run: stayConnected,
-    blockage: () => (link.isLost() ? 'disconnected' : broker.publishing.isBlocked() ? 'alarm' : undefined),
+    blockage: () =>
+      link.isLost() ? 'disconnected' : broker.publishing.isBlocked() || kafka.isFull() ? 'alarm' : undefined,
     readQueue: (queue) => readConfirmed(broker.publishing, queue),
     readHeld: () =>
       feeds.flatMap(({ subscription, inFlight }) => {

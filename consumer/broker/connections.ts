@@ -119,7 +119,11 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
   const { configuration, broker, logger } = context;
   const tasks = createTasks(logger);
   closers.push('tasks', tasks.stop);
-  const shared = { ...context, ...brokerOutlet(broker.publisherFor(tasks.signal), broker.transport, context) };
+  const outlet = brokerOutlet(broker.publisherFor(tasks.signal), broker.transport, {
+    ...context,
+    ending: tasks.signal,
+  });
+  const shared = { ...context, ...outlet };
   tasks.start(
     sweeperTask({
       ...shared,

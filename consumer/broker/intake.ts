@@ -80,7 +80,8 @@ async function openIntake(
   closers.push(`signal of the intake of ${name}`, release);
   const queue = intakeQueue(name);
   const depth = () => readQueueDepth(connection, queue);
-  const publishing = { ...context, ...brokerOutlet(broker.publisherFor(cutOff), broker.transport, context) };
+  const outlet = brokerOutlet(broker.publisherFor(cutOff), broker.transport, { ...context, ending: cutOff });
+  const publishing = { ...context, ...outlet };
   // Queue depth excludes delivered messages, so read it before subscribing.
   const hasBacklog = async () => (await readConfirmed(connection, queue).catch(() => undefined))?.ready !== 0;
   const withLag = ordered ? await trackIntakeLag(name, await hasBacklog(), publishing) : undefined;

@@ -12,6 +12,7 @@ import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE, consumerTopology, type Name } fro
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, installedBroker, messagesIn, publishByHand, withChannel } from '../../test/harness/vhosts.ts';
 import { createAnnouncer } from './announcer.ts';
+import { createKafkaQueue } from './kafka-queue.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
 import { createRecorder } from './recorder.ts';
 import { written } from '../../rabbitmq/attempt-records.ts';
@@ -66,7 +67,9 @@ async function openRecorder() {
       QUEUE_MEMBERS: 1,
     }),
   });
-  const listeners = [createAnnouncer({ ttl: 3_600_000, logger, metrics }), recorder.listener];
+  const configuration = { kafkaOverflow: 'wait', rabbitmq: connection } as const;
+  const kafka = createKafkaQueue({ configuration, logger, onKafkaFull: () => undefined });
+  const listeners = [createAnnouncer({ ttl: 3_600_000, logger, metrics }, kafka), recorder.listener];
   await declareTopology(connection, consumerTopology(connection, { ttlDelays: [], delayedExchange: false }), logger);
   const publisher = await createPublisher(connection);
   const stop = new AbortController();
@@ -98,7 +101,7 @@ async function openRecorder() {
       const record = someRecord();
       recorded.push(attemptKey(record));
       const before = queued;
-      await Promise.all(listeners.map((listen) => listen(written([record]), publish)));
+      await Promise.all(listeners.map((listen) => listen(written([record]), publish, stop.signal)));
       return queued > before;
     },
     run: () => (running = recorder.run(stop.signal)),
@@ -155,6 +158,15 @@ test('a listener whose queue hangs does not delay the consumer for long, and mis
   expect(await missed()).toBe(1);
   await record();
   expect(await missed()).toBe(2);
+});
+
+test('the queue for Kafka gets every attempt while the queue of another listener hangs', async () => {
+  const { url, record, answers } = await openRecorder();
+  await listen(url, 'kafka_events', 100);
+  answers((confirm, exchange) => (exchange === ATTEMPTS_EXCHANGE ? new Promise(() => undefined) : confirm()));
+  await record();
+  await record();
+  expect(await messagesIn(url, 'kafka_events')).toBe(2);
 });
 
 test('an attempt does not count as recorded if the broker fails before it confirms the announcement', async () => {

@@ -21,7 +21,7 @@ export interface RunnerContext extends AttemptsContext, Needs<'wakeUps'> {
   lane: Lane;
   batchSize: BatchSize;
   ending?: AbortSignal;
-  /** Why `announce` would have to wait now, if it would. */
+  /** Why `announce` would have to wait now, if it would. A full queue for Kafka counts as an alarm. */
   blockage: () => 'alarm' | 'disconnected' | undefined;
   onHold: (hold: Hold | undefined) => void;
   /** Called once a batch has been settled, published and acknowledged. */

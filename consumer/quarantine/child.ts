@@ -12,6 +12,7 @@ import { createLogger } from '../../runtime/logger.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import { createAnnouncer } from '../broker/announcer.ts';
+import { createKafkaQueue } from '../broker/kafka-queue.ts';
 import { openBroker } from '../broker/broker.ts';
 import { brokerOutlet, type RecordListener } from '../broker/outlet.ts';
 import { queuedSuspects } from '../broker/suspects.ts';
@@ -109,7 +110,8 @@ async function withBroker(base: Base, closers: Closers) {
   const broker = await openBroker({ ...base, onBlocked: () => undefined, stop: base.cutOff }, closers);
   // Just queue the records. The consumer will write them to the attempt log.
   const queue: RecordListener = (records, publish) => publish(logPublications(records, base.ttl));
-  const context = { ...base, recordListeners: [createAnnouncer(base), queue] };
+  const kafka = createKafkaQueue({ ...base, onKafkaFull: () => undefined });
+  const context = { ...base, recordListeners: [createAnnouncer(base, kafka), queue], ending: base.cutOff };
   const outlet = brokerOutlet(broker.publisherFor(base.cutOff), broker.transport, context);
   return { outlet, queued: queuedSuspects(broker, base.configuration.rabbitmq) };
 }

@@ -119,7 +119,7 @@ const LIMITS: Record<string, Record<string, string>> = {
     'The header `dead-letter-error`': `${LONGEST_HEADER_TEXT} characters.`,
     'Letters that we hold from one dead-letter queue': `${number(MAX_HELD_LETTERS)}, dead or waiting. The rest stays in RabbitMQ. Letters that we have sent back and are watching don't count.`,
     'A dry run of `import-queue`': `reads ${number(MAX_READ)} messages.`,
-    'Attempts that wait for Kafka': `${size(MAX_BYTES_FOR_KAFKA)}.`,
+    'Attempts that wait for Kafka': `${size(MAX_BYTES_FOR_KAFKA)}. Processing then waits, unless \`KAFKA_OVERFLOW\` is \`drop\`.`,
   },
   Tables: {
     'One row': `${size(body.MAX_ROW_BYTES)} in its published \`text\`, \`varchar\` and \`bytea\` columns together, and ${size(body.MAX_ROW_JSON)} as JSON.`,

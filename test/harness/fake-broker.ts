@@ -43,7 +43,10 @@ const metrics = createConsumerMetrics();
 export function outletOn(publish: Publish, kinds: Kinds, delay = DELAY) {
   const transport = chooseRetryTransport('ttl', [delay], { offersDelayedExchange: false, version: '4.3.0' });
   const context = { kinds, trust: TRUST, ttl: 3_600_000, maxAttemptsOf: () => MAX_ATTEMPTS, recordListeners: [] };
-  return { ...brokerOutlet(publish, transport, context), tally: () => undefined };
+  return {
+    ...brokerOutlet(publish, transport, { ...context, ending: new AbortController().signal }),
+    tally: () => undefined,
+  };
 }
 
 /** Repeats an operation after a deadlock, as a consumer does. */
