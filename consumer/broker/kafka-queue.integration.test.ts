@@ -26,13 +26,13 @@ async function openWithFullQueue(options: object = {}, settings: Record<string, 
     for (const name of ['kafka_events', 'audit']) await channel.bindQueue(name, 'attempts', '#');
   });
   // A quorum queue may accept a few messages beyond its limit.
-  await eventually(async () => {
-    const filling = withChannel(url, (channel) => {
+  const filling = withChannel(url, async (channel) => {
+    for (let n = 0; n < 100; n += 1) {
       channel.sendToQueue('kafka_events', Buffer.from('[]'.padEnd(200_000)));
-      return channel.waitForConfirms();
-    });
-    await expect(filling).rejects.toThrow('nack');
+      await channel.waitForConfirms();
+    }
   });
+  await expect(filling).rejects.toThrow('nack');
   for (let n = 0; n < JOBS; n += 1) await system.publisher.send('note', {});
 
   const events: Record<'kafka_events' | 'audit', string[]> = { kafka_events: [], audit: [] };

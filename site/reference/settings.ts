@@ -70,7 +70,7 @@ function sectionOf([name, setting]: [string, Setting]): string[] {
 export function settingsPage(): string {
   const all: TProperties = Object.fromEntries(Object.values(SECTIONS).flatMap((section) => Object.entries(section)));
   return page(
-    'runtime/settings.ts and runtime/launcher-settings.ts',
+    'runtime/settings.ts, runtime/consumer-settings.ts and runtime/launcher-settings.ts',
     'Settings',
     'Settings are environment variables, which each process reads and validates when it starts. [settings.env](../settings.env) has the same list as lines that you can copy.',
     block('sh', 'MAX_ATTEMPTS=8 RETRY_DELAYS=1s,10s,2m npx order-ingestion consumer'),

@@ -18,7 +18,10 @@ test('a discarded row counts as a difference once it changes in its source, and 
   await untilMessages(2, `state = 'dead'`);
   const ask = await startWeb();
   const letters = (await inDestination('select message_id as id from ingestion.messages')) as { id: string }[];
-  await ask('/v0/dead-letters/discard', { selection: { message_ids: letters.map(({ id }) => id) }, reason: 'negative' });
+  await ask('/v0/dead-letters/discard', {
+    selection: { message_ids: letters.map(({ id }) => id) },
+    reason: 'negative',
+  });
   await untilMessages(2, `state = 'discarded'`);
   expect(await verify({ repair: true })).toMatchObject({ code: 0, tables: [{ overruled: 2, missing: 0 }] });
 

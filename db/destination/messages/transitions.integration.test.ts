@@ -286,7 +286,11 @@ const CASES: Record<string, Case> = {
     changes: { discarded: NEW_VERSION },
     unless: [...MOVED, 'version = 7', `reason = 'erased'`, `state = 'dead'`],
   },
-  reopen: { run: apply(transitions.reopen), changes: { discarded: { ...REVISED, ...NOTIFIED, state: 'dead' } }, unless: [`reason = 'erased'`] },
+  reopen: {
+    run: apply(transitions.reopen),
+    changes: { discarded: { ...REVISED, ...NOTIFIED, state: 'dead' } },
+    unless: [`reason = 'erased'`],
+  },
   forgetContent: {
     run: apply(transitions.forgetContent),
     changes: from(['stored', 'deleted', 'dead'], { content: uuidOf('0'.repeat(32)) }),
