@@ -1,9 +1,10 @@
+import type { ConsumeMessage } from 'amqplib';
 import { defineKind, Type } from 'order-ingestion';
 import { expect, test } from 'vitest';
 import { readRecords } from '../../rabbitmq/attempt-records.ts';
 import { kafkaRelayTopology } from '../../rabbitmq/topology.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { drain, withChannel } from '../../test/harness/vhosts.ts';
+import { withChannel } from '../../test/harness/vhosts.ts';
 import { openConsumers } from '../consumers.fixture.ts';
 
 const JOBS = 60;
@@ -36,12 +37,20 @@ async function openWithFullQueue(options: object = {}, settings: Record<string, 
   for (let n = 0; n < JOBS; n += 1) await system.publisher.send('note', {});
 
   const events: Record<'kafka_events' | 'audit', string[]> = { kafka_events: [], audit: [] };
-  /** Empties a queue. Resolves with the job IDs of all events that it has had. */
-  const take = async (queue: keyof typeof events) => {
-    for (const { content } of await drain(url, queue))
-      events[queue].push(...readRecords(content).map(({ message_id }) => message_id));
-    return events[queue];
-  };
+  /** Consumes what a queue holds, as the relay does. Resolves with the job IDs of all events that it has had. */
+  const take = (queue: keyof typeof events) =>
+    withChannel(url, async (channel) => {
+      const { messageCount } = await channel.checkQueue(queue);
+      const deliveries: ConsumeMessage[] = [];
+      const { consumerTag } = await channel.consume(queue, (delivery) => delivery && deliveries.push(delivery));
+      await eventually(() => expect(deliveries.length).toBeGreaterThanOrEqual(messageCount));
+      for (const delivery of deliveries) {
+        events[queue].push(...readRecords(delivery.content).map(({ message_id }) => message_id));
+        channel.ack(delivery);
+      }
+      await channel.cancel(consumerTag);
+      return events[queue];
+    });
   return { ...system, url, start, consumer, take };
 }
 
