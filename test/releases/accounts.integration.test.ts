@@ -3,7 +3,7 @@ import { createPublisher, sendIn } from '../../index.ts';
 import { queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call } from '../harness/system.ts';
-import { drain, messagesIn } from '../harness/vhosts.ts';
+import { withChannel } from '../harness/vhosts.ts';
 import { type Accounts, createAccounts, deliverPush, TOKENS } from './accounts.ts';
 import { restoreBroker } from './other-stores.ts';
 import { releasesWith } from './released-files.ts';
@@ -111,9 +111,13 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
   });
 
   test('a foreign dead letter returns to its queue with its bytes and properties', async () => {
-    await redrive(`kind not in ('event', 'reminder')`);
-    await eventually(async () => expect(await messagesIn(accounts.vhost.url, 'jobs')).toBe(1));
-    expect(await drain(accounts.vhost.url, 'jobs')).toMatchObject([
+    const delivered: unknown[] = [];
+    await withChannel(accounts.vhost.url, async (channel) => {
+      await channel.consume('jobs', (delivery) => delivered.push(delivery), { noAck: true });
+      await redrive(`kind not in ('event', 'reminder')`);
+      await eventually(() => expect(delivered).toHaveLength(1));
+    });
+    expect(delivered).toMatchObject([
       { content: Buffer.of(0, 255, 1), properties: { messageId: 'job 1', headers: { tenant: 'acme' } } },
     ]);
   });

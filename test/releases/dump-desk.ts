@@ -68,9 +68,15 @@ export async function dumpDesk(): Promise<{ destination: string; broker: object[
   await running.operate('redrive', watched);
   await eventually(() => expect(billing.counts()).toMatchObject({ watched: 4 }));
   await Promise.all([billing.stop(), mail.stop()]);
+  // A redrive needs a consumer. This one acknowledges nothing, so the letter returns to its queue.
+  const stalled = await desk.connection.createChannel();
+  const held: unknown[] = [];
+  await stalled.consume('billing', (delivery) => held.push(delivery));
   await running.operate('redrive', queued);
-  await eventually(async () => expect(await messagesIn(desk.vhost.url, 'billing')).toBe(1));
+  await eventually(() => expect(held).toHaveLength(1));
   await running.stop();
+  await stalled.close();
+  await eventually(async () => expect(await messagesIn(desk.vhost.url, 'billing')).toBe(1));
   for (const name of ['watched', 'queued']) await untilLetter(name, 'waiting');
 
   const broker = [(await readDefinitions(desk.vhost)) as object, ...(await takeMessages(desk.vhost))];

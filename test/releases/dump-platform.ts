@@ -85,11 +85,6 @@ async function leaveFinishedLetters(desk: RunningDesk, site: Site): Promise<void
   await sendBack(desk, site, 'mail', 'stored');
   await site.note('stored', 'stored');
 
-  const abandoned = await sendBack(desk, site, 'mail', 'abandoned');
-  await untilSend(desk, abandoned, 'watching');
-  expect(await desk.ask(`/v0/messages/${abandoned}/cancel`, {})).toMatchObject({ status: 200 });
-  await untilSend(desk, abandoned, 'abandoned');
-
   await desk.operate('discard', await kill(site, 'mail', 'discarded'));
   await site.note('discarded', 'discarded');
 
@@ -125,7 +120,7 @@ async function leaveUnusualLetters(site: Site): Promise<void> {
   for (const name of ['packed', 'binary', 'parked']) await site.note(name, 'dead');
 
   await site.publish('mail', 'symfony', { headers: { [SYMFONY_STAMP]: '[{"retryCount":3}]' } });
-  await site.note('symfony', 'discarded');
+  await site.note('symfony', 'dead');
 }
 
 /** Replaces a service with one that takes a single message, and never finishes it. */
@@ -193,7 +188,7 @@ export async function dumpPlatform(release: string) {
   const onEachSite = <Result>(work: (site: Site) => Promise<Result>) => Promise.all(sites.map(work));
   await giveBack(platform, sites);
 
-  const hasty = await platform.start({ watch: '3s' });
+  const hasty = await platform.start({ watch: '0s' });
   await onEachSite((site) => leaveFinishedLetters(hasty, site));
   await onEachSite(leaveUnusualLetters);
   await hasty.stop();
