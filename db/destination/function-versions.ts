@@ -12,4 +12,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '5f415fc87e3df0c1',
   'bea7acd59f8dea6b',
   '07949e28078bbce0',
+  'c3a990b205ef52b3',
 ];

@@ -27,7 +27,7 @@ const CONCURRENCY = 200;
  * automatically first. Throws a `TypeError` if an option is invalid.
  *
  * A redrive delivers each message at least once. It sends up to 200 at a time, so their order can change. While RabbitMQ is unavailable or
- * the queue is full, it waits without using up attempts.
+ * the queue is full or has no consumer, it waits without using up attempts.
  *
  * Each dead letter's title contains its queue, its task or type, and its ID. Identical messages stay separate letters. A delivery only
  * counts as a duplicate if we have caused the repeat, by a crash before our acknowledgment or by sending a letter twice.

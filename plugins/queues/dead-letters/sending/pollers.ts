@@ -2,7 +2,7 @@
 // would rarely be tried at that moment. The totals do not forget it.
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 
-/** How long a poll counts, in milliseconds. This covers the longest pause between two tries of a waiting letter. */
+/** How long a poll counts, in milliseconds. This covers several tries of a waiting letter, also if surveys are slow. */
 const MEMORY = 60_000;
 
 /** Returns a function that says whether the queue's total of polls has recently risen between two of its calls. */
