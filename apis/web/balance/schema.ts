@@ -25,7 +25,9 @@ export const Balance = named('Balance', {
       'source is missing or unsupported. Otherwise null while the system is not quiet or a source is unavailable. Ignores sources without an API.',
   ),
   lost: Type.Optional(
-    Type.String({ description: 'Says in English what the database has lost. Missing if nothing, and after `recovery done`.' }),
+    Type.String({
+      description: 'Says in English what the database has lost. Missing if nothing, and after `recovery done`.',
+    }),
   ),
   verdict: Type.Optional(
     Type.Object({

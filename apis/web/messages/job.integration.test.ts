@@ -174,5 +174,7 @@ test('searches find values in errors and data, but nothing that the reader canno
   for (const filter of [{ title: 'cus_1013' }, { q: 'ana@' }, { q: ' ' }, { q: 'cus_1013', kind: 'other' }])
     expect(await redrive(filter)).toBe(400);
   expect(await redrive({ q: 'cus_1013' })).toBe(202);
-  expect(await endput('select filter, message_ids from operations')).toEqual([{ filter: null, message_ids: [letter] }]);
+  expect(await endput('select filter, message_ids from operations')).toEqual([
+    { filter: { q: '…' }, message_ids: [letter] },
+  ]);
 });

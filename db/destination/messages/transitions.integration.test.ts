@@ -238,7 +238,12 @@ const CASES: Record<string, Case> = {
     changes: from(STATES, { ...MASKED, cause_key: NEW }),
     unless: ['revision = 8', 'title = null'],
   },
-  discardCopy: { run: apply(transitions.discardCopy), changes: { dead: { ...REVISED, state: 'discarded' } } },
+  discardCopy: {
+    run: apply(transitions.discardCopy),
+    given: { not_retried: 'framework_has_copy', operation: null },
+    changes: { dead: { ...REVISED, state: 'discarded' } },
+    unless: [`not_retried = 'exempt'`, 'operation = gen_random_uuid()'],
+  },
   reuseKey: { run: apply(transitions.reuseKey), changes: from(STATES, { reused_as: NEW }) },
   adopt: {
     run: apply(transitions.adopt),

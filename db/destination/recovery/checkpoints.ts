@@ -40,7 +40,11 @@ async function reportLost(client: PoolClient, known: readonly Progress[], logger
       'insert into ingestion.letter_progress (reader, reported) values ($1, $2) on conflict (reader) do update set reported = $2',
       [reader, at],
     );
-    await noteLostLetters(client, { since: since === null ? null : new Date(since), until: new Date(at), queues }, logger);
+    await noteLostLetters(
+      client,
+      { since: since === null ? null : new Date(since), until: new Date(at), queues },
+      logger,
+    );
   }
 }
 

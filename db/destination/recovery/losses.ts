@@ -28,7 +28,8 @@ export function describeLoss({ server, letters }: Pick<Loss, 'server' | 'letters
   if (!letters) return LOSSES[server];
   const { since, until, queues } = letters;
   const period = `between ${since?.toISOString() ?? 'the time of the backup'} and ${until.toISOString()}`;
-  const resent = 'Letters that were dead or retrying then may have been sent since, so check their services before you redrive them';
+  const resent =
+    'Letters that were dead or retrying then may have been sent since, so check their services before you redrive them';
   if (queues.length === 0) return `the database has gone back in time, and lacks what we did ${period}. ${resent}`;
   const names = [...queues.filter(Boolean), ...(queues.includes('') ? ['others'] : [])];
   const missing = `the letters that we took from ${names.length === 1 ? 'queue' : 'queues'} ${LIST.format(names)} ${period} are missing`;
@@ -58,7 +59,10 @@ export async function noteLostLetters(database: Database, letters: LostLetters, 
 }
 
 export async function readLosses(database: Database): Promise<Loss[]> {
-  const losses = await rowsOf<Loss>(database, 'select server, noticed_at as "noticedAt" from ingestion.losses order by noticed_at');
+  const losses = await rowsOf<Loss>(
+    database,
+    'select server, noticed_at as "noticedAt" from ingestion.losses order by noticed_at',
+  );
   const ofDatabase = losses.find(({ server }) => server === 'destination');
   // `doctor` also reads databases that are not migrated yet.
   if (!ofDatabase || !(await relationExists(database, 'ingestion.lost_letters'))) return losses;
@@ -68,4 +72,7 @@ export async function readLosses(database: Database): Promise<Loss[]> {
 }
 
 export const clearLosses = (database: Database): Promise<Pick<Loss, 'server'>[]> =>
-  rowsOf(database, 'with letters as (delete from ingestion.lost_letters) delete from ingestion.losses returning server');
+  rowsOf(
+    database,
+    'with letters as (delete from ingestion.lost_letters) delete from ingestion.losses returning server',
+  );

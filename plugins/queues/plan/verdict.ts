@@ -13,7 +13,12 @@ export type Verdict = { is: 'dead-letter queue' } | { is: 'ask' | 'service'; why
 export type EvidenceOf = (queue: string) => Evidence;
 
 /** `isConventional` says that a pattern for error queues matches it, which explains the bindings by which a program parks its failures. */
-export function verdictOf(survey: Survey, { queue, from }: Candidate, evidenceOf: EvidenceOf, isConventional: boolean): Verdict {
+export function verdictOf(
+  survey: Survey,
+  { queue, from }: Candidate,
+  evidenceOf: EvidenceOf,
+  isConventional: boolean,
+): Verdict {
   const { name } = queue;
   const { readerSeenAgo, wasUsed, canCountReaders, givenBack } = evidenceOf(name);
   const hasExchange = passesDeathsOn(survey, queue);

@@ -66,7 +66,15 @@ export async function withQueue<T>(
     const refusal = inspection.hazards.find(({ verdict }) => verdict === 'refuse');
     if (refusal) throw new ConfigurationError(`${options.queue} cannot be imported: ${describeHazard(refusal)}`);
     if (!inspection.counts) throw new ConfigurationError(`Queue ${options.queue} exists, but ${NO_COUNTS}`);
-    return await use({ survey: view.survey, connection, kind, foreign, rabbitmq, inspection, found: inspection.counts.ready });
+    return await use({
+      survey: view.survey,
+      connection,
+      kind,
+      foreign,
+      rabbitmq,
+      inspection,
+      found: inspection.counts.ready,
+    });
   } finally {
     await connection.close();
   }

@@ -45,7 +45,9 @@ export function createBookkeeping({ pool, logger, placeOf, hasSent }: Surroundin
         if (replyCodeOf(error) !== 403) throw error;
         // Each refusal leaves an error in the broker's log.
         mayMark = false;
-        logger.warn(`give our RabbitMQ user all permissions on ${place.marker ?? ''}, so that we notice a restored database`);
+        logger.warn(
+          `give our RabbitMQ user all permissions on ${place.marker ?? ''}, so that we notice a restored database`,
+        );
       }
     }
 

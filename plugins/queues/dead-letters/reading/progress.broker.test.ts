@@ -22,18 +22,19 @@ for (const { title, broker } of eachBroker()) {
       return {
         ...system,
         readMarks,
-        async kill(queue: string) {
+        kill: async (queue: string) => {
           await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
           channel.sendToQueue(queue, Buffer.from('{}'));
           await system.reject(queue);
           await system.untilLetters(queue, [{ state: 'dead' }]);
         },
         /** Only the checkpoints expose a restore, so the function that this resolves with restores only those. */
-        async backUp() {
+        backUp: async () => {
           await pool.query('create table backup as table ingestion.letter_progress');
-          return () => pool.query('delete from ingestion.letter_progress; insert into ingestion.letter_progress table backup');
+          return () =>
+            pool.query('delete from ingestion.letter_progress; insert into ingestion.letter_progress table backup');
         },
-        async restart(meanwhile?: () => Promise<unknown>) {
+        restart: async (meanwhile?: () => Promise<unknown>) => {
           await consumer.stop();
           await meanwhile?.();
           const started = await startConsumer(system.config, { env, logger: silent });

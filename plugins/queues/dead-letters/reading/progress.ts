@@ -77,7 +77,12 @@ export function createProgressKeeper(pool: Pool, logger: Logger) {
       if (!isMarking || adopted.length === 0) return;
       own = withQueuesOf(own, adopted);
       const merged = withQueuesOf(current, adopted);
-      await replaceMarks(connection, marker, merged, isDeepStrictEqual(merged, current) ? adopted : [current, ...adopted]);
+      await replaceMarks(
+        connection,
+        marker,
+        merged,
+        isDeepStrictEqual(merged, current) ? adopted : [current, ...adopted],
+      );
       marked = merged;
     },
   };

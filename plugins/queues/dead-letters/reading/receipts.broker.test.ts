@@ -22,12 +22,13 @@ for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, identical dead letters`, () => {
     async function start(options: DeadLettersOptions = {}) {
       const system = await systemFor(broker, { kinds: [deadLettersOf('billing.dlq', options)], hasOwnQueues: false });
-      const totals = 'select sum(received)::int as letters, sum(duplicates)::int as duplicates from ingestion.received_totals';
+      const totals =
+        'select sum(received)::int as letters, sum(duplicates)::int as duplicates from ingestion.received_totals';
       return {
         ...system,
         until: (letters: number, duplicates: number) =>
           eventually(async () => expect((await system.pool.query(totals)).rows).toEqual([{ letters, duplicates }])),
-        async restart() {
+        restart: async () => {
           const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
           onTestFinished(() => consumer.stop());
         },

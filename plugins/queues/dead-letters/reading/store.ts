@@ -51,7 +51,11 @@ export async function storeLetters(
     open = round.open;
   }
   const { rows, beforeCommit } = await newRowsOf(unknown, options);
-  const receipts = await receiveWithCheckpoint([...rows, ...duplicates], withAttemptsNoted(unknown, options, beforeCommit), options);
+  const receipts = await receiveWithCheckpoint(
+    [...rows, ...duplicates],
+    withAttemptsNoted(unknown, options, beforeCommit),
+    options,
+  );
   retried.push(...rows.flatMap(({ retry, messageId }) => (retry ? messageId : [])));
   return {
     // One wake-up makes the lane set its timer for all of them.
@@ -92,11 +96,13 @@ const getsReceipt = ({ hashes, death }: Letter): boolean => hashes.id !== undefi
 async function identify(deliveries: readonly Message[], options: StoreOptions): Promise<Letter[]> {
   const { books, source } = options;
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
-  const entries = letters.filter(getsReceipt).map(({ incoming, hashes, delivery }) => ({
-    messageId: incoming.id,
-    hash: hashes.death,
-    isRedelivered: delivery.fields.redelivered,
-  }));
+  const entries = letters
+    .filter(getsReceipt)
+    .map(({ incoming, hashes, delivery }) => ({
+      messageId: incoming.id,
+      hash: hashes.death,
+      isRedelivered: delivery.fields.redelivered,
+    }));
   if (!books || entries.length === 0) return letters;
   const earlierIds = await options.retry(books.receipts.prepare(source, entries));
   return letters.map((letter) => {
