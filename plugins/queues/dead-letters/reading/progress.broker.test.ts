@@ -87,11 +87,11 @@ for (const { title, broker } of eachBroker()) {
     });
 
     test('is reported if we have only sent letters since the backup', async () => {
-      const { kill, backUp, restart, untilLost, redrive, untilLetters, channel } = await start();
+      const { kill, backUp, restart, untilLost, untilLetters, channel, ...system } = await start();
       await kill('early');
       const restore = await backUp();
       await channel.consume('early', () => undefined, { noAck: true });
-      await redrive('early');
+      await system.redrive('early');
       await untilLetters('early', [{ state: 'stored' }]);
       await restart(restore);
       await untilLost([]);
