@@ -140,7 +140,7 @@ describe('a message of Wolverine', () => {
   const messageId = '5cd2d4d5-fc11-489b-a9cf-b8a13a7780d2';
   const published = withHeaders(messageWith('{}', { messageId }), { 'wolverine-protocol-version': '1.0' });
   const failure = { 'exception-type': 'Declined', 'exception-message': 'declined' };
-  const parked = (headers: object) => ({ ...withHeaders(published, headers), routingKey: 'errors' });
+  const parked = (headers: object) => ({ ...withHeaders(published, headers), exchange: 'errors' });
   async function idsAfter(letter: Message, options = {}) {
     const result = await sendBack(letter, 'errors', survey, options);
     if ('refusal' in result) throw new Error(result.refusal);
