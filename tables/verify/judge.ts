@@ -61,7 +61,11 @@ function typeOf(
   { evidence, exists, mayBeCurrent }: { evidence: Evidence; exists: boolean; mayBeCurrent: boolean },
 ): Fault['type'] | undefined {
   const isCounted = message !== null && message.state !== 'deleted';
-  if (!exists) return (isCounted && !mayBeCurrent) || (evidence === 'copy' && digest !== null) ? 'surplus' : undefined;
+  if (!exists) {
+    // A copy shows whether a deletion has reached it. A handler has missed each one that arrived after a discard.
+    const isProcessed = mayBeCurrent && !(evidence === 'version' && message?.isIgnored);
+    return (isCounted && !isProcessed) || (evidence === 'copy' && digest !== null) ? 'surplus' : undefined;
+  }
   const comparesValues = evidence === 'copy' || evidence === 'shared copy';
   if (comparesValues || (evidence === 'message' && message?.state === 'stored')) {
     if (digest === null) return 'missing';

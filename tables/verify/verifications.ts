@@ -78,8 +78,8 @@ export interface CountedMessage {
 const SCAN_SIZE = 5_000;
 
 /**
- * Reads a page of the messages that the balance counts as source rows. The result's `last` field is the next page's cursor, or undefined at
- * the end. `withBodies` adds the body of each message that has no `rowKey` and is not in state 'stored'.
+ * Reads a page of the messages that the balance counts as source rows, and of the discarded deletions. The result's `last` field is the next
+ * page's cursor, or undefined at the end. `withBodies` adds the body of each message that has no `rowKey` and is not in state 'stored'.
  */
 export async function listCountedMessages(
   pool: Pool,
@@ -96,7 +96,7 @@ export async function listCountedMessages(
      select (select coalesce(json_agg(json_build_object('messageId', message_id, 'rowKey', row_key, 'body', (
                       select encode(body, 'base64') from ingestion.message_bodies b
                        where b.message_id = page.message_id and row_key is null and $4 and state <> 'stored'))), '[]')
-               from page where source = $1 and kind = any ($2) and (version is null or content is not null)) as messages,
+               from page where source = $1 and kind = any ($2) and (version is null or content is not null or state = 'discarded')) as messages,
             (select message_id from page order by message_id offset ${SCAN_SIZE - 1}) as last`,
     [source, kinds, after ?? '00000000-0000-0000-0000-000000000000', withBodies],
   );

@@ -1,14 +1,24 @@
 import { pino } from 'pino';
 import { expect, onTestFinished } from 'vitest';
 import { defineConfig, type SourceTable, startConsumer, startSource, startWeb, verify } from '../../index.ts';
-import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
+import { withClient } from '../../db/pool.ts';
+import { planAttach } from '../../tables/capture/attach.ts';
+import { runPlan } from '../../tables/capture/steps.ts';
+import { createApplicationPool, createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { OPEN_DESK, OPERATOR } from '../harness/secret.ts';
 import { createServiceLog } from '../harness/service-logs.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 
-/** Copies the tables that `sql.source` creates, with a source and two consumers inside the worker. */
-export async function startCopying(entry: SourceTable, sql: { source: string; destination?: string }) {
+async function attach(url: string, table: string): Promise<void> {
+  const pool = createApplicationPool({ connectionString: url });
+  await withClient(pool, async (client) => runPlan(client, await planAttach(client, [table]))).finally(() =>
+    pool.end(),
+  );
+}
+
+/** Publishes the tables that `sql.source` creates, or only `table`, with a source and two consumers inside the worker. */
+export async function startCopying(entry: SourceTable, sql: { source: string; destination?: string }, table?: string) {
   const [app, copy, vhost] = await Promise.all([createDatabase(), createDestination(), createVhost(installedBroker())]);
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), app.drop(), copy.drop()]);
@@ -16,8 +26,9 @@ export async function startCopying(entry: SourceTable, sql: { source: string; de
   const inSource = (text: string) => queryOnce(app.url, text);
   const inDestination = (text: string) => queryOnce(copy.url, text);
   await Promise.all([inSource(sql.source), inDestination(sql.destination ?? '')]);
+  if (table) await attach(app.url, table);
   const config = defineConfig({
-    sources: { app: { url: app.url, tables: { 'public.*': entry } } },
+    sources: { app: { url: app.url, tables: { [table ?? 'public.*']: entry } } },
     keep: { stored: '30d' },
   });
   const env = {

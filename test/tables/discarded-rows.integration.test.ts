@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { copyOf } from '../../index.ts';
+import { copyOf, defineKind, InvalidMessageError, Type } from '../../index.ts';
 import { eventually } from '../harness/eventually.ts';
 import { startCopying } from './copying.fixture.ts';
 
@@ -33,4 +33,34 @@ test('a discarded row counts as a difference once it changes in its source, and 
   expect(await verify({ repair: true })).toMatchObject({ code: 0, tables: [{ after_repair: { overruled: 1 } }] });
   expect(await inDestination('table t')).toEqual([{ id: 1, v: 1 }]);
   await untilMessages(1, `state = 'discarded'`);
+});
+
+test('a discarded row counts as a difference once it is deleted in its source, and a repair calls onDelete', async () => {
+  const deleted: unknown[] = [];
+  const kind = defineKind({
+    name: 'index',
+    data: Type.Object({ id: Type.Integer() }),
+    handle() {
+      throw new InvalidMessageError('the index refuses it');
+    },
+    onDelete: (key) => void deleted.push(key),
+  });
+  const source = 'create table t (id int primary key); insert into t values (1)';
+  const { inSource, inDestination, verify, startWeb } = await startCopying({ kind }, { source }, 'public.t');
+  const untilMessage = (condition: string) =>
+    eventually(async () =>
+      expect(await inDestination(`select from ingestion.messages where ${condition}`)).toHaveLength(1),
+    );
+  await untilMessage(`state = 'dead'`);
+  const ask = await startWeb();
+  await ask('/v0/dead-letters/discard', { selection: { filter: {} }, reason: 'refused' });
+  await untilMessage(`state = 'discarded'`);
+
+  await inSource('delete from t');
+  await untilMessage('content is null');
+  expect(await verify()).toMatchObject({ equal: false, code: 1, tables: [{ surplus: 1 }] });
+  expect(deleted).toEqual([]);
+
+  expect(await verify({ repair: true })).toMatchObject({ code: 0 });
+  expect(deleted).toEqual([{ id: 1 }]);
 });

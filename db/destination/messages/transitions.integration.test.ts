@@ -293,7 +293,7 @@ const CASES: Record<string, Case> = {
   },
   reopen: {
     run: apply(transitions.reopen),
-    changes: { discarded: { ...REVISED, ...NOTIFIED, state: 'dead' } },
+    changes: { discarded: { ...REVISED, ...NOTIFIED, state: 'dead', content: uuidOf('0'.repeat(32)) } },
     unless: [`reason = 'erased'`],
   },
   forgetContent: {

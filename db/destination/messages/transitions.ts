@@ -183,8 +183,20 @@ export const followVersion: Transition<Superseded> = {
   body: arrivedOf,
 };
 
-/** Restores a discarded message whose source row has changed since, so that a repair can replace it. An erased one needs no restore. */
-export const reopen: Transition = { from: ['discarded'], to: 'dead', where: `m.reason is distinct from 'erased'` };
+/** No row has this digest. */
+const FORGOTTEN: Columns<Identified> = { content: ['uuid', () => '00000000-0000-0000-0000-000000000000'] };
+
+/**
+ * Restores a discarded message whose source row has changed since, and forgets its content, so that a repair replaces it even if the
+ * change was a deletion. An erased one needs no restore.
+ */
+export const reopen: Transition = {
+  from: ['discarded'],
+  to: 'dead',
+  input: FORGOTTEN,
+  where: `m.reason is distinct from 'erased'`,
+  set: { content: 'i.content' },
+};
 
 /**
  * Overwrites the content digest with a dummy value, so that a republished row is processed even if it is unchanged. Repairs need this
@@ -193,7 +205,7 @@ export const reopen: Transition = { from: ['discarded'], to: 'dead', where: `m.r
  */
 export const forgetContent: Transition = {
   from: ['stored', 'deleted', 'dead'],
-  input: { content: ['uuid', () => '00000000-0000-0000-0000-000000000000'] },
+  input: FORGOTTEN,
   where: `m.version is not null and (m.state <> 'dead' or m.content is not null)`,
   set: { content: 'i.content' },
   notifies: false,
