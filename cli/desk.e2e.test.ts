@@ -200,19 +200,20 @@ test('letters return in the order of their queue, but not to a queue that would 
   const bodies = Array.from({ length: 250 }, (_, n) => `${n}`.padEnd(n % 7 === 0 ? 400 * n : 3));
   for (const body of bodies) channel.sendToQueue('week.dlq', Buffer.from(body), { messageId: body.trim() });
   channel.sendToQueue('hour.dlq', Buffer.from('short-lived'));
+  channel.sendToQueue('week.dlq', Buffer.from('parked with its expiration'), { expiration: 1_800_000 });
   await channel.waitForConfirms();
 
   const running = await startDesk(env, ['--take', 'week.dlq', '--take', 'hour.dlq']);
   const dead = () => queryOnce(database.url, `select from ingestion.jobs where state = 'dead'`);
-  await eventually(async () => expect(await dead()).toHaveLength(251));
+  await eventually(async () => expect(await dead()).toHaveLength(252));
   await running.stop();
 
   await expect(desk(env, '--give-back', '--yes')).rejects.toMatchObject({
     stdout: expect.stringMatching(
-      /week.dlq: .*after 7 days.*Given back: 250\n +1 +hour.dlq: these stay here/s,
+      /week.dlq: .*after 7 days.*Given back: 250\n(?=.* 1 +hour.dlq: these stay here)(?=.* 1 +week.dlq: .*their own expiration)/s,
     ) as string,
   });
-  expect(await dead()).toHaveLength(1);
+  expect(await dead()).toHaveLength(2);
   const returned: string[] = [];
   for (let one; (one = await channel.get('week.dlq'));) returned.push(one.content.toString());
   expect(returned.map((body) => body.trim())).toEqual(bodies.map((body) => body.trim()));

@@ -21,7 +21,7 @@ recovery
     const { withMarkers } = await import('../rabbitmq/markers.ts');
     const { pool, broker, logger, kinds } = await openDestination();
     if (!(await import('../messages/message-kind.ts')).hasBroker(kinds)) {
-      print('The config has broker: false, so there is nothing to take over. You can start the processes.');
+      print('We have no queues of our own in RabbitMQ, so there is nothing to take over. You can start the processes.');
       return pool.end();
     }
     const hasReplaced = await withMarkers(broker, (markers) =>

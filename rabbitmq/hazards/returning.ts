@@ -1,6 +1,6 @@
 // The hazards of giving letters back to the dead-letter queue that they came from.
 import ms from 'ms';
-import type { Survey } from '../survey.ts';
+import type { Survey, SurveyedQueue } from '../survey.ts';
 import { type Hazard, hazard, isServed } from './hazard.ts';
 import { LONGEST_DELAY, readingHazards } from './reading.ts';
 import { queueDown } from './sending.ts';
@@ -14,16 +14,25 @@ export interface Returning {
   ready: number;
 }
 
+/** A short time is enough if another program is waiting for the letters. */
+const verdictOnTime = (limit: number, queue: SurveyedQueue | undefined) =>
+  limit > LONGEST_DELAY || isServed(queue) ? 'go on' : 'refuse';
+
+/** A service that parks a message can leave its property `expiration` in place, which then applies in the dead-letter queue. */
+export function whyWouldExpire(queue: SurveyedQueue | undefined, expiration: string | undefined): string | undefined {
+  if (expiration === undefined || verdictOnTime(Number(expiration), queue) === 'go on') return undefined;
+  return `their own expiration would delete them within ${ms(LONGEST_DELAY, { long: true })}. Redrive or discard them`;
+}
+
 export function returningHazards(survey: Survey, { name, letters, bytes, ready }: Returning): Hazard[] {
   const queue = survey.queues.get(name);
   if (!queue) return [hazard('refuse', `queue ${name} no longer exists`, 'Declare it again')];
   if (queue.isDown) return [queueDown(name)];
   const { type, ttl, expires, maxLength = Infinity, maxBytes = Infinity, statistics } = queue;
-  // A short time is enough if another program is waiting for the letters.
   const ofTime = (limit: number | undefined, what: string, setting: string) =>
     limit !== undefined &&
     hazard(
-      limit > LONGEST_DELAY || isServed(queue) ? 'go on' : 'refuse',
+      verdictOnTime(limit, queue),
       `queue ${name} ${what} ${ms(limit, { long: true })}`,
       `Remove its ${setting}, so that it keeps the letters`,
     );

@@ -4,6 +4,7 @@ import type { Command } from '../../../db/destination/dead-letters/commands.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../db/destination/dead-letters/fates.ts';
 import { type Preview, previewCommand, readSelected } from '../../../db/destination/dead-letters/previews.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
@@ -88,6 +89,11 @@ const MAY_BE_PROCESSED = {
   text: 'its fate is unknown, so its service may have processed it already. Check such letters first, and discard those that it has processed',
 } as const;
 
+const MAY_BE_SENT = {
+  verdict: 'go on',
+  text: 'the database has gone back in time, so we may have sent it since. Check at its service first, and see docs/recovery.md',
+} as const;
+
 export async function dryRun(command: Command, context: Context, givenUp: AbortSignal): Promise<Answer> {
   const { kinds, pool } = context;
   const { id, causes, ...counted } = await previewCommand(pool, command, givenUp);
@@ -124,6 +130,7 @@ async function checkLetters(
   const choices: string[][] = [];
   let unchecked = sumOf(own, 'count');
   let deadline: number | undefined;
+  if ((await readLosses(pool)).some(({ server }) => server === 'destination')) hazards.add(MAY_BE_SENT, unchecked);
   for (const { kind: name } of own) {
     try {
       choices.push((await (await lettersOf(name))?.targets()) ?? []);

@@ -32,7 +32,7 @@ export function describeLoss({ server, letters }: Pick<Loss, 'server' | 'letters
     'Letters that were dead or retrying then may have been sent since, so check their services before you redrive them';
   if (queues.length === 0) return `the database has gone back in time, and lacks what we did ${period}. ${resent}`;
   const names = [...queues.filter(Boolean), ...(queues.includes('') ? ['others'] : [])];
-  const missing = `the letters that we took from ${names.length === 1 ? 'queue' : 'queues'} ${LIST.format(names)} ${period} are missing`;
+  const missing = `the letters of ${names.length === 1 ? 'queue' : 'queues'} ${LIST.format(names)} ${period} are missing`;
   return `the database has gone back in time, and ${missing}. ${resent}`;
 }
 

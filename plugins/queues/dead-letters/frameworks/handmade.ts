@@ -23,7 +23,7 @@ const ERRORS = [
 const TYPE = /^x?(last)?(error|exception|failure)(type|class|name)$/;
 const STACK = /^x?(last)?((error|exception)(stack|stacktrace|traceback)|stacktrace|traceback)$/;
 const QUEUE = /^x?(original|origin|source|failed)queue(name)?$/;
-const COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-(retry-)?attempts?)$/i;
+const COUNTER = /^x-(retries|(retry|retries|redelivery|redelivered)[-_]?count|(retry-)?attempts?)$/i;
 
 const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '');
 

@@ -1,7 +1,7 @@
 // The `RepublishMessageRecoverer` of Spring AMQP and the binder of Spring Cloud Stream park a message with the same headers.
 import type { Framework } from './framework.ts';
 import { prefixedIn, recordedRouteOf, resetCounter } from './handmade.ts';
-import { hasHeaderWith, textOf } from './values.ts';
+import { hasHeaderWith, textOf, zeroed } from './values.ts';
 
 export const spring: Framework = {
   name: 'Spring',
@@ -22,7 +22,7 @@ export const spring: Framework = {
   },
   failureHeaders: /^x-(exception-(message|stacktrace)|original-queue)$/,
   // Spring counts in `retry-count`, and leaves other counters to its applications.
-  resetHeader: (name, value) => (/^(x-|retry-count$)/i.test(name) ? resetCounter(name, value) : undefined),
+  resetHeader: (name, value) => (name === 'retry-count' ? zeroed(value) : resetCounter(name, value)),
   errorQueuePattern({ name, bindings }) {
     if (name.endsWith('.dlq')) return '*.dlq';
     // By default, the recoverer puts `error.` before the message's routing key.

@@ -47,7 +47,7 @@ for (const { title, broker } of eachBroker()) {
     }
 
     test('is reported with its queues until an operator is done, although one mark has replaced those of several runs', async () => {
-      const { kill, backUp, restart, untilLost, readMarks, pool, get } = await start();
+      const { kill, backUp, restart, untilLost, readMarks, pool, get, ...system } = await start();
       await kill('early');
       const restore = await backUp();
       await kill('late');
@@ -61,6 +61,9 @@ for (const { title, broker } of eachBroker()) {
       await untilLost(['billing.dlq', 'late', 'later']);
       const text = /queues billing.dlq, late and later between \S+Z and \S+Z .*may have been sent since/;
       await eventually(async () => expect(JSON.stringify((await get('/v0/overview')).problems)).toMatch(text));
+      expect(JSON.stringify(await system.requestRedrive('early', { dry_run: true }))).toContain(
+        'may have sent it since',
+      );
       await eventually(async () =>
         expect(await get('/v0/balance')).toMatchObject({
           balanced: false,

@@ -9,7 +9,7 @@ import { type Pool, relationExists } from '../../../../db/pool.ts';
 import { DESK_KIND, shownName, splitKindName } from '../../../../messages/virtual-hosts.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, listOf, obstacleIn } from '../../../../rabbitmq/hazards/hazard.ts';
-import { type Returning, returningHazards } from '../../../../rabbitmq/hazards/returning.ts';
+import { type Returning, returningHazards, whyWouldExpire } from '../../../../rabbitmq/hazards/returning.ts';
 import { readQueue } from '../../../../rabbitmq/management.ts';
 import type { Survey } from '../../../../rabbitmq/survey.ts';
 import { matchesVirtualHost, unmatchedAmong } from '../../../../rabbitmq/virtual-hosts.ts';
@@ -146,7 +146,10 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       const { survey, connection } = look;
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
-      visit.planned = await planReturns(pool, visit, options, (kind, letter) => checks.get(kind)?.(letter));
+      const refusalOf = (kind: string, letter: KeptLetter) =>
+        checks.get(kind)?.(letter) ??
+        whyWouldExpire(survey.queues.get(letter.queue ?? ''), letter.properties?.expiration);
+      visit.planned = await planReturns(pool, visit, options, refusalOf);
       // A queue can be given back without letters, so that we stop expecting to read it.
       const { queue } = options;
       const taken = queue !== undefined && visit.planned.length === 0 ? await listTakenQueues(pool, look) : [];

@@ -53,7 +53,7 @@ function rulesFor(message: FailedMessage, errorHeader = '') {
   ].flatMap((name) => [name, wireNameOf(name)]);
   const isOfFramework = (name: string) =>
     reporter?.failureHeaders?.test(name) === true || frameworks.some(({ retryHeaders }) => retryHeaders?.test(name));
-  const mayHaveCounted = isParkedByHand || reason === 'rejected';
+  const mayHaveCounted = isParkedByHand || !isParked;
   return {
     isKept: (name: string) =>
       !removed.includes(name) && !OF_BROKER.test(name) && !isDeliveryCount(name) && !isOfFramework(name),

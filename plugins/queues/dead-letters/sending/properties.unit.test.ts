@@ -11,7 +11,13 @@ const table = (fields: Record<string, Buffer>) =>
   Buffer.concat([Buffer.from('F'), joinProperties({ headers: Object.entries(fields) }).subarray(2)]);
 
 test('a redrive removes error headers, resets retry counters, and keeps all other headers', () => {
-  const kept = { attempt: int(2), 'max-retries': int(5), 'NServiceBus.MessageId': text('m'), 'x-retries': text('all') };
+  const kept = {
+    attempt: int(2),
+    retry_count: int(7),
+    'max-retries': int(5),
+    'NServiceBus.MessageId': text('m'),
+    'x-retries': text('all'),
+  };
   const failures = [
     'x-death',
     'x-last-death-queue',

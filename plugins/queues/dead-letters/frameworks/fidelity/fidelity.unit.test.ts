@@ -86,7 +86,7 @@ describe.each(FRAMEWORKS)('$name', (framework) => {
   });
 
   test('gets the message that was published, after a rejection', () =>
-    expectFidelity(service, deadLettered('rejected'), [...LOOKALIKES, ...OF_SERVICES]));
+    expectFidelity(service, deadLettered('rejected'), [...LOOKALIKES, ...OF_SERVICES, ...COUNTERS]));
 
   test.each(['expired', 'maxlen'])('gets the message that was published, after it died as %s', (reason) =>
     expectFidelity(service, deadLettered(reason), [...LOOKALIKES, ...OF_SERVICES, ...COUNTERS], reason === 'expired'),
@@ -94,8 +94,8 @@ describe.each(FRAMEWORKS)('$name', (framework) => {
 
   for (const [how, parking] of Object.entries(service.parkings))
     test(`gets the message that was published, after it has parked that ${how}`, () => {
-      const ofOthers = framework.name === 'handmade' ? [] : ['x-error', 'x-failure-reason', ...COUNTERS];
-      return expectFidelity(service, parking, [...LOOKALIKES, ...ofOthers]);
+      const ofOthers = framework.name === 'handmade' ? [] : ['x-error', 'x-failure-reason'];
+      return expectFidelity(service, parking, [...LOOKALIKES, ...COUNTERS, ...ofOthers]);
     });
 });
 
