@@ -94,7 +94,7 @@ test('a received letter shows what its sender has sent, however large it is, but
     registerDeadLetters(server, services);
     registerMessageDetails(server, services, []);
   });
-  const sent = { type: 'paid', exchange: '', queue: 'billing', headers: { a: 1, received: { token: 'secret' } } };
+  const sent = { type: 'paid', exchange: '', queue: 'billing', headers: { a: 1, received: { note: 'secret' } } };
   const metadata = { ...sent, routingKey: 'eu', properties: { appId: 'crm' } };
   const shown = { ...sent, routing_key: 'eu', properties: { appId: 'crm' } };
   const binary = Buffer.from([0xff, 0x00, 0x80]);

@@ -19,7 +19,7 @@ const verdictOnTime = (limit: number, queue: SurveyedQueue | undefined) =>
   limit > LONGEST_DELAY || isServed(queue) ? 'go on' : 'refuse';
 
 /** A service that parks a message can leave its property `expiration` in place, which then applies in the dead-letter queue. */
-export function whyWouldExpire(queue: SurveyedQueue | undefined, expiration: string | undefined): string | undefined {
+export function whyWouldExpire(queue: SurveyedQueue | undefined, expiration: unknown): string | undefined {
   if (expiration === undefined || verdictOnTime(Number(expiration), queue) === 'go on') return undefined;
   return `their own expiration would delete them within ${ms(LONGEST_DELAY, { long: true })}. Redrive or discard them`;
 }
