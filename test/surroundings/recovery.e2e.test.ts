@@ -154,6 +154,8 @@ test.each(['an empty destination', 'a copy from before the pairing'])(
     const other = await (isEmpty ? newDatabase() : copyOf(project.destination));
     if (!isEmpty) {
       await query(other, 'delete from ingestion.pairing');
+      // Otherwise, the running consumer would mark the broker again at its next check.
+      await query(project.destination, 'update ingestion.pairing set marker = null');
       await withChannel(project.vhost.url, (channel) => channel.deleteExchange('ingestion_destination'));
     }
     const starting = project.consumer(on(other));
