@@ -1,6 +1,7 @@
 // Hides the headers of a received message that look like credentials. That needs no option, and the stored message keeps them.
 import { isUtf8 } from 'node:buffer';
 import { HIDDEN } from '../runtime/added-values.ts';
+import { rememberingAll } from '../runtime/remembering.ts';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { createFinder, maskSpans, mergeSpans } from './find-values.ts';
 import { inheritLongNumbers } from './json.ts';
@@ -12,10 +13,18 @@ const VALUE = /^(Bearer \S{8,}|eyJ[\w-]+\.[\w-]+\.[\w.-]*)$/;
 /** A shorter value would be found in other text by chance. */
 const SHORTEST = 8;
 
-export const isCredentialName = (name: string): boolean => NAME.test(name) || looksSecret(name.replaceAll('.', '-'));
+/** Each letter has about the same headers, but their senders choose the names. */
+const REMEMBERED_NAMES = 1_000;
+
+export const isCredentialName = rememberingAll(
+  (name: string): boolean => NAME.test(name) || looksSecret(name.replaceAll('.', '-')),
+  REMEMBERED_NAMES,
+);
 
 const isCredential = (name: string, value: unknown): boolean =>
-  isCredentialName(name) || (typeof value === 'string' && VALUE.test(value));
+  value !== null && value !== undefined && (isCredentialName(name) || (typeof value === 'string' && VALUE.test(value)));
+
+const headersIn = (envelope: unknown): unknown => fieldsOf(fieldsOf(envelope).received).headers;
 
 /** Copies a JSON value. `replace` returns undefined for the parts that it leaves as they are. */
 function replaceIn(value: unknown, replace: (name: string, part: unknown) => unknown, depth = 0): unknown {
@@ -31,15 +40,21 @@ function replaceIn(value: unknown, replace: (name: string, part: unknown) => unk
 /** Returns the headers of an envelope as readers see them, and the values that they don't see. */
 function splitHeaders(envelope: unknown): { headers: unknown; hidden: unknown[] } {
   const hidden: unknown[] = [];
-  const headers = replaceIn(fieldsOf(fieldsOf(envelope).received).headers, (name, value) => {
-    if (value === null || value === undefined || !isCredential(name, value)) return undefined;
+  const headers = replaceIn(headersIn(envelope), (name, value) => {
+    if (!isCredential(name, value)) return undefined;
     hidden.push(value);
     return HIDDEN;
   });
   return { headers, hidden };
 }
 
-export const hasCredentials = (envelope: unknown): boolean => splitHeaders(envelope).hidden.length > 0;
+/** This runs for each message that we read, so it copies nothing. */
+function holdsCredential(table: unknown, depth = 0): boolean {
+  if (typeof table !== 'object' || table === null || depth > DEEPEST_NESTING) return false;
+  return Object.entries(table).some(([name, value]) => isCredential(name, value) || holdsCredential(value, depth + 1));
+}
+
+export const hasCredentials = (envelope: unknown): boolean => holdsCredential(headersIn(envelope));
 
 /** Lists the credentials of an envelope. An error may quote a token without its scheme, or one of several cookies, so it lists those, too. */
 export const credentialsOf = (envelope: unknown): string[] =>

@@ -9,14 +9,18 @@ export function rememberingLast<Argument extends string | number | object, Resul
   };
 }
 
-/** Memoizes a function. The cache is unbounded, so use this only for a small set of arguments, such as within one batch. */
+/** Memoizes a function, and starts over once it has `limit` results. Omit the limit only for a small set of arguments, such as within one batch. */
 export function rememberingAll<Argument extends string | number | object, Result extends string | boolean | object>(
   convert: (argument: Argument) => Result,
+  limit = Infinity,
 ): (argument: Argument) => Result {
   const results = new Map<Argument, Result>();
   return (argument) => {
     let result = results.get(argument);
-    if (result === undefined) results.set(argument, (result = convert(argument)));
+    if (result !== undefined) return result;
+    if (results.size >= limit) results.clear();
+    result = convert(argument);
+    results.set(argument, result);
     return result;
   };
 }

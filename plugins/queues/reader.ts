@@ -12,7 +12,7 @@ import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import { keepRawProperties } from '../../rabbitmq/raw-properties.ts';
 import { BATCH_BYTES, createSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
 import { type Name, realName } from '../../rabbitmq/topology.ts';
-import { pause } from '../../runtime/abort.ts';
+import { inTime, pause } from '../../runtime/abort.ts';
 import { brokerUrlOf, type ForeignQueue } from './queue.ts';
 import { HOLDS_NOTHING, type Tally } from './tally.ts';
 
@@ -30,6 +30,8 @@ export interface InletOptions {
   /** See `Way`. */
   polls?: boolean;
   deliveryLimit?: number | undefined;
+  /** The queue's last counts. Undefined if the broker refuses to count it for us. */
+  counts?: object | undefined;
   /** Take one message at a time until one arrives that is not a redelivery. */
   startsNarrow?: boolean;
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
@@ -108,6 +110,9 @@ async function subscribe(connection: BrokerConnection, queue: Name, signal: Abor
 /** How often to ask an empty queue for messages, in milliseconds. */
 const POLL_INTERVAL = 200;
 
+/** How long closing waits until the queue has our acknowledgments, in milliseconds. */
+const FLUSH_TIMEOUT = 2_000;
+
 /** Reads with `basic.get`. That is not a subscription, so its end does not delete an auto-delete queue. */
 async function poll(connection: BrokerConnection, name: Name, signal: AbortSignal, options: InletOptions) {
   const channel: Channel = await connection.model.createChannel();
@@ -116,6 +121,7 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
   channel.on('error', (error: Error) => (ended ??= error));
   channel.on('close', () => (ended ??= asUnavailable(connection.lastError() ?? new Error('the channel closed'))));
   let held: Message[] = [];
+  let hasAcknowledged = false;
   async function next(): Promise<Message[]> {
     const batch: Message[] = [];
     held = batch;
@@ -138,10 +144,17 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
     acknowledge(deliveries: readonly Message[]): void {
       const last = deliveries.at(-1);
       if (last) channel.ack(last, true);
+      hasAcknowledged = true;
       held = [];
     },
     held: () => held,
     failure: () => ended,
-    close: () => closeQuietly(channel),
+    async close(): Promise<void> {
+      // A classic queue on another node can notice the closed channel before its last acknowledgment, and delivers those messages again.
+      // A count takes the same way as the acknowledgment, so it cannot overtake it.
+      if (hasAcknowledged && options.counts && !ended)
+        await inTime(channel.checkQueue(realName(connection, name)), FLUSH_TIMEOUT).catch(() => undefined);
+      await closeQuietly(channel);
+    },
   };
 }

@@ -114,7 +114,7 @@ function actorOf(): string {
 /** Reads `count` deliveries, plus any that were prefetched. Stops early if another consumer empties the queue. */
 async function readUntil(
   connection: BrokerConnection,
-  { queue, polls, deliveryLimit }: Inspection & { queue: string },
+  { queue, polls, deliveryLimit, counts: lastCounts }: Inspection & { queue: string },
   count: number,
   stop: AbortSignal,
   take: (deliveries: Message[], confirm: () => Promise<void>) => Promise<void>,
@@ -141,9 +141,8 @@ async function readUntil(
   try {
     let taken = 0;
     const startsNarrow = deliveryLimit !== undefined;
-    for await (const batch of queueInlet(connection, queue, { ...BATCH, polls, deliveryLimit, startsNarrow }).read({
-      signal,
-    })) {
+    const way = { ...BATCH, polls, deliveryLimit, counts: lastCounts, startsNarrow };
+    for await (const batch of queueInlet(connection, queue, way).read({ signal })) {
       waitsSince = Infinity;
       taken += batch.size;
       await take(batch.messages(), batch.confirm);
