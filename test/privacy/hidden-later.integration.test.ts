@@ -1,4 +1,4 @@
-// What the dashboard shows of the jobs that failed before their kind hid a field.
+// Tests how the dashboard shows the jobs that failed before their kind hid a field.
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { defineConfig, defineKind, sendIn, startConsumer, startWeb, Type } from '../../index.ts';

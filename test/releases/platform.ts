@@ -1,4 +1,4 @@
-// A desk without queues of its own, for the virtual hosts `home` and `staging`. Both have the same queues and the same messages.
+// A desk that declares no queues, for the virtual hosts `home` and `staging`. Both have the same queues and the same messages.
 // The dumps of all releases since 1.8.0 are opened with this config, so keep its flags and the names of the queues and virtual hosts.
 import { createHash } from 'node:crypto';
 import { createDeskSystem, type RunningDesk } from './desk-system.ts';
