@@ -95,6 +95,8 @@ export const HIDDEN_CONSUMER = '';
 
 /** The broker collects statistics every five seconds by default. In milliseconds. */
 export const STATISTICS_LAG = 6_000;
+/** Statistics pass through several timers, so those of a busy broker can be this old. */
+export const LONGEST_LAG = 3 * STATISTICS_LAG;
 /** Quorum queues of RabbitMQ 4 have this delivery limit unless they set one. */
 export const DEFAULT_DELIVERY_LIMIT = 20;
 /** The largest page that the API allows. */

@@ -70,14 +70,14 @@ for (const { title, broker } of eachBroker()) {
       const headersIn = async (queue: string) =>
         new Map(splitProperties(rawPropertiesOf(await system.take(queue))).headers);
       // RabbitMQ 4 may rewrite the headers, so we compare with what it delivers.
-      await send(channel, 'billing', [large, ['retries', long('L', 0n)]]);
+      await send(channel, 'billing', [large, ['x-retries', long('L', 0n)]]);
       const expected = await headersIn('billing');
 
-      await send(channel, 'billing.dlq', [large, death, ['retries', long('L', 3n)]], { n: 1 });
+      await send(channel, 'billing.dlq', [large, death, ['x-retries', long('L', 3n)]], { n: 1 });
       await system.untilLetters('billing', [{ state: 'dead' }]);
       await system.redrive('billing');
       const redriven = await headersIn('billing');
-      for (const name of ['large', 'retries']) expect(redriven.get(name)).toEqual(expected.get(name));
+      for (const name of ['large', 'x-retries']) expect(redriven.get(name)).toEqual(expected.get(name));
       await system.untilLetters('billing', [{ state: 'stored' }]);
 
       await send(channel, 'billing.dlq', [large], { n: 2 });

@@ -5,7 +5,7 @@ import { readTimeSinceDelivery } from '../../../db/destination/dead-letters/fate
 import type { Pool } from '../../../db/pool.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
 import { isRedriveExchange } from '../../../rabbitmq/redrive-exchange.ts';
-import { STATISTICS_LAG, type SurveyedQueue } from '../../../rabbitmq/survey.ts';
+import { LONGEST_LAG, type SurveyedQueue } from '../../../rabbitmq/survey.ts';
 import { unlessRefused } from '../inspect.ts';
 import { type Look, withSurvey } from '../plan/look.ts';
 
@@ -31,7 +31,7 @@ export async function findExchangeUser(pool: Pool, look: Look, kinds: readonly s
   const queues = usersIn(look).map(({ name }) => name);
   if (queues.length === 0) return undefined;
   // Only the statistics show unacknowledged messages, so they must be newer than our last letter.
-  const lag = STATISTICS_LAG - (await readTimeSinceDelivery(pool, kinds, queues));
-  await sleep(Math.min(STATISTICS_LAG, Math.max(0, lag)));
+  const lag = LONGEST_LAG - (await readTimeSinceDelivery(pool, kinds, queues));
+  await sleep(Math.min(LONGEST_LAG, Math.max(0, lag)));
   return withSurvey(look.env, look.virtualHost, findBusyUser);
 }

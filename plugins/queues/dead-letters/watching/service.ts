@@ -1,13 +1,10 @@
 // Draws conclusions about the letters that we have sent from the counts of a service's queue. Everything here is pure, and times are in
 // milliseconds.
-import { STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
+import { LONGEST_LAG, STATISTICS_LAG } from '../../../../rabbitmq/survey.ts';
 import { advance, NO_PROGRESS, type Progress } from './watermark.ts';
 
 /** Running totals of the messages that a queue has delivered for the first time, and of those that its service has finished. */
 type Totals = Record<'delivered' | 'finished', number>;
-
-/** Statistics pass through several timers, so those of a busy broker can be this old. */
-const LONGEST_LAG = 3 * STATISTICS_LAG;
 
 /** The counts come from AMQP. The statistics have the time of their survey, and lack totals if the broker keeps none. */
 export interface Observation {
