@@ -48,7 +48,7 @@ function splitHeaders(envelope: unknown): { headers: unknown; hidden: unknown[] 
   return { headers, hidden };
 }
 
-/** This runs for each message that we read, so it copies nothing. */
+/** Unlike `splitHeaders`, this does not copy the headers, because it runs for each message that we read. */
 function holdsCredential(table: unknown, depth = 0): boolean {
   if (typeof table !== 'object' || table === null || depth > DEEPEST_NESTING) return false;
   return Object.entries(table).some(([name, value]) => isCredential(name, value) || holdsCredential(value, depth + 1));

@@ -151,7 +151,7 @@ async function poll(connection: BrokerConnection, name: Name, signal: AbortSigna
     failure: () => ended,
     async close(): Promise<void> {
       // A classic queue on another node can notice the closed channel before its last acknowledgment, and delivers those messages again.
-      // A count takes the same way as the acknowledgment, so it cannot overtake it.
+      // RabbitMQ passes a passive declare to the queue after that acknowledgment, so its answer shows that both have arrived.
       if (hasAcknowledged && options.counts && !ended)
         await inTime(channel.checkQueue(realName(connection, name)), FLUSH_TIMEOUT).catch(() => undefined);
       await closeQuietly(channel);

@@ -62,7 +62,7 @@ function typeOf(
 ): Fault['type'] | undefined {
   const isCounted = message !== null && message.state !== 'deleted';
   if (!exists) {
-    // A copy shows whether a deletion has reached it. A handler has missed each one that arrived after a discard.
+    // For a handler, we have no row to compare. It has missed the deletion if that arrived after the message was discarded.
     const isProcessed = mayBeCurrent && !(evidence === 'version' && message?.isIgnored);
     return (isCounted && !isProcessed) || (evidence === 'copy' && digest !== null) ? 'surplus' : undefined;
   }

@@ -49,7 +49,7 @@ function checkForPurge(before: ServiceProgress, now: Observation): Pick<ServiceP
   const earlier = last?.statistics?.totals;
   const isEmptied = last !== undefined && last.ready > 0 && now.ready === 0 && last.consumers === 0;
   const vanished = before.vanished ?? (isEmptied && earlier ? { at: now.at, totals: earlier } : undefined);
-  // A queue that is declared anew may be missing from one survey, and its totals then start again.
+  // A queue that is declared again may be missing from one survey, and its totals then start again.
   if (vanished && !totals && now.at < vanished.at + LONGEST_LAG) return { vanished, purgedAt };
   if (vanished && totals && totals.delivered < vanished.totals.delivered && totals.finished <= vanished.totals.finished)
     return { vanished: undefined, purgedAt: vanished.at };
