@@ -82,7 +82,7 @@ export default {
     },
   ],
   options: {
-    exclude: ['node_modules', '^(\\.local|coverage|dist|site/dist)/', '^test/releases/\\d'],
+    exclude: ['node_modules', '^(\\.local|coverage|dist|site/dist)/'],
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     detectJSDocImports: true,

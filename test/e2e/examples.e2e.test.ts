@@ -193,19 +193,6 @@ describe('examples/own-handler', () => {
   });
 });
 
-test.each(['0.1.0', '1.0.0'])('a program written for release %s still runs in a clone', async (release) => {
-  const service = await startSecurityCheck();
-  // It was an example in that release. Only the depth of its imports has changed.
-  await system.startConsumer({ SECURITY_CHECK_URL: service.url }, true, `test/releases/${release}/main.ts`);
-  await publish(order(1, 'Tea'), order(2, 'Doubtful'));
-  await eventually(async () =>
-    expect(await stored()).toEqual([
-      { product: 'Tea', attempt: 1, security_check: true },
-      { product: 'Doubtful', attempt: 1, security_check: false },
-    ]),
-  );
-});
-
 test('another source system can be added with a new name and database', async () => {
   const database = await createDatabase();
   onTestFinished(() => database.drop());

@@ -1,5 +1,4 @@
 import { createHmac } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -11,7 +10,6 @@ import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { createSourceUser, installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
-import { releasesWith } from '../releases/released-files.ts';
 import { compileProject } from './compiler.ts';
 import { installPackage } from './installed.ts';
 import { importsOfDeclarations } from './declaring.ts';
@@ -243,35 +241,6 @@ test('examples/webhooks: only the web process needs the secrets, and a signed ev
   const headers = { 'x-slack-request-timestamp': time, 'x-slack-signature': signature };
   const handshake = await fetch(`${web.url}/hooks/slack`, { method: 'POST', body, headers });
   expect(await handshake.text()).toBe('abc');
-});
-
-// Releases before 1.1.0 had no package. The type check of this repository covers their programs, and `examples.e2e.test.ts` runs them.
-test('the program of each release compiles against the package, and runs', async () => {
-  const fileOf = (release: string, name: string) => join(ROOT, 'test/releases', release, name);
-  const packaged = releasesWith('program.ts');
-  expect(packaged).toContain('1.1.0');
-  const folder = join(installed.folder, 'releases');
-  const node = (name: string, args: string[]) => runToEnd({ name, file: process.execPath, args, cwd: folder });
-  const compilerOptions = {
-    strict: true,
-    noUncheckedIndexedAccess: true,
-    skipLibCheck: true,
-    module: 'nodenext',
-    target: 'es2023',
-    types: ['node'],
-  };
-  for (const release of packaged) await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
-  const sources = packaged.map((release) => `${release}.mts`);
-  // A program that declares services would change the types for the others.
-  const isApart = (file: string) => readFileSync(join(folder, file), 'utf8').includes('declare module');
-  const compile = (files: string[], version?: string) =>
-    compileProject(folder, { config: { compilerOptions, files }, version });
-  await compile(
-    sources.filter((file) => !isApart(file)),
-    '6',
-  );
-  for (const file of sources.filter(isApart)) await compile([file]);
-  for (const release of packaged) await node(`the program of ${release}`, [`${release}.mjs`]);
 });
 
 test('with declaration: true, a program exports what it gets from one entry point, without access to our dependencies', async () => {

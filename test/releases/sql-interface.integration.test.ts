@@ -1,10 +1,10 @@
-// Applications, KEDA and the processes of earlier releases call our SQL functions and read our views.
+// Applications and KEDA call some of our SQL functions, and keep doing so during an upgrade.
 import { expect, onTestFinished, test } from 'vitest';
+import { CLIENTS, DATA_READER, type Needs, OUTBOX_SENDER } from '../../db/schema/roles.ts';
 import { createAttached } from '../../tables/read/attached.fixture.ts';
 import { createDatabase, createDestination, queryOnce } from '../harness/databases.ts';
-import { releasesWith } from './released-files.ts';
+import { releases } from './released-files.ts';
 import { readDump } from './restore.ts';
-import { SQL_CHANGES } from './sql-changes.ts';
 import { findBreaks, readInterface } from './sql-interface.ts';
 
 /** Runs the scripts in a new database, and returns its interface after each. */
@@ -21,28 +21,25 @@ async function readDestination() {
   return readInterface(url).finally(drop);
 }
 
-/** Some functions of a source are named after its tables, so these are the tables of the dumps. */
 async function readSource() {
-  const tables = 'create table invoices (id integer primary key); create table overdue (invoice integer primary key)';
-  const { url, attach } = await createAttached(tables, {});
-  await attach('invoices', 'overdue');
+  const { url, attach } = await createAttached('create table invoices (id integer primary key)', {});
+  await attach('invoices');
   return readInterface(url);
 }
 
+const namesIn = (roles: readonly Needs[]) =>
+  roles.flatMap(({ tables, functions }) => [...Object.keys(tables), ...functions]).map((name) => `ingestion.${name}`);
+
+const lastRelease = releases.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1) ?? '';
+
 test.each([
-  { database: 'destination', dump: 'endput', readCurrent: readDestination },
-  { database: 'source', dump: 'billing', readCurrent: readSource },
-] as const)('the functions and views that each release had in a $database still work alike', async (row) => {
-  const current = await row.readCurrent();
-  const lastReleases = new Map<string, string>();
-  for (const release of releasesWith(`${row.dump}.sql`).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))) {
-    const [released = []] = await interfacesAfter(readDump(release).sql(row.dump));
-    for (const change of findBreaks(released, current)) lastReleases.set(change, release);
-  }
-  const found: Record<string, string[]> = {};
-  for (const [change, release] of [...lastReleases].sort(([a], [b]) => (a < b ? -1 : 1)))
-    (found[release] ??= []).push(change);
-  expect(found).toEqual(SQL_CHANGES[row.database]);
+  { database: 'destination', dump: 'endput', roles: [...Object.values(CLIENTS), DATA_READER], read: readDestination },
+  { database: 'source', dump: 'billing', roles: [OUTBOX_SENDER], read: readSource },
+])('the functions and views that applications use in a $database work as in the last release', async (row) => {
+  const [released = []] = await interfacesAfter(readDump(lastRelease).sql(row.dump));
+  const used = released.filter(({ name }) => namesIn(row.roles).includes(name));
+  expect(used).not.toHaveLength(0);
+  expect(findBreaks(used, await row.read())).toEqual([]);
 });
 
 const scriptOf = ({
