@@ -3,7 +3,7 @@
 export type * from './plugins/preset/inferred/kinds.ts';
 export { default as Type, type Static } from 'typebox';
 export { InvalidMessageError, RetryLater, TransientError, Unavailable } from './messages/failure.ts';
-export { defineKind, type HttpEntrance } from './plugins/preset/kind.ts';
+export { defineKind } from './plugins/preset/kind.ts';
 export {
   type GroupKey,
   type Handler,
@@ -51,8 +51,8 @@ export {
   type WaitOptions,
   type WaitResult,
 } from './messages/wait.ts';
-export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
-export { type CompletePublisher, createPublisher, type Publisher, sendIn } from './plugins/preset/publisher.ts';
+export type { Publisher, PublisherOptions } from './rabbitmq/app-publisher.ts';
+export { createPublisher, sendIn } from './plugins/preset/publisher.ts';
 export type { SendInArrayOptions, SendInOptions } from './db/destination/send-in.ts';
 export { cancelIn, countMessages, findMessages, outcome, type OutcomeOptions } from './plugins/preset/outcomes.ts';
 export { findSchedules, scheduleIn, unscheduleIn } from './plugins/preset/schedules.ts';

@@ -134,7 +134,7 @@ async function openDestination(project?: Awaited<ReturnType<typeof openProject>>
   const { databaseSettings, destinationSettings, rabbitmqSettings } = await import('../runtime/settings.ts');
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...rabbitmqSettings }, env);
   const logger = createLogger('recovery', { LOG_LEVEL: 'error', LOG_FORMAT: 'auto' });
-  await (await import('../db/destination/address.ts')).requireAddress(env);
+  (await import('../db/destination/address.ts')).requireAddress(env);
   // A backup may be from an earlier release.
   await prepareDestination(settings.DESTINATION_DATABASE_URL, config.kinds, logger, settings.MIGRATE === 'on');
   return {

@@ -37,7 +37,7 @@ Nothing changes while one of the messages waits for a retry or is a dead letter.
       throw new ConfigurationError(
         `Stop source ${source} and remove it from the config and from SOURCE_API_URLS first, or name the tables to retire`,
       );
-    await (await import('../db/destination/address.ts')).requireAddress(env);
+    (await import('../db/destination/address.ts')).requireAddress(env);
     const messages = await run({
       ...{ source, tables, isDryRun, sources: config.sources },
       destinationUrl: readConfiguration(destinationSettings, env).DESTINATION_DATABASE_URL,

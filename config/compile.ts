@@ -66,10 +66,10 @@ async function isCurrent(program: string, inputs: string): Promise<boolean> {
 
 /**
  * The folder for compiled output. The hash covers this package's path, which the output embeds and an upgrade can change (as with pnpm),
- * and the options of tsconfig.json, which may come from other files. Its first part sets it apart from the bundles of earlier releases.
+ * and the options of tsconfig.json, which may come from other files.
  */
 function folderOf(file: string): string {
-  const key = JSON.stringify(['modules', file, ownIndex(), tsconfigOf(dirname(file))]);
+  const key = JSON.stringify([file, ownIndex(), tsconfigOf(dirname(file))]);
   return join(COMPILED, createHash('sha256').update(key).digest('hex').slice(0, 12));
 }
 

@@ -40,7 +40,7 @@ import {
 } from './database.ts';
 
 /** A source publishes the rows of another database's tables, and then follows their changes. */
-export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
+export interface Source extends Decisions {
   /**
    * The port of the source's HTTP API.
    * @defaultValue `HTTP_PORT`, or a free port under `order-ingestion start`
@@ -54,7 +54,7 @@ export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
    *
    * Entries are never merged. An exact name wins, then the pattern with the most characters other than `*`, and then the first pattern.
    */
-  tables?: SourceTables<OfKind>;
+  tables?: SourceTables;
 }
 
 /** A program that `order-ingestion start` runs alongside the system, such as a mock service. */
@@ -76,12 +76,12 @@ export interface Program {
 }
 
 /** The options of {@link defineConfig}. A config needs at least one kind, either in `kinds` or for a table of a source. */
-export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> extends DatabaseOptions {
+export interface ConfigDefinition extends DatabaseOptions {
   /**
    * The kinds that consumers run. You don't need to list the kinds of tables in `sources`. With RabbitMQ, the kind with `primary: true`, or
    * else the first kind, uses `primary_queue` and gets the messages that have no type.
    */
-  kinds?: readonly OfKind[];
+  kinds?: readonly AnyKind[];
   /**
    * Whether the system uses RabbitMQ. Set it to `false` to run on PostgreSQL alone. Sources, the option `from`, `createPublisher` and Kafka
    * need RabbitMQ.
@@ -89,7 +89,7 @@ export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> extends Data
    */
   broker?: boolean | undefined;
   /** The databases whose tables you copy or process, by name. A name has up to 63 lowercase letters, digits and `_`, and begins with a letter. */
-  sources?: Readonly<Record<string, Source<OfKind>>>;
+  sources?: Readonly<Record<string, Source>>;
   /**
    * Starts your application, and returns what handlers get as `context.services`. Each consumer calls it once, before its first job. Other
    * processes never call it.

@@ -114,7 +114,7 @@ export function consumerService(
       shortRun?.end(false);
       return owner;
     }
-    await requireAddress(env, logger);
+    requireAddress(env);
     const ofTracing = createClosers(logger);
     closers.push('tracing', () => ofTracing.closeAll());
     const registry = createMetricsRegistry({}, host);

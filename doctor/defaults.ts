@@ -1,4 +1,4 @@
-// Warns about an unsafe default, which stays because released programs rely on it. A project that chooses it on purpose gets no warning.
+// Warns that messages are kept forever by default, which fills the disk. A project that chooses it on purpose gets no warning.
 import type { Kinds } from '../messages/message-kind.ts';
 import { kindsWithoutKeep } from '../messages/retention.ts';
 import type { Report } from './finding.ts';

@@ -56,14 +56,12 @@ test('all mistakes in the settings are listed at once, and the servers of the ot
   onTestFinished(() => endput.drop());
   const found = await complaints({
     ...{ MAX_ATTEMPTS: 'many', RETRY_DELAYS: '10', REDIS_URL: 'http://x', DESTINATION_DATABASE_URL: endput.url },
-    STOREFRONT_ORIGINS: 'https://shop.example',
   });
   const settings = messagesOf(found.filter(({ subject }) => subject === 'settings'));
   for (const text of [
     'MAX_ATTEMPTS is "many"',
     'RETRY_DELAYS is "10" but must look like 10s',
     'REDIS_URL must look like',
-    'use ALLOWED_ORIGINS',
   ])
     expect(settings).toContain(text);
   expect(found).toContainEqual(

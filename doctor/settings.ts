@@ -5,7 +5,7 @@ import { settingsFor, withPrefixHints } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import { checkRetention } from '../messages/retention.ts';
-import { readConfiguration, removedSettings } from '../runtime/configuration.ts';
+import { readConfiguration } from '../runtime/configuration.ts';
 import { namesOf, SETTING_PREFIX } from '../runtime/released-names.ts';
 import type { Report } from './finding.ts';
 
@@ -13,7 +13,6 @@ import type { Report } from './finding.ts';
 export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv {
   const faults = faultsOf(env, kinds);
   for (const fault of faults) report.problem('settings', withPrefixHints(fault, process.env));
-  for (const warning of removedSettings(env)) report.warning('settings', warning);
   if (faults.length === 0) report.ok('settings', 'all settings are valid');
   return withoutInvalid(env, kinds);
 }

@@ -5,7 +5,7 @@ import { requireCompiler } from '../config/compile.ts';
 import { resolvePrefixed } from '../config/settings.ts';
 import { type Config, environmentOf } from '../config/define.ts';
 import { checkForWeb } from '../messages/plugin.ts';
-import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { dataFolder, DESK_FOLDER } from '../runtime/data-folder.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { refuseMistakes } from '../runtime/options.ts';
@@ -89,7 +89,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
     exitCode = 1;
     screen.stopping(`\n${explainFailure(error, folder)}\n`);
   };
-  [...ignoredSettings(form, env, config), ...removedSettings(env)].forEach(screen.say);
+  ignoredSettings(form, env, config).forEach(screen.say);
   const stopped = once(stop.signal, 'abort').then(() => String(stop.signal.reason));
   // First stop any processes orphaned by a killed launcher, because they still hold the ports and the data.
   const run = stopLeftovers(folder, screen.say).then(() => system.run());

@@ -18,7 +18,7 @@ import {
 import { exampleOf } from './example.ts';
 import { storableText } from './failure.ts';
 import type { KindDefinition } from './kind-definition.ts';
-import { type AnsweringKind, type AnyKind, DEFAULT_ANSWER, type HttpRoute, type Kind } from './message-kind.ts';
+import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, type Kind, type TableKind } from './message-kind.ts';
 import { roundFractions } from './numbers.ts';
 import type { Hiding, ResultOfSteps, Returning } from './outcome.ts';
 import { envelopeOf } from './outgoing.ts';
@@ -107,7 +107,7 @@ export function defineKind<
   const Hidden extends string = never,
 >(
   definition: KindDefinition<Schema, Column, Result, StepName, Results, Steps, Hidden, AttemptsOf<OutputOf<Schema>>>,
-): ([Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>) &
+): ([Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : TableKind<MessageOf<Schema>>) &
   ([Column | StepName] extends [never]
     ? unknown
     : Returning<[keyof Steps] extends [never] ? ResultOf<Result, Results> : ResultOfSteps<Steps>>) &

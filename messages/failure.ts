@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { isDuration, parseDuration, parseTime } from '../runtime/configuration.ts';
-import { checkArguments, lenient, NAME } from '../runtime/arguments.ts';
+import { checkArguments, NAME } from '../runtime/arguments.ts';
 import { recognizeAcrossCopies } from '../runtime/copies.ts';
 import { CAUSED_BY, describeError, describeStack, isError } from '../runtime/errors.ts';
 
@@ -181,7 +181,7 @@ export class Unavailable extends StacklessError {
   /** `service` names what is down, such as `'the mail service'`. Operators see this name. */
   constructor(service: string, options?: HoldOptions) {
     super(`${service} is unavailable`, options);
-    checkArguments('Unavailable', { service: [service, lenient(NAME)] });
+    checkArguments('Unavailable', { service: [service, NAME] });
     this.service = service;
     this.scope = scopeOf(options);
   }

@@ -168,9 +168,6 @@ export interface TableKind<Message = unknown> extends Kind<Message> {
   columns: readonly string[];
 }
 
-/** What `defineKind` returns for a kind with a `table`. If it has an HTTP route other than a webhook, that route has an `answer`. */
-export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
-
 export const DEFAULT_ANSWER = 'The message was accepted.';
 
 export const hasTable = (kind: AnyKind): kind is TableKind => kind.table !== undefined;

@@ -18,7 +18,7 @@ export type { AttachedTable };
  * Says what happens to the rows of a source's table. After you change `columns`, `except` or `where`, restart the source, which then publishes
  * all rows again. Stop all processes of the source before you start one with a new config, because two configs would undo each other's changes.
  */
-export interface SourceTable<OfKind extends AnyKind = AnyKind> {
+export interface SourceTable {
   /**
    * The kind that processes each row. Use {@link copyOf} to copy the rows, or a kind of your own to run a handler.
    *
@@ -31,7 +31,7 @@ export interface SourceTable<OfKind extends AnyKind = AnyKind> {
    * After a migration, a handler sees the changed columns with the next change of each row. Until then, `verify` reports the row as
    * different, unless the column is new and null, and a repair runs the handler again. List `columns` to avoid that.
    */
-  kind: OfKind | ((table: string) => OfKind);
+  kind: AnyKind | ((table: string) => AnyKind);
   /**
    * What happens to a row in the destination when the source's row is deleted: `keep` leaves it, and `follow` deletes it. The kind's
    * `onDelete` and `storeDeletion` run in both cases. After a change to `follow`, `verify --repair` deletes the rows that were kept.
@@ -58,12 +58,7 @@ export interface SourceTable<OfKind extends AnyKind = AnyKind> {
 }
 
 /** A source's tables, keyed by name or by a pattern such as `public.*`. Use an array to give a table several kinds, or `[]` to exclude it. */
-export type SourceTables<OfKind extends AnyKind = AnyKind> = Readonly<
-  Record<string, SourceTable<OfKind> | (readonly SourceTable<OfKind>[] & NoOptions)>
->;
-
-/** Declares the table options as undefined on arrays, so callers need no array check. Omits `kind`, so that `'kind' in table` still narrows. */
-type NoOptions = Partial<Record<Exclude<keyof SourceTable, 'kind'>, undefined>>;
+export type SourceTables = Readonly<Record<string, SourceTable | readonly SourceTable[]>>;
 
 export interface TablePattern {
   pattern: string;
@@ -268,7 +263,7 @@ const warningsOfCopy = ({ deletes, ...options }: Readonly<Record<string, unknown
 
 /**
  * Derives a kind name from a table name: `public."Line items"` becomes `Line_items`. The name `ticket` is reserved, so it keeps its schema
- * prefix. For backward compatibility, copies with a column list pass false for `keepsLetters`, which makes the name ASCII-only.
+ * prefix. Copies with a column list pass false for `keepsLetters`, because their stored messages have ASCII-only kind names.
  */
 function nameOf(table: string, keepsLetters: boolean): string {
   const name = table

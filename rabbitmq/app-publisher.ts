@@ -67,6 +67,7 @@ type SendOptions = {
   traceparent?: string;
 } & When;
 
+/** Sends messages through RabbitMQ. {@link createPublisher} returns it. */
 export interface Publisher {
   /**
    * Sends a message, and resolves with its ID once RabbitMQ has confirmed it. The options are `key`, `delay` or `at`, and `traceparent`.

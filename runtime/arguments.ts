@@ -9,8 +9,6 @@ export interface Rule {
   mistakeOf?: (value: unknown) => string | undefined;
   /** The rules for the properties of an object. Any other property causes a warning. */
   options?: Readonly<Record<string, Rule>>;
-  /** Warns instead of throwing, because earlier releases worked with such values. */
-  isLenient?: true;
 }
 
 /** Throws a `TypeError` that names the first invalid argument. Unless its rule says more, it shows only the type of the value, which may be a secret. */
@@ -19,12 +17,10 @@ export function checkArguments(caller: string, all: Readonly<Record<string, read
 }
 
 function check(caller: string, name: string, value: unknown, given: Rule): void {
-  const { expected, accepts, mistakeOf, options, isLenient } = given;
-  if (!accepts(value)) {
-    const fault = `${caller}: ${name} must be ${expected}, but it is ${mistakeOf?.(value) ?? describe(value)}`;
-    if (!isLenient) throw new TypeError(fault);
-    warnOnce(fault);
-  } else if (options && isObject(value)) {
+  const { expected, accepts, mistakeOf, options } = given;
+  if (!accepts(value))
+    throw new TypeError(`${caller}: ${name} must be ${expected}, but it is ${mistakeOf?.(value) ?? describe(value)}`);
+  if (options && isObject(value)) {
     for (const warning of ignoredOptions(value, Object.keys(options))) warnOnce(`${caller}: ${warning}`);
     for (const [option, rule] of Object.entries(options)) check(caller, `${name}.${option}`, value[option], rule);
   }
@@ -64,7 +60,6 @@ export const ofString = (given: Rule, mistake: (text: string) => string): Rule =
 });
 /** Only for values that are never secret, such as states and durations. */
 export const quoting = (given: Rule): Rule => ofString(given, (text) => JSON.stringify(text.slice(0, 50)));
-export const lenient = (given: Rule): Rule => ({ ...given, isLenient: true });
 export const optional = (given: Rule): Rule => ({
   ...given,
   accepts: (value) => value === undefined || value === null || given.accepts(value),
@@ -77,7 +72,7 @@ export const STRING = rule('a string', (value) => typeof value === 'string');
 export const NAME = rule('a non-empty string', (value) => typeof value === 'string' && value !== '');
 export const STRINGS = rule('an array of strings', (value) => Array.isArray(value) && value.every(STRING.accepts));
 export const FUNCTION = rule('a function', (value) => typeof value === 'function');
-export const FLAG = lenient(optional(rule('true or false', (value) => typeof value === 'boolean')));
+export const FLAG = optional(rule('true or false', (value) => typeof value === 'boolean'));
 export const MILLISECONDS = rule('a number of milliseconds', (value) => typeof value === 'number' && value >= 0);
 export const DATE = rule('a valid Date', (value) => hasMethods(value, 'getTime') && !Number.isNaN(Number(value)));
 export const SIGNAL = rule('an AbortSignal', (value) => hasMethods(value, 'addEventListener'));

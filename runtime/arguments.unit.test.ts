@@ -85,7 +85,11 @@ const WRONG: Record<string, Calls> = {
     COMMAND,
   ),
   ...each('stop logs balance', { env: [null] }),
-  verify: { ...COMMAND, 'options.tables': [env, config, { tables: 'invoices' }] },
+  verify: {
+    ...COMMAND,
+    'options.tables': [env, config, { tables: 'invoices' }],
+    'options.repair': [env, config, { repair: 'false' }],
+  },
   republish: { ...COMMAND, 'options.table': [env, config, {}] },
   ...each('importQueue previewImport', { ...COMMAND, 'options.as': [env, config, { queue: 'a', kind: 'a', as: 'a' }] }),
   deskUser: { env: [null], args: [env] },
@@ -156,18 +160,20 @@ test.each([
   expect((await testing.tryKind(kind, {})).error?.message).toContain(fault);
 });
 
-test('a mistake that earlier releases tolerated causes one warning', async () => {
+test('Unavailable needs the name of a service', () => {
+  expect(() => new main.Unavailable('')).toThrow('Unavailable: service must be a non-empty string, but it is empty');
+});
+
+test('an unknown option causes one warning', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warn.mockRestore());
   for (const attempts of [2, 3])
     expect(await call('tryKind', note, {}, { attempts })).toMatchObject({ state: 'stored' });
-  expect(new main.Unavailable(undefined as never).code).toBe('UNAVAILABLE');
   await expect(call('sendMany', note, [{ data: {}, key: 'a', opts: { jobId: 'a', attempts: 3 } }])).rejects.toThrow(
     'is closed',
   );
   expect(warn.mock.calls.flat()).toEqual([
     'tryKind: attempts is not an option, so it is ignored. Did you mean attempt?',
-    'Unavailable: service must be a non-empty string, but it is undefined',
     expect.stringContaining('opts is not an option, so it is ignored. Set key and delay directly'),
   ]);
 });

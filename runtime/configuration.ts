@@ -56,20 +56,6 @@ export function readConfiguration<P extends TProperties>(
   return Object.freeze(configuration);
 }
 
-/** Maps each removed setting to advice on what to use instead. */
-const REMOVED: Record<string, string> = {
-  STOREFRONT_ORIGINS: 'use ALLOWED_ORIGINS',
-  REDRIVE_OVERDUE: 'use SWEEP_OVERDUE',
-  DEAD_LETTER_SWEEP_INTERVAL: 'operators start a rebuild of dlq_queue at the desk',
-  DEAD_LETTER_SWEEP_RATE: 'operators start a rebuild of dlq_queue at the desk',
-};
-
-/** Returns a warning for each removed setting in `env`. */
-export const removedSettings = (env: NodeJS.ProcessEnv): string[] =>
-  Object.entries(REMOVED)
-    .filter(([name]) => env[name])
-    .map(([name, instead]) => `${name} was removed and has no effect: ${instead}.`);
-
 /** Coerces strings to the schema's types, such as `5` to a number and `true` to a boolean. Strings that cannot be coerced are left unchanged. */
 export function readTexts(schema: TSchema, given: object): Record<string, unknown> {
   const read = ([name, text]: [string, unknown]): [string, unknown] => {
@@ -92,15 +78,12 @@ function describeFault(
   const name = env[SETTING_PREFIX + plain] === value ? SETTING_PREFIX + plain : plain;
   const setting = (settings[current] ?? {}) as {
     isSecret?: boolean;
-    /** Maps values that are no longer supported to the reason for their removal. */
-    removed?: Record<string, string>;
     default?: unknown;
     /** The example to show in error messages when the default would be a poor example. */
     example?: string;
     description?: string;
   };
-  const { isSecret, removed = {}, example = setting.default, description = '' } = setting;
-  if (Object.hasOwn(removed, value)) return `${name} is "${value}", which was removed: ${removed[value]}`;
+  const { isSecret, example = setting.default, description = '' } = setting;
   const allowed = 'allowedValues' in params ? ` (${params.allowedValues.join(', ')})` : '';
   const fault = !('pattern' in params)
     ? message + allowed

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseDuration, readConfiguration, removedSettings, splitUrls } from './configuration.ts';
+import { parseDuration, readConfiguration, splitUrls } from './configuration.ts';
 import {
   consumerSettings,
   destinationSettings,
@@ -68,7 +68,6 @@ test.each([
   [{ OUTAGE_HOLD: '0s' }, 'OUTAGE_HOLD is "0s" but must be from 1s to 10m'],
   [{ HANDLER_TIMEOUT: '600h' }, 'HANDLER_TIMEOUT is "600h" but must be from 1ms to 24h'],
   [{ LOG_LEVEL: 'loud' }, 'LOG_LEVEL is "loud" but must be equal to one of the allowed values (trace, debug, info'],
-  [{ RETRY_TRANSPORT: 'native' }, /^RETRY_TRANSPORT is "native", which was removed: .* Set it to auto, [^\n]*$/],
   [{ RETRY_DELAYS: '10' }, 'RETRY_DELAYS is "10" but must look like 10s'],
   [{ DESTINATION_DATABASE_URL: 'mysql://x' }, 'DESTINATION_DATABASE_URL must look like postgres://user:password@'],
   [{ ALLOWED_ORIGINS: 'shop' }, 'ALLOWED_ORIGINS is not valid. Origins under which the processes are reached'],
@@ -76,12 +75,6 @@ test.each([
   [{ SOURCE_DATABASE_URL: 'postgres://[' }, 'SOURCE_DATABASE_URL is not a valid URL'],
 ])('%o is a fault', (env, fault) => {
   expect(() => readConfiguration(settings, env)).toThrow(fault);
-});
-
-test('a removed setting causes a warning with its replacement', () => {
-  expect(removedSettings({ STOREFRONT_ORIGINS: 'https://shop.example', REDRIVE_OVERDUE: '', PORT: '1' })).toEqual([
-    'STOREFRONT_ORIGINS was removed and has no effect: use ALLOWED_ORIGINS.',
-  ]);
 });
 
 test('a configuration cannot be changed', () => {

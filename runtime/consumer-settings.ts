@@ -11,10 +11,6 @@ export const consumerSettings = {
     default: 'auto',
     description:
       'How retries wait in the broker. plugin uses the delayed-message exchange, ttl uses a queue for each delay, and auto uses plugin if the broker supports it and ttl otherwise. You can delete the queue of a delay that is no longer used, such as wait_10000, once it is empty.',
-    removed: {
-      native:
-        'it depended on a broker policy that could change at any time. Set it to auto, which uses plugin if the broker supports it and ttl otherwise',
-    },
   }),
   RETRY_DELAYS: Type.String({
     default: '10s',

@@ -5,7 +5,6 @@ import closeWithGrace from 'close-with-grace';
 import type { Registry } from 'prom-client';
 import { createOriginCheck } from './allowed-origins.ts';
 import { answerClientError } from './client-errors.ts';
-import { removedSettings } from './configuration.ts';
 import { createLogger, type Logger, type LogSettings } from './logger.ts';
 import { isError, reasonOf } from './errors.ts';
 
@@ -89,7 +88,7 @@ const CRASH_SIGNALS = ['SIGILL', 'SIGTRAP', 'SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGS
  */
 export async function runProcess({ name, settings, stopTimeout, warnings, open, ended }: Service): Promise<void> {
   const logger = createLogger(name, settings);
-  for (const warning of [...warnings, ...removedSettings(process.env)]) logger.warn(warning);
+  for (const warning of warnings) logger.warn(warning);
   const closers = createClosers(logger);
   let hasFailed = false;
   const grace = closeWithGrace(

@@ -170,7 +170,7 @@ test('send only logs an error after its attempt has ended', async () => {
   expect(logs).toMatchObject([{ level: 'error', kind: 'mail' }]);
 });
 
-test('a test can still call a handler with the context of release 1.2.0', async () => {
+test('a test can call a handler directly, with the smallest context', async () => {
   const handle = ({ subject }: { subject: string }, { attempt }: AttemptContext) => `${subject} ${attempt}`;
   const mail = defineKind({ name: 'mail', data, handle });
   const [messageId, signal] = [crypto.randomUUID(), new AbortController().signal];

@@ -65,7 +65,7 @@ export async function openDestination(
   { closers, logger, stop }: Opened,
 ): Promise<Omit<FlowOptions, 'timeout'>> {
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...rabbitmqSettings }, env);
-  await requireAddress(env);
+  requireAddress(env);
   await prepareDestination(settings.DESTINATION_DATABASE_URL, new Map(), logger, settings.MIGRATE === 'on');
   const pool = createVerifyPool(settings.DESTINATION_DATABASE_URL, { name: 'verify', logger });
   closers.push('the destination', () => pool.end());

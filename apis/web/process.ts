@@ -128,7 +128,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
 
   const open = async (host: Host): Promise<Addresses> => {
     const { logger, closers } = host;
-    await requireAddress(env, logger);
+    requireAddress(env);
     // Like metrics, traces keep the legacy service name, because dashboards filter on it.
     const tracing = await openTracing('storefront', env, host);
     const registry = createMetricsRegistry({}, host);

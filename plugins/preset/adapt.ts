@@ -6,7 +6,6 @@ import { orderSourcePlugin, ordersPlugin, shopPlugin } from '../orders/plugin.ts
 import { queuesPlugin } from '../queues/plugin.ts';
 import { isWebhook } from '../webhooks/hook.ts';
 import { webhooksPlugin } from '../webhooks/plugin.ts';
-import type { CommonKind, KindsOf } from './types.ts';
 import { checkArguments } from '../../runtime/arguments.ts';
 
 const BY_OPTION = [queuesPlugin, ordersPlugin, orderSourcePlugin, shopPlugin, webhooksPlugin];
@@ -54,7 +53,7 @@ export const adaptConfig = (config: Config): Config => ({ ...config, kinds: adap
  * await runConsumer(process.env, kindsOf(welcome));
  * ```
  */
-export function kindsOf<Given extends readonly AnyKind[]>(...kinds: Given): KindsOf<CommonKind<Given[number]>> {
+export function kindsOf(...kinds: readonly AnyKind[]): Kinds {
   for (const [n, kind] of kinds.entries()) checkArguments('kindsOf', { [`kinds[${n}]`]: [kind, KIND] });
-  return coreKindsOf(...kinds.map(adaptKind)) as KindsOf<CommonKind<Given[number]>>;
+  return coreKindsOf(...kinds.map(adaptKind));
 }

@@ -1,22 +1,11 @@
 import { checkConfig, type Config, type ConfigDefinition, type Source } from '../../config/define.ts';
-import type { AnsweringKind, AnyKind, TableKind } from '../../messages/message-kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import type { ConfiguredSource, SourceTable } from '../../messages/source-table.ts';
 import { entriesOf } from '../../messages/table-patterns.ts';
 import { ORDER_TYPE } from '../orders/message.ts';
 import { adaptKind } from './adapt.ts';
-import type { ConfigOf } from './types.ts';
 import { checkArguments, OBJECT } from '../../runtime/arguments.ts';
 
-/**
- * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
- * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
- */
-export function defineConfig(definition: ConfigDefinition<AnsweringKind>): ConfigOf<AnsweringKind>;
-/**
- * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
- * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
- */
-export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<TableKind>;
 /**
  * Defines which kinds your project runs, and where. Export the result as the default of `ingestion.config.ts`, where the commands find it, or
  * pass it to {@link startConsumer}. If the definition is invalid, it throws a `ConfigurationError` that lists all mistakes.
@@ -33,7 +22,6 @@ export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<
  * });
  * ```
  */
-export function defineConfig(definition: ConfigDefinition): ConfigOf<AnyKind>;
 export function defineConfig(definition: ConfigDefinition): Config {
   checkArguments('defineConfig', { definition: [definition, OBJECT] });
   const { kinds, sources } = definition;

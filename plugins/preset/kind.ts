@@ -29,9 +29,6 @@ declare module '../../messages/message-kind.ts' {
   }
 }
 
-/** The former name of {@link HttpRoute}. */
-export type HttpEntrance = HttpRoute;
-
 /** The `data` schema is optional for webhooks. */
 const withData = (given: { data?: unknown; http?: Partial<HttpRoute> }) =>
   (isWebhook(given.http) ? { ...given, data: given.data ?? ANY_DATA } : given) as never;

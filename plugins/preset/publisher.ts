@@ -7,53 +7,12 @@ import {
 import type { SqlClient } from '../../db/foreign-client.ts';
 import { fieldsOf } from '../../messages/body.ts';
 import type { DataMessage } from '../../messages/define-kind.ts';
-import type { When } from '../../messages/later.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import { activeTraceparent } from '../../runtime/active-span.ts';
 import { type AnyKind, KIND, KIND_OR_NAME, type Kind } from '../../messages/message-kind.ts';
 import { ORDER_TYPE, readOrderMessage } from '../orders/message.ts';
-import {
-  createPublisher as create,
-  type Publisher as Implementation,
-  type PublisherOptions,
-} from '../../rabbitmq/app-publisher.ts';
+import { createPublisher as create, type Publisher, type PublisherOptions } from '../../rabbitmq/app-publisher.ts';
 import { checkArguments, objectWith, optional, rule, STRING } from '../../runtime/arguments.ts';
-
-// Makes methods optional to implement, yet callable without an undefined check. This relies on a TypeScript quirk: a mapped type member
-// that inherits its `?` and mentions `void` does not get `undefined` added. The programs in `test/releases` fail if that changes.
-// oxlint-disable-next-line typescript/no-invalid-void-type -- see above
-type Omissible<Methods> = { [Name in keyof Partial<Methods>]: Methods[Name] | (Methods[Name] & void) };
-
-/**
- * The type for code that takes either a real publisher or a test double. A double only needs `sendMany`, `cancel` and `runNow` if the code
- * under test calls them.
- */
-export interface Publisher
-  extends Pick<Implementation, 'close'>, Omissible<Pick<Implementation, 'sendMany' | 'cancel' | 'runNow'>> {
-  /** Sends a message, and resolves with its ID. Here the `key` is required. In {@link CompletePublisher}, it is optional. */
-  send<Input = object>(
-    kind: Kind<DataMessage<unknown, Input>, unknown> | string,
-    data: NoInfer<Input>,
-    options: { key: string; traceparent?: string } & When,
-  ): Promise<string>;
-}
-
-// The counterpart of `Omissible`. Unlike a required property, the variable of a namespace accepts an optional one. So a `Publisher` still
-// fits where the result of `createPublisher` is expected, as in 1.3.0.
-/* oxlint-disable typescript/no-namespace, no-unused-vars -- see above */
-declare namespace laterMethods {
-  /** Sends many messages of one kind, and resolves with their IDs. See {@link Publisher} for the details. */
-  let sendMany: Implementation['sendMany'];
-  /** Cancels a waiting message by its key. See {@link Publisher} for the answers. */
-  let cancel: Implementation['cancel'];
-  /** Makes a waiting message due at once. See {@link Publisher} for the answers. */
-  let runNow: Implementation['runNow'];
-}
-/* oxlint-enable typescript/no-namespace, no-unused-vars */
-type LaterMethods = typeof laterMethods;
-
-/** Sends messages through RabbitMQ. {@link createPublisher} returns it. */
-export interface CompletePublisher extends Pick<Implementation, 'send' | 'close'>, LaterMethods {}
 
 const BROKER_URL = rule(
   'the URL of the broker, such as the value of RABBITMQ_URL (with broker: false, use sendIn instead)',
@@ -84,7 +43,7 @@ const OPTIONS = objectWith<PublisherOptions>({
  * await publisher.close();
  * ```
  */
-export function createPublisher(url: string, options: PublisherOptions = {}): CompletePublisher {
+export function createPublisher(url: string, options: PublisherOptions = {}): Publisher {
   checkArguments('createPublisher', { url: [url, BROKER_URL], options: [options, OPTIONS] });
   const publisher = create(url, { ...options });
   return {
@@ -122,14 +81,6 @@ export function sendIn<Input>(
   kind: Kind<DataMessage<unknown, Input>, unknown>,
   data: readonly NoInfer<Input>[],
   options?: SendInArrayOptions<NoInfer<Input>>,
-): Promise<string[]>;
-/** Unless `delay` or `at` is a function, it applies to all entries. */
-export function sendIn<Input>(
-  client: SqlClient,
-  kind: Kind<DataMessage<unknown, Input>, unknown>,
-  data: readonly NoInfer<Input>[],
-  // oxlint-disable-next-line typescript/unified-signatures -- Released types include this signature.
-  options?: SendInOptions<(data: NoInfer<Input>) => string>,
 ): Promise<string[]>;
 /**
  * Sends a job as part of your transaction, and resolves with the job's ID. If the transaction rolls back, there is no job. Pass the

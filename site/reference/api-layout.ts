@@ -50,7 +50,7 @@ const CLIENT_TOPICS: ApiPage[] = [
       'Sending jobs': ['sendIn', 'createPublisher'],
       'Schedules at run time': ['scheduleIn', 'unscheduleIn', 'findSchedules'],
     },
-    types: ['SqlClient', 'When', 'Publisher', 'HttpRoute', 'HttpEntrance'],
+    types: ['SqlClient', 'When', 'Publisher', 'HttpRoute'],
   },
   {
     name: 'results',
@@ -217,8 +217,8 @@ export const FIRST_MEMBERS: Record<string, string[]> = {
 /** Types that are not exported or only steer inference, and what a reader sees instead. */
 export const PLAIN_NAMES: Record<string, string> = {
   ...{ OutputOf: 'Data', InputOf: 'Data', DataOfKind: 'Data', ResultOf: 'Result', ResultOfKind: 'Result' },
-  ...{ AnyKind: 'Kind', AnsweringKind: 'Kind', KindWith: 'Kind', KindsOf: 'Kinds', ConfigOf: 'Config' },
-  ...{ RowWith: 'Row', Implementation: 'Publisher', Ending: '{ state }' },
+  ...{ AnyKind: 'Kind', KindWith: 'Kind' },
+  ...{ RowWith: 'Row', Ending: '{ state }' },
   Bound: 'string | number | bigint | (string | number | bigint)[]',
   TextRow: 'Record<string, string | null>',
   SendOptions: '{ key?: string, traceparent?: string } & When',
@@ -227,6 +227,6 @@ export const PLAIN_NAMES: Record<string, string> = {
 /** The same for type parameters. */
 export const PLAIN_PARAMETERS: Record<string, string> = {
   ...{ Input: 'Data', Entry: 'Data', Message: 'Body', Results: 'Result', Steps: 'unknown', Row: 'object' },
-  ...{ Of: 'Kind', OfKind: 'Kind', Given: 'Kind[]', Context: 'JobContext' },
+  ...{ Of: 'Kind', Context: 'JobContext' },
   ...{ Column: 'string', Hidden: 'string', StepName: 'string', Key: 'string' },
 };

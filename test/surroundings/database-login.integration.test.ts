@@ -7,7 +7,6 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { environmentFor } from '../../config/start-options.ts';
 import { Client } from '../../db/client.ts';
-import { tryDefault } from '../../db/destination/address.ts';
 import { isTemporary } from '../../db/errors.ts';
 import { defineConfig, defineKind, migrate, startConsumer, startWeb, Type } from '../../index.ts';
 import { nodeProgram } from '../../local/services/node-program.ts';
@@ -96,12 +95,6 @@ test('invalid options are refused without their values', () => {
   expect(() =>
     defineConfig({ ...project, databaseUrl: 'mysql://secret', databasePassword: 'secret' as never }),
   ).toThrow(/^databaseUrl must look like \S+\ndatabasePassword must be a function, such as \(\) => \S+$/);
-});
-
-test('a missing address is an error, unless the former default accepts the login', async () => {
-  const { full } = await createLogin();
-  expect(await tryDefault(full)).toMatch(/^DESTINATION_DATABASE_URL is not set.*default of earlier releases/);
-  await expect(tryDefault(`${full}_missing`)).rejects.toThrow(/^DESTINATION_DATABASE_URL is not set.*databaseUrl/);
 });
 
 test('a command that usually needs no config finds the password function there', async () => {

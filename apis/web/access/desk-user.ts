@@ -36,7 +36,7 @@ export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promi
 async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string> {
   const { request, fromStdin } = readArguments(args);
   const configuration = readWebConfiguration(env);
-  await requireAddress(env);
+  requireAddress(env);
   const logger = createLogger('desk-user', { LOG_LEVEL: 'error', LOG_FORMAT: configuration.LOG_FORMAT });
   const pool = createPool(configuration.destinationUrl, { name: 'desk-user', logger, max: 1 });
   try {

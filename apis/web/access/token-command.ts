@@ -19,7 +19,7 @@ export async function withTokens<T>(
   work: (pool: Pool, actor: string) => Promise<T>,
 ): Promise<T> {
   const { DESTINATION_DATABASE_URL: url } = readConfiguration(destinationSettings, env);
-  await requireAddress(env);
+  requireAddress(env);
   const logger = createLogger('token', { LOG_LEVEL: 'silent', LOG_FORMAT: 'json' });
   const pool = createPool(url, { name: 'token', logger, max: 1 });
   try {

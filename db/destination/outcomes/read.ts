@@ -15,9 +15,9 @@ import { quoted } from '../send-in.ts';
 const FIND_VIEW = `
   select case when not has_schema_privilege(to_regnamespace('ingestion')::oid, 'usage') then 'forbidden'
               when to_regclass('ingestion.messages') is null and to_regclass('ingestion.outbox') is not null then 'attached'
-              when to_regproc('ingestion.find_jobs') is null then 'unprepared'
+              when to_regproc('ingestion.stored_id') is null then 'unprepared'
               when has_table_privilege(to_regclass('ingestion.jobs')::oid, 'select') and not ${lacksExecute(CLIENTS.reader.functions)}
-                then case when to_regproc('ingestion.stored_id') is null then 'older' else 'readable' end
+                then 'readable'
               else 'forbidden' end as target`;
 export const ADVICE: Record<string, string> = {
   forbidden: `lacks a permission. Grant its database role usage on schema ingestion, select on ingestion.jobs and execute on the functions for reading. ${grantsAdvice('reader')}`,
@@ -26,30 +26,25 @@ export const ADVICE: Record<string, string> = {
 };
 const readable = new WeakSet<object>();
 
-const STORED_ID = 'ingestion.stored_id(w.id, w.alias)';
-/** An application may be upgraded while its destination is still that of release 1.5.0. */
-const STORED_ID_IN_OLDER =
-  'coalesce((select id from ingestion.jobs where id = w.id), (select id from ingestion.jobs where id = w.alias), w.id)';
+/** The ID under which the message with `w.id` and `w.alias` is stored. */
+export const STORED_ID = 'ingestion.stored_id(w.id, w.alias)';
 
-/** Resolves with an SQL expression for the ID under which the message with `w.id` and `w.alias` is stored. */
-export async function requireView(query: QueryValue, caller: string): Promise<string> {
-  if (readable.has(query.scope)) return STORED_ID;
+export async function requireView(query: QueryValue, caller: string): Promise<void> {
+  if (readable.has(query.scope)) return;
   const found = await query(FIND_VIEW, []);
   const advice = ADVICE[String(found)];
   if (advice) throw new ConfigurationError(`${caller} ${advice}`);
-  if (found === 'older') return STORED_ID_IN_OLDER;
   if (found !== 'readable') throw unknownClient(caller);
   readable.add(query.scope);
-  return STORED_ID;
 }
 
 /** Joins the view to the IDs in `i`, as `j`. The limit makes PostgreSQL look up each one by its index. */
 export const JOIN_JOBS = 'left join lateral (select * from ingestion.jobs where id = i.id limit 1) j on true';
-/** The result stays a text, so that each caller parses a copy of its own. The view of release 1.5.0 lacks `replaced_by`. */
+/** The result stays a text, so that each caller parses a copy of its own. */
 export const JOB = `json_strip_nulls(json_build_object(
   'id', i.id, 'kind', j.kind, 'state', j.state, 'attempt', j.attempt, 'progress', j.progress, 'dueAt', floor(extract(epoch from j.due_at) * 1000),
   'result', j.result::text, 'error', j.error, 'reason', j.reason, 'resultNotKept', j.result_not_kept,
-  'replacedBy', case when j.state = 'replaced' then to_json(j) ->> 'replaced_by' end))`;
+  'replacedBy', case when j.state = 'replaced' then j.replaced_by end))`;
 export type JobRow = Partial<Omit<MessageOutcome<string>, 'dueAt'>> & { id: string; dueAt?: number };
 
 export function outcomeOf({ id, dueAt, result, ...row }: JobRow, kind: AnyKind | undefined): MessageOutcome {
@@ -87,9 +82,9 @@ export async function requireData(query: QueryValue, caller: string): Promise<vo
     throw new ConfigurationError(`${caller} lacks the permission to read data. ${grantsAdvice('reader')}`);
 }
 
-const readOne = (storedId: string, withData: boolean) => `
+const readOne = (withData: boolean) => `
   select json_build_array(${JOB}, ${withData ? `encode(body, 'base64')` : 'null'})::text
-    from (select ${storedId} as id from (select $1::text::uuid, nullif($2::text, '')::uuid) w (id, alias) offset 0) i
+    from (select ${STORED_ID} as id from (select $1::text::uuid, nullif($2::text, '')::uuid) w (id, alias) offset 0) i
          ${JOIN_JOBS} ${withData ? JOIN_BODY : ''}`;
 
 export async function readOutcome(
@@ -98,9 +93,9 @@ export async function readOutcome(
   withData = false,
 ): Promise<MessageOutcome> {
   const query = bindClient(client, 'outcome');
-  const text = readOne(await requireView(query, 'outcome'), withData);
+  await requireView(query, 'outcome');
   if (withData) await requireData(query, 'outcome');
-  const [row, body] = await readJson<[JobRow, string | null]>(query, text, [id, alias]);
+  const [row, body] = await readJson<[JobRow, string | null]>(query, readOne(withData), [id, alias]);
   return { ...outcomeOf(row, kind), ...(withData && kind && { data: dataOf(kind, row.id, body) }) };
 }
 
@@ -229,8 +224,7 @@ export function dataOf(kind: AnyKind, id: string, base64: string | null | undefi
 
 export async function countThrough(client: SqlClient, options: CountMessagesOptions): Promise<MessageCounts> {
   const query = bindClient(client, 'countMessages');
-  if ((await requireView(query, 'countMessages')) !== STORED_ID)
-    throw new ConfigurationError(`countMessages ${ADVICE.unprepared ?? ''}`);
+  await requireView(query, 'countMessages');
   const text = `select to_json(c)::text from ingestion.count_jobs(${textsIn('$1')}, ${groupIn('$2')}) c`;
   return readJson(query, text, filterOf(options));
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessageOutcome } from '../../../messages/job-state.ts';
 import type { Target } from '../../../messages/outcome.ts';
 import { bindClient, type QueryValue, type SqlClient } from '../../foreign-client.ts';
-import { JOB, type JobRow, JOIN_JOBS, outcomeOf, readJson, requireView } from './read.ts';
+import { JOB, type JobRow, JOIN_JOBS, outcomeOf, readJson, requireView, STORED_ID } from './read.ts';
 
 /** The pause between polls is as long as the last one took, within these limits in milliseconds. */
 const PAUSE = { shortest: 20, longest: 250 };
@@ -11,9 +11,9 @@ const PAUSE = { shortest: 20, longest: 250 };
 const MAX_ROWS = 500;
 
 /** Returns the messages that have ended or whose time is up. Unlike an array, the text hides its length, which would trigger JIT compilation. */
-const pollOf = (storedId: string) => `
+const POLL = `
   with i as materialized (
-    select w.id as asked, ${storedId} as id, due as is_due from json_to_recordset($1::text::json) as w (id uuid, alias uuid, due boolean))
+    select w.id as asked, ${STORED_ID} as id, due as is_due from json_to_recordset($1::text::json) as w (id uuid, alias uuid, due boolean))
   select json_build_object(
     'rows', array(select json_build_array(${JOB}, j.ended_at is not null, i.asked) from (
       select id, asked from i where is_due or (select ended_at is not null from ingestion.jobs where id = i.id limit 1) limit ${MAX_ROWS}) i ${JOIN_JOBS}),
@@ -59,11 +59,11 @@ export async function waitForOutcome(
 async function keepPolling(query: QueryValue, waiters: Set<Waiter>): Promise<void> {
   waitersByScope.set(query.scope, waiters);
   try {
-    const text = pollOf(await requireView(query, 'outcome'));
+    await requireView(query, 'outcome');
     let snapshot: Poll['snapshot'] = null;
     while (waiters.size > 0) {
       const began = performance.now();
-      snapshot = await poll(query, text, waiters, snapshot);
+      snapshot = await poll(query, waiters, snapshot);
       if (waiters.size > 0) await sleep(Math.min(Math.max(performance.now() - began, PAUSE.shortest), PAUSE.longest));
     }
   } catch (error) {
@@ -74,12 +74,7 @@ async function keepPolling(query: QueryValue, waiters: Set<Waiter>): Promise<voi
 }
 
 /** Answers and removes the waiters that are done. Resolves with the snapshot. */
-async function poll(
-  query: QueryValue,
-  text: string,
-  waiters: Set<Waiter>,
-  lastSnapshot: string | null,
-): Promise<string | null> {
+async function poll(query: QueryValue, waiters: Set<Waiter>, lastSnapshot: string | null): Promise<string | null> {
   const now = performance.now();
   // A waiter that joins during the statement must not get an answer from before its call.
   const asking = [...waiters];
@@ -89,7 +84,7 @@ async function poll(
     entry.alias ??= alias;
     entry.due ||= until <= now;
   }
-  const { rows, uncommitted, snapshot } = await readJson<Poll>(query, text, [JSON.stringify(Object.values(asked))]);
+  const { rows, uncommitted, snapshot } = await readJson<Poll>(query, POLL, [JSON.stringify(Object.values(asked))]);
   const byId = new Map(rows.map((found) => [found[2], found]));
   for (const waiter of asking) {
     const [row, hasEnded] = byId.get(waiter.id) ?? [];

@@ -2,7 +2,7 @@ import {
   type AttemptContext,
   defineKind,
   Ended,
-  type HttpEntrance,
+  type HttpRoute,
   InvalidMessageError,
   notYet,
   type Query,
@@ -86,7 +86,7 @@ const readProducts = ({ itens }: Purchase, query: Query) =>
   );
 
 /** Overwrites the client-supplied item names and timestamp, because purchases are listed publicly and buyers could submit any text. */
-const complete: HttpEntrance['complete'] = async (data, { query, acceptLanguage }) => {
+const complete: HttpRoute['complete'] = async (data, { query, acceptLanguage }) => {
   const order = data as Purchase;
   const names = new Map((await readProducts(order, query)).map(({ id, name }) => [id, name]));
   const itens = order.itens.map((item) => ({ ...item, nome: names.get(item.id) ?? `#${item.id}` }));

@@ -33,7 +33,6 @@ export type {
   TablePattern,
 } from '../../../messages/source-table.ts';
 export type { Progress } from '../../../messages/steps.ts';
-export type { CommonKind, ConfigOf, KindsOf } from '../types.ts';
 export type { ConsumerHandle } from '../../../runtime/embedded.ts';
 export type { Address } from '../../../runtime/lifecycle.ts';
 export type { HostLogger } from '../../../runtime/logger.ts';

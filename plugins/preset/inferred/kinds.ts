@@ -46,7 +46,6 @@ export type { JobState, MessageOutcome } from '../../../messages/job-state.ts';
 export type { When } from '../../../messages/later.ts';
 export type { Log } from '../../../messages/log.ts';
 export type {
-  AnsweringKind,
   AnyKind,
   DebounceTimes,
   GroupKey,

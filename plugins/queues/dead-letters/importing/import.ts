@@ -51,7 +51,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
     const { source } = opened.foreign;
     for (const one of inspection.hazards) logger.warn(describeHazard(one));
     const { queue, as, signal = new AbortController().signal } = options;
-    await requireAddress(env);
+    requireAddress(env);
     // Confirming that a queue is empty can return a message to it, which a delivery limit of 0 would drop.
     const mayConfirm = opened.found === 0 && inspection.deliveryLimit !== 0;
     const found = mayConfirm ? (await readCounts(connection, queue)).ready : opened.found;
