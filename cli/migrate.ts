@@ -13,6 +13,7 @@ export const migrate = new Command('migrate')
     `
 Processes do this themselves when they start, unless MIGRATE is off. Commands and processes that migrate at the same time
 wait for each other. If a migration fails, its changes are undone and the exit code is 1.
+An upgrade to a new format waits for up to two minutes while older processes are running, and names them.
 Repairing a trigger that keeps the totals counts all jobs again, which blocks writers meanwhile.`,
   )
   .action(async ({ dryRun = false }: { dryRun?: boolean }) => {

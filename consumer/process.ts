@@ -46,7 +46,7 @@ import { createConsumerMetrics, metricsListener } from './observers/metrics.ts';
 import { consumeWhilePossible } from './outage/circuit-breaker.ts';
 import { QUARANTINE_VARIABLE } from './quarantine/fork.ts';
 import { runQuarantineProcess } from './quarantine/child.ts';
-import { withFormat } from '../rabbitmq/formats.ts';
+import { withFormat } from '../runtime/format.ts';
 import { type Application, findOwner, openServices } from './services.ts';
 import { attachBroker } from './broker/carrier.ts';
 import { workAlone } from './scheduler/alone.ts';

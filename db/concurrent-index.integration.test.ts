@@ -12,7 +12,6 @@ import { findOwnSteps } from './own-schema.ts';
 
 const logger = pino({ level: 'silent' });
 const INDEX = '-- Finds items.\ncreate unique index concurrently if not exists "By n"\n  on items (n);\n';
-const LOCK_OF_1_3_0 = 'select pg_advisory_lock(7241865325823964)';
 
 /** Creates a store whose first migration creates table `own.items`. `released` are the migrations that a release before 1.1.0 has run. */
 async function createStore(released: string[] = []) {
@@ -30,7 +29,8 @@ async function createStore(released: string[] = []) {
         schema: 'own',
         schemaFile: store.schemaFile,
         folder,
-        released: { run: new Set(released), first: '1_items', tables: ['items'] },
+        first: '1_items',
+        inPublic: { run: new Set(released), tables: ['items'] },
       });
       return steps.length > 0 ? [steps] : [];
     },
@@ -77,25 +77,6 @@ test('reads and writes continue during a build, and processes that start togethe
   await writer.query('commit');
   expect((await runs).flat()).toEqual(['migration 2_index']);
   expect(await indexes()).toEqual([{ valid: true }]);
-});
-
-test('a waiting process of 1.3.0 migrates during the build, and its steps are not repeated', async () => {
-  const { add, migrate, connect, writer, untilSessions, indexes } = await createBusyStore();
-  await add('1_slow', 'select pg_advisory_xact_lock(1)');
-  await add('3_more', 'create table more ()');
-  await writer.query('select pg_advisory_lock(1)');
-  const running = migrate();
-  await untilSessions(`wait_event = 'advisory'`);
-  const earlier = await connect();
-  const locking = earlier.query(LOCK_OF_1_3_0);
-  await untilSessions(`wait_event = 'advisory'`, 2);
-
-  await writer.query('select pg_advisory_unlock(1); commit');
-  await locking;
-  await eventually(async () => expect(await indexes()).toEqual([{ valid: true }]));
-  await earlier.query(`create table own.more (); insert into own.migrations (name, run_on) values ('3_more', now())`);
-  await earlier.query('select pg_advisory_unlock_all()');
-  expect(await running).toEqual(['migration 1_slow', 'migration 2_index']);
 });
 
 test('the invalid index of an interrupted build is replaced', async () => {

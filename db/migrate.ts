@@ -11,7 +11,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
-import { type DuringBuild, withMigrationLock } from './migration-lock.ts';
+import { withMigrationLock } from './migration-lock.ts';
 import { hasRow, relationExists, rowsOf, TIMEOUTS } from './pool.ts';
 import { closeClient } from './pooler.ts';
 import { requireColumns } from './schema/check.ts';
@@ -49,6 +49,8 @@ export interface Store {
   findSteps: (client: pg.Client) => Promise<Steps>;
   /** The SQL file that describes the fully migrated schema. */
   schemaFile: string;
+  /** Runs first in each transaction of steps. Rejects with a `CodedError` if the steps have to wait. */
+  beforeTransaction?: ((client: pg.Client) => Promise<void>) | undefined;
 }
 
 export const namesOf = (steps: Steps): string[] => steps.flat().map(({ name }) => name);
@@ -74,23 +76,21 @@ const MIGRATE_IS_OFF =
 /** Runs a database's pending steps and resolves with their names. A lock serializes processes that start at the same time. */
 export const runSteps = (
   url: string,
-  { findSteps, schemaFile }: Store,
+  { findSteps, schemaFile, beforeTransaction }: Store,
   { logger, onStep, migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
 ): Promise<string[]> =>
   withMigrationClient(url, { logger, timeout, share }, async (client) => {
     const done: Step[] = [];
     const steps = await findSteps(client);
     const announce = onStep ?? stepLogger(logger, steps);
-    async function migrate(duringBuild: DuringBuild): Promise<void> {
+    async function migrate(): Promise<void> {
       for (const together of (await findSteps(client)).flatMap(splitAtConcurrent)) {
-        const isConcurrent = together.some((step) => step.isConcurrent);
-        const run = () => runAsOne(client, together, announce);
         // A step may rewrite a large table, so it has no timeout.
         socketOf(client).setTimeout(0);
-        await (isConcurrent ? duringBuild(run) : run()).finally(() => socketOf(client).setTimeout(timeout));
+        await runAsOne(client, together, { onStep: announce, beforeTransaction }).finally(() =>
+          socketOf(client).setTimeout(timeout),
+        );
         done.push(...together);
-        // A process on an older release may have run some of the remaining steps during the index build.
-        if (isConcurrent) return migrate(duringBuild);
       }
     }
     if (steps.length > 0) {
@@ -166,29 +166,34 @@ const LOCK_WAIT = 30_000;
 async function runAsOne(
   client: pg.Client,
   steps: readonly Step[],
-  onStep: (name: string) => void,
+  hooks: Pick<Store, 'beforeTransaction'> & { onStep: (name: string) => void },
   attempts = 5,
   deadline = performance.now() + LOCK_WAIT,
 ): Promise<void> {
   const began = performance.now();
-  let current: Step | undefined;
+  let [current] = steps;
   const run = async () => {
     for (current of steps) {
-      onStep(current.name);
+      hooks.onStep(current.name);
       await current.run();
     }
   };
   try {
-    await (steps.some((step) => step.isConcurrent) ? run() : runInTransaction(client, run));
+    if (steps.some((step) => step.isConcurrent)) await run();
+    else
+      await runInTransaction(client, async () => {
+        await hooks.beforeTransaction?.(client);
+        await run();
+      });
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
     // Running processes may lock the tables in a different order, so we retry after a deadlock.
     if (isDatabaseError(error, 'deadlock_detected') && attempts > 1)
-      return runAsOne(client, steps, onStep, attempts - 1, deadline);
+      return runAsOne(client, steps, hooks, attempts - 1, deadline);
     // A migration may set a short lock timeout. The pause lets the transactions that have queued up behind it catch up.
     if (isDatabaseError(error, 'lock_not_available') && performance.now() < deadline) {
       await sleep(Math.min(3 * (performance.now() - began), deadline - performance.now()));
-      return runAsOne(client, steps, onStep, attempts, deadline);
+      return runAsOne(client, steps, hooks, attempts, deadline);
     }
     const { name = '', grant } = current ?? {};
     const advice = current?.isConcurrent && isShared(client) ? BUILD_DIRECTLY : '';
@@ -233,7 +238,7 @@ export interface Migrations {
   schema: string;
   /** The `search_path` to use for the migrations. Defaults to the user's setting. */
   searchPath?: string;
-  /** Maps filenames to display names. Needed because a migration cannot be renamed once released. */
+  /** Maps filenames to display names. A migration cannot be renamed, because databases list it by its name. */
   shownAs?: Readonly<Record<string, string>> | undefined;
   /** Called after each transactional migration, before the commit. */
   after?: () => Promise<unknown>;
@@ -265,7 +270,6 @@ export async function findFiles(
 
 /** Records migrations as applied. */
 export async function noteRun(client: pg.Client, schema: string, names: readonly string[]): Promise<void> {
-  // Releases before 1.1.0 read this table in source databases and expect these columns.
   await client.query(
     `create table if not exists ${schema}.migrations
        (id serial primary key, name varchar(255) not null, run_on timestamp not null)`,

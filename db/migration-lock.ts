@@ -8,12 +8,6 @@ import { isShared } from './session.ts';
 
 const LOCK = `hashtextextended('ingestion.migrate', 0)`;
 
-/** node-pg-migrate's lock, which keeps releases up to 1.3.0 from migrating while we do. */
-const RELEASED_LOCK = '7241865325823964';
-
-/** Runs a concurrent index build without `RELEASED_LOCK`. The build waits for all running statements, including an older process's wait for that lock. */
-export type DuringBuild = (build: () => Promise<void>) => Promise<void>;
-
 const POOL_TOO_SMALL =
   'migrations need 2 server connections, but the pooler has had no second one for 20 s. Raise its pool size, or run ' +
   'order-ingestion migrate with a direct URL';
@@ -25,27 +19,17 @@ const POOL_TOO_SMALL =
 export async function withMigrationLock(
   client: pg.Client,
   withOther: (use: (other: pg.Client) => Promise<void>) => Promise<void>,
-  migrate: (duringBuild: DuringBuild) => Promise<void>,
+  migrate: () => Promise<void>,
 ): Promise<void> {
-  async function hold(holder: pg.Client, take: string, release: string): Promise<void> {
-    const takeReleased = () => poll(() => hasRow(holder, `select where ${take}(${RELEASED_LOCK})`));
-    await takeReleased();
-    await migrate(async (build) => {
-      await holder.query(release);
-      await build();
-      await takeReleased();
-    });
-  }
-
   if (!isShared(client)) {
     await poll(() => hasRow(client, `select where pg_try_advisory_lock(${LOCK})`));
-    return hold(client, 'pg_try_advisory_lock', `select pg_advisory_unlock(${RELEASED_LOCK})`);
+    return migrate();
   }
   return withOther(async (holder) => {
     await poll(async () => {
       await holder.query(`begin; set local idle_in_transaction_session_timeout to '1min'`);
       const isOurs = await hasRow(holder, `select where pg_try_advisory_xact_lock(${LOCK})`);
-      await holder.query(isOurs ? 'savepoint locked' : 'rollback');
+      if (!isOurs) await holder.query('rollback');
       return isOurs;
     });
     holder.on('error', (cause) =>
@@ -54,7 +38,7 @@ export async function withMigrationLock(
     const keepAlive = setInterval(() => void holder.query('').catch(() => undefined), 5_000);
     try {
       if (!(await inTime(client.query('select'), 20_000))) throw new CodedError('MIGRATION_FAILED', POOL_TOO_SMALL);
-      await hold(holder, 'pg_try_advisory_xact_lock', 'rollback to locked');
+      await migrate();
     } finally {
       clearInterval(keepAlive);
       await holder.query('rollback').catch(() => undefined);

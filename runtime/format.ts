@@ -1,10 +1,6 @@
 import { CodedError } from './errors.ts';
 
-/**
- * A format version stored in each database, so that older releases refuse to open a database they would damage. Every release that stores
- * something new increments it. Release 0.1.0 used format 1 but did not record it, 1.4.0 used format 6 but recorded 5, and 1.7.0 used
- * format 9 but recorded 8.
- */
+/** The version of what a database stores. It keeps a process from opening a database that a later release has migrated. */
 export interface StoreFormat {
   format: number;
   /** The minimum format that a release must support to open the database. */
@@ -15,6 +11,9 @@ export interface StoreFormat {
 
 /** This release's format. Migrations record it in every database they change. */
 export const FORMAT: StoreFormat = { format: 11, opens_from: 1, release: '2.0.0' };
+
+/** Names a session after its format, so that a later migration can recognize a process that is frozen, but still connected. */
+export const withFormat = (name: string): string => `${name} (format ${FORMAT.format})`;
 
 /** Throws a `CodedError` if the store requires a newer release. `store` is the name to use in the error message. */
 export function requireKnownFormat(store: string, found: StoreFormat | undefined): void {

@@ -36,6 +36,7 @@ import { registerKeyedSchedules } from './scheduler/keyed-schedules.ts';
 import { registerSchedules } from './scheduler/schedules.ts';
 import { registerHistory } from './history.ts';
 
+const USES_DESTINATION = /^(POST|PUT|PATCH|DELETE) |\/v0\//;
 const SHOWS_CONTENT =
   /^GET .*\/v0\/([a-z-]*(messages|dead-letters|groups)|operations|queues?|running-jobs)\b|^POST .*\/v0\/dead-letters\b/;
 
@@ -50,6 +51,7 @@ export async function createApp(
       notReady: () => string | undefined;
       locate?: () => Promise<unknown> | undefined;
       learnHidden?: () => Promise<unknown>;
+      requireUpgraded?: () => Promise<void>;
       allowedOrigins?: readonly string[];
       trustedProxies?: string;
       isMounted?: boolean;
@@ -80,6 +82,9 @@ export async function createApp(
     },
     notReady: () => Promise.resolve(services.notReady()),
     contentSecurityPolicy: PAGE_POLICY,
+  });
+  app.addHook('onRequest', async ({ method, routeOptions }) => {
+    if (USES_DESTINATION.test(`${method} ${routeOptions.url ?? ''}`)) await services.requireUpgraded?.();
   });
   app.addHook('preHandler', async ({ method, routeOptions }) => {
     if (method === 'POST') await services.locate?.();

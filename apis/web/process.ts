@@ -9,7 +9,7 @@ import { budgetOf } from '../../runtime/budgets.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { chooseAttemptLog } from '../../db/attempt-log/choose.ts';
 import type { Name } from '../../rabbitmq/topology.ts';
-import { createTasks } from '../../runtime/tasks.ts';
+import { createTasks, type Task } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
 import { WrongPrefixError } from '../../db/destination/prefix.ts';
@@ -37,6 +37,7 @@ import {
   startHealthServer,
 } from '../../runtime/lifecycle.ts';
 import type { ConsumerHandle } from '../../runtime/embedded.ts';
+import { withFormat } from '../../runtime/format.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { openTracing } from '../../runtime/tracing.ts';
@@ -68,6 +69,7 @@ import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
 import { brokerTransport } from './transport/broker.ts';
 import { postgresTransport } from './transport/postgres.ts';
+import { createUpgradeGate } from './upgrade-gate.ts';
 import { requireAddress } from '../../db/destination/address.ts';
 
 /** Statement timeout for HTTP requests, in milliseconds. */
@@ -144,7 +146,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const shares = webShares(budgetOf('web', configuration.destinationConnections));
     const pool = createWebPool(destinationUrl, { name: 'web', logger, share: shares.requests, ...timeouts });
     closers.push('the database pool of requests', () => pool.end());
-    const operatorPool = createWebPool(destinationUrl, { name: 'web: tasks', logger, share: shares.tasks });
+    const operatorPool = createWebPool(destinationUrl, { name: withFormat('web: tasks'), logger, share: shares.tasks });
     closers.push('the database pool of tasks', () => operatorPool.end());
     const countingPool = poolFor(operatorPool, shares.totals);
     const deskPool = createCountingPool(destinationUrl, { name: 'web: desk', logger, share: shares.commands });
@@ -162,6 +164,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     closers.push('the attempt log', () => attemptLog.close());
     await checkStores(destinationUrl, attemptLog, logger, shares.tasks);
 
+    const upgrade = createUpgradeGate(pool);
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
     const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
@@ -203,6 +206,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       ...services,
       health,
       learnHidden,
+      requireUpgraded: upgrade.requireDone,
       locate,
       userSessions,
       attemptLog,
@@ -262,16 +266,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       onConnection: monitor.onConnection,
     };
     const listening = transport.follow(audience, tasks);
-    const desk = startWorker({
-      ...configuration,
-      ...shared,
-      env,
-      lanes,
-      locate,
-      pool: operatorPool,
-      transport,
-      isIdle,
-    });
+    const worker = { ...configuration, ...shared, env, lanes, locate, pool: operatorPool, transport, isIdle };
+    const desk = startWorker(worker, upgrade.after);
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
     const { sourceApis, verifyInterval } = configuration;
     const comparing = { ...shared, pool: verifyPool, readQueue: (queue: Name) => queues.readConfirmed(queue) };
@@ -279,9 +275,11 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     tasks.start(
       { ...totals, isIdle },
       { ...masking.task, isIdle, runOnce: async (stop) => (hasJoined ? masking.task.runOnce(stop) : undefined) },
+      ...feedTasks(feed, clients),
+    );
+    const laterTasks: (Task | undefined)[] = [
       monitor.task,
       monitor.snapshotsTask,
-      ...feedTasks(feed, clients),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       ...sourceApis.map((api) => spotCheckTask(api, comparing)),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
@@ -295,7 +293,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
         isIdle,
         runOnce: () => learnTables(countingPool, kinds).then(() => undefined),
       },
-    );
+    ];
+    tasks.start(...laterTasks.map((task) => task && upgrade.after(task)));
     // The notifier starts last and stops first. Otherwise, it would mistake our own broker disconnect for an outage.
     if (channels.length > 0) {
       if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);

@@ -1,5 +1,6 @@
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import { probeDestination } from '../../db/destination/probes.ts';
+import { OlderProcessError } from '../../db/destination/upgrade.ts';
 import { isTableError } from '../../db/errors.ts';
 import { CodedError, isError } from '../../runtime/errors.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
@@ -18,6 +19,11 @@ const isDamage = (error: unknown): boolean =>
   isTableError(error) ||
   (error instanceof CodedError && ['ACCESS_DENIED', 'SCHEMA_INCOMPLETE', 'MIGRATIONS_PENDING'].includes(error.code)) ||
   (isError(error) && isTableError(error.cause));
+
+function warningFor(error: unknown): string {
+  if (error instanceof OlderProcessError) return 'waiting to upgrade the destination database';
+  return isDamage(error) ? DAMAGED : 'consuming is paused until the servers respond';
+}
 
 /** The `SessionContext` fields that the circuit breaker provides. */
 type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'schedules' | 'rules' | Exclude<keyof State, 'wakeUps'>;
@@ -83,7 +89,7 @@ export function consumeWhilePossible(
         if (isFatal(error)) throw error;
         if (isProgrammingError(error) && !hasStarted) throw error;
         report(explainFailure(error, prefix), !isProgrammingError(error));
-        logFailure(logger, { err: error }, isDamage(error) ? DAMAGED : 'consuming is paused until the servers respond');
+        logFailure(logger, { err: error }, warningFor(error));
       },
     },
   ).finally(tasks.stop);

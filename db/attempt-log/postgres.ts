@@ -46,9 +46,9 @@ async function findSteps(client: pg.Client): Promise<Steps> {
   const isShared = [...listed].some((name) => name !== '0001_attempts' && name !== '0002_format');
   const steps = await findOwnSteps(client, {
     ...LOG_SCHEMA,
-    released: {
+    first: '0001_attempts',
+    inPublic: {
       run: isShared ? new Set([...listed].filter((name) => name === '0001_attempts')) : listed,
-      first: '0001_attempts',
       tables: isShared ? ['attempts'] : ['attempts', 'store_format'],
     },
   });

@@ -6,12 +6,14 @@ import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { CodedError } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
-import { findOwnSteps, type OwnTables } from '../own-schema.ts';
+import { findOwnSteps } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
 import type { Functions, OwnSchema } from '../schema/description.ts';
 import { findUnsuitable } from '../server-settings.ts';
 import { FUNCTION_VERSIONS } from './function-versions.ts';
+import { FIRST_MIGRATION, readTablesInPublic } from './migrations/public-schema.ts';
 import { findTableSteps, tableExists } from './sinks/table.ts';
+import { beginUpgrade } from './upgrade.ts';
 
 const SCHEMA = 'ingestion';
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -29,30 +31,6 @@ export const DESTINATION_SCHEMA: OwnSchema = {
   folder: MIGRATIONS,
   functions: FUNCTIONS,
 };
-
-const ownTables = (run: ReadonlySet<string>): OwnTables => ({
-  ...DESTINATION_SCHEMA,
-  shownAs: { '0001_endput': '0001_destination' },
-  released: {
-    run,
-    first: '0001_endput',
-    tables: [
-      ...(['messages', 'totals_changes', 'message_bodies', 'totals', 'operations', 'acts'] as const),
-      ...(['users', 'sessions', 'audit', 'store_format'] as const),
-    ],
-    functions: ['count_messages()', 'refuse_truncate()', 'words_of(text)', 'words_query(text)'],
-    compatible: (previous) => `
-      create function ${previous}.words_of(title text) returns text[] language sql immutable parallel safe
-        return ${SCHEMA}.words_of(title);
-      create function ${previous}.words_query(words text) returns tsquery language sql immutable parallel safe
-        return ${SCHEMA}.words_query(words);
-      update ${SCHEMA}.store_format set opens_from = 1`,
-  },
-});
-
-const TOO_OLD =
-  'the destination database was created before release 0.1.0 and cannot be upgraded. To keep it, set DESTINATION_DATABASE_URL to a ' +
-  'new database; if order-ingestion start created it, order-ingestion clean deletes it with all other data';
 
 const IS_A_SOURCE =
   'DESTINATION_DATABASE_URL is the database of a source: set it to a separate database for the destination';
@@ -73,19 +51,24 @@ async function requireVersion(client: pg.Client): Promise<void> {
 export const destinationStore = (kinds: Kinds): Store => ({
   schemaFile: SCHEMA_FILE,
   findSteps: (client) => findSteps(client, kinds),
+  beforeTransaction: beginUpgrade,
 });
 
 async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   await requireVersion(client);
   const [unsuitable] = await findUnsuitable(client, 'refused');
   if (unsuitable) throw new CodedError('UNSUITABLE_SETTING', `${unsuitable} for the user of the destination database`);
-  const released = await listRun(client, 'public');
-  if (released.has('0003_dead_letters')) throw new CodedError('ENDPUT_OF_0_1', TOO_OLD);
+  const inPublic = await readTablesInPublic(client);
   if (await tableExists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);
-  const own = ownTables(released);
+  const own = {
+    ...DESTINATION_SCHEMA,
+    first: FIRST_MIGRATION,
+    shownAs: { [FIRST_MIGRATION]: '0001_destination' },
+    inPublic,
+  };
   const steps: Step[][] = [await findOwnSteps(client, own)];
-  // Also count migrations recorded in the `public` schema. An older release that still uses this database records a kind's migrations only there.
-  const run = new Set([...(await listRun(client, SCHEMA)), ...(released.has(own.released.first) ? released : [])]);
+  // Until our tables have moved, the migrations of kinds are listed in schema `public`.
+  const run = new Set([...(await listRun(client, SCHEMA)), ...(inPublic.run.has(FIRST_MIGRATION) ? inPublic.run : [])]);
   const folders = new Set<string>();
   for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run, folders)));
   return steps.filter(({ length }) => length > 0);

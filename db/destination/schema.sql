@@ -398,7 +398,8 @@ CREATE TABLE ingestion.processes (
   id uuid NOT NULL, process text NOT NULL, has_broker boolean NOT NULL, lanes text[] NOT NULL,
   seen_at timestamp with time zone NOT NULL, format integer, backend integer, backend_start timestamp with time zone,
   config uuid, started_at timestamp with time zone NOT NULL DEFAULT now(),
-  CONSTRAINT processes_pkey PRIMARY KEY (id)
+  CONSTRAINT processes_pkey PRIMARY KEY (id),
+  CONSTRAINT needs_release_2_or_later CHECK (((format IS NOT NULL) AND (format >= 11)))
 );
 CREATE TRIGGER admit_older_consumer BEFORE INSERT OR UPDATE OF seen_at ON ingestion.processes FOR EACH ROW WHEN (((new.format IS NULL) AND (new.process ~~ 'consumer %'::text))) EXECUTE FUNCTION ingestion.admit_older_consumer();
 

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf } from '../../messages/plugin.ts';
@@ -12,8 +13,15 @@ import { LOG_STORE } from '../../db/attempt-log/postgres.ts';
 import { migrateCopies } from '../../tables/schema/descriptions.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import { destinationStore } from '../../db/destination/prepare.ts';
+import { OlderProcessError } from '../../db/destination/upgrade.ts';
 import { namesOf, runSteps, type Store, withMigrationClient } from '../../db/migrate.ts';
 import { requireColumns } from '../../db/schema/check.ts';
+
+/**
+ * How long a migration waits for older processes to stop, in milliseconds. A deploy may only stop them once the migration has ended, so
+ * waiting forever could be a deadlock.
+ */
+const WAIT_FOR_OLDER = 120_000;
 
 interface MigrateOptions {
   env: NodeJS.ProcessEnv;
@@ -42,16 +50,23 @@ export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<
 
 /**
  * Migrates every store configured in `env`: the destination (including the kinds' tables), the attempt log if it uses PostgreSQL, and any
- * plugin's source database. Waits if another process is migrating. Calls `onStep` before each step. Rejects like `planMigrations`.
+ * plugin's source database. Waits if another process is migrating, and for up to two minutes while processes of an older format are running. Calls `onStep` before each step. Rejects like `planMigrations`.
  */
 export const runMigrations = ({ env, kinds, logger, onStep }: MigrateOptions): Promise<StoreSteps[]> =>
   forEachStore({ env, kinds, logger, onStep, isDryRun: false }, async (url, store) => {
+    const deadline = performance.now() + WAIT_FOR_OLDER;
+    let reported: string | undefined;
     for (;;) {
       try {
         return await runSteps(url, store, { logger, onStep: onStep ?? ((name) => logger.info(name)) });
       } catch (error) {
-        if (!(error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')) throw error;
-        logger.warn(`${error.message}: waiting for it`);
+        if (error instanceof OlderProcessError && performance.now() < deadline) {
+          if (error.message !== reported) logger.warn(error.message);
+          reported = error.message;
+          await sleep(1_000);
+        } else if (error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')
+          logger.warn(`${error.message}: waiting for it`);
+        else throw error;
       }
     }
   });

@@ -6,6 +6,12 @@ import type { QueuedMessage } from './other-stores.ts';
 
 const A_DAY = 24 * 3_600_000;
 
+/** A dump lists the processes that were running. Without this, its migration would wait half a minute for them. */
+const STOP_PROCESSES = `
+  do $$ begin
+    if to_regclass('ingestion.processes') is not null then update ingestion.processes set seen_at = seen_at - interval '1 min'; end if;
+  end $$;`;
+
 /**
  * Reads the dump of a release as if it had been made just now: times within a day of the dump move with it. Otherwise payments
  * would be overdue, and the attempt log would have expired.
@@ -42,7 +48,7 @@ export function readDump(release: string) {
   };
   return {
     users,
-    sql: (database: string) => readNow(`${database}.sql`),
+    sql: (database: string) => readNow(`${database}.sql`) + STOP_PROCESSES,
     redis: JSON.parse(readNow('redis.json')) as Record<string, string>,
     queues,
     /** Since release 1.8.0, letters only return to a virtual host with the same name. The claims among the definitions have it. */

@@ -2,6 +2,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { createPool, rowsOf } from '../../db/pool.ts';
 import { cancelIn, defineConfig, defineKind, sendIn, startConsumer, startWeb, Type } from '../../index.ts';
+import { FORMAT } from '../../runtime/format.ts';
 import { createDestination } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { deskSettings } from '../harness/processes.ts';
@@ -88,7 +89,7 @@ test.each(['10s', '1h'] as const)(
     await send('works');
     await pool.query(`
     insert into ingestion.processes (id, format, process, has_broker, lanes, started_at, seen_at)
-    select gen_random_uuid(), 8, 'consumer on a:' || n, false, '{}', now() - n * interval '5 min', now() - n * interval '5 min' + interval '4 min'
+    select gen_random_uuid(), ${FORMAT.format}, 'consumer on a:' || n, false, '{}', now() - n * interval '5 min', now() - n * interval '5 min' + interval '4 min'
       from generate_series(1, 3) n;
     update ingestion.messages set deaths = 2;
     alter table ingestion.line alter lapses set default 7`);

@@ -193,10 +193,11 @@ export async function carryOut(id: string, context: Omit<WorkerContext, 'stop' |
   }
 }
 
-export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
+/** `wrap` may hold the work back. */
+export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>, wrap = (task: Task) => task) {
   const tasks = createTasks(context.logger);
   const cutOff = new AbortController();
-  tasks.start(operationsTask({ ...context, stop: tasks.signal, cutOff: cutOff.signal }));
+  tasks.start(wrap(operationsTask({ ...context, stop: tasks.signal, cutOff: cutOff.signal })));
   return {
     /** Stops the worker, allowing `timeout` milliseconds for the broker to confirm in-flight steps. Never rejects. */
     async stop(timeout: number): Promise<void> {

@@ -1,0 +1,69 @@
+// Only one format of our code may use a destination at a time, so a migration to a new format waits until the older processes have stopped.
+import type pg from 'pg';
+import { CodedError } from '../../runtime/errors.ts';
+import { FORMAT } from '../../runtime/format.ts';
+import { type Database, hasRow, relationExists, rowsOf } from '../pool.ts';
+import { isShared } from '../session.ts';
+import { hasTablesInPublic, UNLISTED_SESSIONS, UNNUMBERED_SESSION } from './migrations/older-sessions.ts';
+import { PRESENCE_TTL } from './status/presence.ts';
+
+const NAMED_PROCESSES = 10;
+
+export class OlderProcessError extends CodedError {
+  constructor(names: readonly string[]) {
+    const more = names.length > NAMED_PROCESSES ? ` and ${names.length - NAMED_PROCESSES} more` : '';
+    super(
+      'OLDER_PROCESS_RUNNING',
+      `the upgrade to release ${FORMAT.release} cannot begin while an older version uses the database: ` +
+        `${names.slice(0, NAMED_PROCESSES).join(', ')}${more}. Stop the old processes. One that was killed counts for ` +
+        `${PRESENCE_TTL / 1_000} s more. A rolling deploy cannot do this upgrade: see docs/upgrading.md`,
+    );
+  }
+}
+
+/** Rejects if the database does not have our tables. */
+export const hasOlderFormat = (database: Database): Promise<boolean> =>
+  hasRow(database, 'select from ingestion.store_format where format < $1', [FORMAT.format]);
+
+const SESSIONS = `pg_stat_activity where datname = current_database()`;
+const HAS_OLDER_NAME = `(application_name = '${UNNUMBERED_SESSION}'
+  or substring(application_name from '^(?:consumer|web: tasks) \\(format (\\d{1,4})\\)$')::int < ${FORMAT.format})`;
+
+/**
+ * A process renews its row while it runs, and deletes it when it stops. If a row has expired, the process was killed or is frozen. A frozen
+ * one still has sessions, which have been silent since then. We only see those times for sessions of our own role.
+ */
+const LISTED = `
+  select process || case when seen_at <= now() - ttl then format(' (not responding, but still connected with backend %s)', pids) else '' end as name
+    from ingestion.processes, (select interval '${PRESENCE_TTL} ms' as ttl) constants,
+         lateral (select string_agg(pid::text, ' and ' order by pid) as pids from ${SESSIONS} and $1 and ${HAS_OLDER_NAME}
+                     and starts_with(application_name, split_part(process, ' ', 1))
+                     and (state_change < seen_at + ttl) is not false) silent
+   where seen_at > now() - ttl or pids is not null order by process`;
+
+const UNLISTED = `
+  select format('%s at %s (backend %s)', split_part(application_name, ':', 1), coalesce(host(client_addr), 'an unknown address'), pid) as name
+    from ${SESSIONS} and application_name = any ($1) order by pid`;
+
+/** Throws an `OlderProcessError` if the query finds a process. */
+async function refuseFound(client: pg.Client, text: string, value: unknown): Promise<void> {
+  const found = await rowsOf<{ name: string }>(client, text, [value]);
+  if (found.length > 0) throw new OlderProcessError(found.map(({ name }) => name));
+}
+
+/**
+ * Begins each transaction of migrations. If the database has an older format, it rejects with an `OlderProcessError` while older processes
+ * use it, and otherwise keeps them from joining until the commit.
+ */
+export async function beginUpgrade(client: pg.Client): Promise<void> {
+  const hasFormat = await relationExists(client, 'ingestion.store_format');
+  if (!(await (hasFormat ? hasOlderFormat(client) : hasTablesInPublic(client)))) return;
+  if (!(await relationExists(client, 'ingestion.processes'))) return refuseFound(client, UNLISTED, UNLISTED_SESSIONS);
+
+  // A pooler's sessions keep the name of their last client, even after it has gone.
+  const trustsSessions = !isShared(client);
+  // The first check takes no lock, so waiting does not disturb the older processes. The second one sees those that have just joined.
+  await refuseFound(client, LISTED, trustsSessions);
+  await client.query('lock table ingestion.processes in exclusive mode');
+  await refuseFound(client, LISTED, trustsSessions);
+}
