@@ -46,7 +46,7 @@ ENV PATH=/app/node_modules/.bin:$PATH
 USER node
 # Listens on all addresses of the container. Docker decides which ports are published.
 ENV HTTP_HOST=0.0.0.0
-# WEB_HTTP_PORT keeps its default of 8000. A value here would conflict with one that a user sets under its earlier name.
+# WEB_HTTP_PORT keeps its default of 8000. A value here would override the one in a config's `settings`.
 ENV HTTP_PORT=8001 CONSUMER_HTTP_PORT=8003 KAFKA_RELAY_HTTP_PORT=8005
 ENV DESK_SECRETS_FOLDER=/var/lib/order-ingestion/desk
 # As without Docker: a larger young generation uses more memory and brings no benefit.

@@ -124,7 +124,7 @@ services:
   endput:
     <<: *postgres
     environment: { <<: *postgres-environment, POSTGRES_DB: db_postgres_endput }
-    ports: ['127.0.0.1:${ENDPUT_PORT:-${DESTINATION_PORT:-5434}}:5432']
+    ports: ['127.0.0.1:${DESTINATION_PORT:-5434}:5432']
     volumes: ['endput-data:/var/lib/postgresql']
 
   redis:
@@ -186,7 +186,7 @@ services:
       start_period: 120s
       start_interval: 2s
 
-  # Copies the attempt log of MongoDB 8.2, which earlier versions ran. 8.2 is no longer maintained, and 8.0 cannot open its files.
+  # Copies the attempt log of MongoDB 8.2 if its volume exists. 8.2 is no longer maintained, and 8.0 cannot open its files.
   # make start_with_logs does this once if the old volume exists. With Compose alone: docker compose run --rm mongo-upgrade
   mongo-upgrade:
     profiles: [mongo-upgrade]
@@ -282,10 +282,10 @@ services:
   # For several copies, see docker-compose.storefronts.yml.
   storefront:
     <<: *process
-    command: [storefront]
+    command: [web]
     environment:
       <<: *process-environment
-      ENDPUT_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
+      DESTINATION_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
       DESTINATION_CONNECTIONS: ${DESTINATION_CONNECTIONS:-}
       RABBITMQ_PREVIOUS_PREFIX: ${RABBITMQ_PREVIOUS_PREFIX:-}
       MIGRATE: ${MIGRATE:-}
@@ -305,7 +305,6 @@ services:
       SSO_OPERATOR_GROUPS: ${SSO_OPERATOR_GROUPS:-}
       SSO_VIEWER_GROUPS: ${SSO_VIEWER_GROUPS:-}
       WEB_MAX_CLIENTS: ${WEB_MAX_CLIENTS:-}
-      STOREFRONT_MAX_CLIENTS: ${STOREFRONT_MAX_CLIENTS:-}
       IDEMPOTENCY_KEY_TTL: ${IDEMPOTENCY_KEY_TTL:-}
       REPEATED_BODY_TTL: ${REPEATED_BODY_TTL:-}
       WEB_BASE_PATH: ${WEB_BASE_PATH:-}
@@ -320,7 +319,7 @@ services:
     volumes: ['desk-secrets:/var/lib/order-ingestion/desk']
     # To reach APIs of further sources that run on this machine outside Docker.
     extra_hosts: ['host.docker.internal:host-gateway']
-    ports: ['127.0.0.1:${STOREFRONT_PORT:-${WEB_PORT:-8000}}:8000']
+    ports: ['127.0.0.1:${WEB_PORT:-8000}:8000']
     depends_on:
       endput: { condition: service_healthy }
       rabbitmq: { condition: service_healthy }
@@ -333,7 +332,7 @@ services:
     command: [consumer]
     environment:
       <<: *process-environment
-      ENDPUT_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
+      DESTINATION_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
       DESTINATION_CONNECTIONS: ${DESTINATION_CONNECTIONS:-}
       RABBITMQ_PREVIOUS_PREFIX: ${RABBITMQ_PREVIOUS_PREFIX:-}
       MIGRATE: ${MIGRATE:-}

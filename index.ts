@@ -71,17 +71,7 @@ export {
   runDoctor,
   verify,
 } from './plugins/preset/commands.ts';
-export {
-  clean,
-  logs,
-  runConsumer,
-  runKafkaRelay,
-  runSource,
-  runStorefront,
-  runWeb,
-  start,
-  stop,
-} from './plugins/preset/processes.ts';
+export { clean, logs, runConsumer, runKafkaRelay, runSource, runWeb, start, stop } from './plugins/preset/processes.ts';
 
 export type { HostLogger } from './runtime/logger.ts';
 export type { ConsumerOptions, IdleOptions, IdleResult, Running, StartOptions };

@@ -1,7 +1,6 @@
 import { Argument, Command } from 'commander';
 import type { Purpose } from '../db/plan-grants.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { nameIn } from '../runtime/released-names.ts';
 import { onDatabase } from './connection.ts';
 import { print } from './output.ts';
 import { openProject } from './project.ts';
@@ -40,7 +39,7 @@ Run the command again for each reader after a repair has recreated a view.`,
 
 async function findDestination(): Promise<string> {
   const { env } = await openProject();
-  const url = env[nameIn(env, 'DESTINATION_DATABASE_URL')];
+  const url = env.DESTINATION_DATABASE_URL;
   if (!url) throw new ConfigurationError('Set DESTINATION_DATABASE_URL, or name the database with --database');
   return url;
 }

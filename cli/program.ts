@@ -1,6 +1,5 @@
 import { Command } from 'commander';
 import manifest from '../package.json' with { type: 'json' };
-import { isDemonstration } from '../runtime/data-folder.ts';
 import { attach, detach } from './attach.ts';
 import { balance } from './balance.ts';
 import { clean } from './clean.ts';
@@ -30,7 +29,7 @@ import { status } from './status.ts';
 import { stop } from './stop.ts';
 import { token } from './token.ts';
 import { verify } from './verify.ts';
-import { storefront, web } from './web.ts';
+import { web } from './web.ts';
 
 /** The help and the reference show these groups, with the everyday commands first. */
 export const GROUPS = {
@@ -48,5 +47,4 @@ for (const [title, commands] of Object.entries(GROUPS)) {
 }
 // This puts `help` into the last group. Otherwise, it would get a separate heading.
 program.helpCommand(true);
-program.addCommand(storefront.helpGroup('Processes:'), { hidden: !isDemonstration() });
 for (const command of [firstLogin, describeConfig]) program.addCommand(command, { hidden: true });

@@ -14,11 +14,12 @@ import { nodeProgram } from '../local/services/node-program.ts';
 beforeAll(() => buildPrograms());
 
 /** A folder without a config, in which the system at `url` seems to run. */
-async function folderOf(url: string) {
+async function folderOf(url: string, dotEnv = '') {
   const cwd = await mkdtemp(join(tmpdir(), 'terminal-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
+  await writeFile(join(cwd, '.env'), dotEnv);
   await mkdir(join(cwd, '.local'));
-  await writeFile(join(cwd, '.local/running.env'), `BALANCE_URL='${url}'\nINGESTION_TOKEN='oit_local'\n`);
+  await writeFile(join(cwd, '.local/running.env'), `INGESTION_URL='${url}'\nINGESTION_TOKEN='oit_local'\n`);
   return async (command: string, ...args: string[]) => {
     const env = withoutSettings(process.env);
     const child = spawn(process.execPath, [...(await nodeProgram(command)), ...args], { cwd, env });
@@ -40,6 +41,16 @@ test('only the running system gets its token, and a mistake has the exit code of
   expect((await (await start('lanes', 'list', '--url', await serve())).ended).code).toBe(0);
   expect((await (await start('dead-letters', 'redrive', '--kind', '')).ended).code).toBe(3);
   expect(tokens).toEqual(['Bearer oit_local', undefined]);
+});
+
+test('a command does not ask the running system if BALANCE_URL names another one', async () => {
+  const url = await serveRequests((_, response) => response.end('{"lanes": []}'));
+  const start = await folderOf(url, 'BALANCE_URL=http://127.0.0.1:1\n');
+  expect(await (await start('lanes')).ended).toEqual({
+    code: 3,
+    stderr: expect.stringMatching(/^BALANCE_URL .* Set INGESTION_URL instead/) as string,
+  });
+  expect((await (await start('lanes', 'list', '--url', url)).ended).code).toBe(0);
 });
 
 test('waiting outlasts a restart, and Ctrl-C leaves the operation running', async () => {

@@ -23,14 +23,13 @@ async function newProject() {
   return { folder, run };
 }
 
-test('the help of every command has no words of the demonstration, and the released name of web still works', async () => {
+test('the help of every command has no words of the demonstration', async () => {
   const { run } = await newProject();
   const help = await run('--help');
   const commands = [...help.matchAll(/^ {2}(?!help)([a-z][\w-]*)/gm)].map(([, name = '']) => name);
   expect(commands).toContain('web');
   expect(linesWithWords(help)).toEqual([]);
   for (const command of commands) expect(linesWithWords(await run(command, '--help')), command).toEqual([]);
-  expect(await run('storefront', '--help')).toContain('another name for web');
 });
 
 test('neither have the files that init writes, nor the list of settings', async () => {

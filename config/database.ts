@@ -1,7 +1,6 @@
 // The options that name the destination in code.
 import { faultOfUrl } from '../runtime/configuration.ts';
 import { type DatabasePassword, registerPassword } from '../runtime/database-passwords.ts';
-import { nameIn } from '../runtime/released-names.ts';
 
 export interface DatabaseOptions {
   /**
@@ -18,8 +17,7 @@ export interface DatabaseOptions {
   databasePassword?: DatabasePassword | undefined;
 }
 
-export const destinationIn = (env: NodeJS.ProcessEnv): string | undefined =>
-  env[nameIn(env, 'DESTINATION_DATABASE_URL')] || undefined;
+export const destinationIn = (env: NodeJS.ProcessEnv): string | undefined => env.DESTINATION_DATABASE_URL || undefined;
 
 export function faultsOfDatabaseUrl(url: unknown): string[] {
   if (url === undefined || url === null || url === '') return [];

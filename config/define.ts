@@ -13,10 +13,9 @@ import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { StartServices } from '../messages/services.ts';
 import type { ConfiguredSource, Decisions, SourceTables } from '../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.ts';
-import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration, SETTING_PREFIX } from '../runtime/configuration.ts';
 import { useBreakpoints } from '../runtime/debugger.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
-import { overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
 import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
 import { faultsOfBroker } from './broker.ts';
 import {
@@ -363,7 +362,7 @@ export function environmentOf(
   useBreakpoints(given.BREAKPOINTS ?? settings.BREAKPOINTS);
   // An empty prefixed variable hides only the plain one, so it must not hide the config's value when this is resolved again.
   const emptied = prefixedIn(given).filter((name) => !given[SETTING_PREFIX + name]);
-  return pinSettings(overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given), emptied);
+  return pinSettings({ SOURCE_API_URLS: apis.join(','), ...settings, ...given }, emptied);
 }
 
 /** Builds the environment for the source named by `SYSTEM`. Its config provides `SOURCE_DATABASE_URL` and the default `HTTP_PORT`. */

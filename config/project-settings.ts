@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { Value } from 'typebox/value';
 import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';
 import { readEnvFile } from '../runtime/env-file.js';
-import { overriding } from '../runtime/released-names.ts';
 import type { Config } from './define.ts';
 import { findSetting, resolvePrefixed } from './settings.ts';
 
@@ -59,11 +58,11 @@ export const withEnvWarnings = (config: Config): Config => ({
 export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}): NodeJS.ProcessEnv {
   if (!isQuiet) printEnvWarnings();
   const settings = isLauncher ? readDotEnv().values : readProjectSettings(process.env);
-  return resolvePrefixed(Object.assign(process.env, overriding(settings, process.env)));
+  return resolvePrefixed(Object.assign(process.env, { ...settings, ...process.env }));
 }
 
 /** Like `loadProjectSettings`, but returns the settings instead of modifying `process.env`. `env` can override the data folder. */
 export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const own = readDotEnv().values;
-  return overriding(readRunningSettings(resolvePrefixed({ ...own, ...env })), own);
+  return { ...readRunningSettings(resolvePrefixed({ ...own, ...env })), ...own };
 }

@@ -1,11 +1,12 @@
 import type { Static, TObject, TProperties } from 'typebox';
 import type { Kinds } from '../messages/message-kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
+import { SETTING_PREFIX } from '../runtime/configuration.ts';
 import { suggest } from '../runtime/options.ts';
-import { nameIn, namesOf, type RELEASED_NAMES, SETTING_PREFIX } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { FORMER_CORE_SETTINGS } from './order-settings.ts';
+import { REFUSED_SETTINGS, refuseOtherDatabase } from './refused-settings.ts';
 
 const CORE = {
   ...{ ...groups.processSettings, ...groups.databaseSettings, ...groups.rabbitmqSettings },
@@ -13,26 +14,20 @@ const CORE = {
   ...{ ...groups.webSettings, ...groups.sourceSettings, ...groups.kafkaRelaySettings, ...launcherSettings },
 };
 
-/** All settings allowed in a config, keyed by their current names. */
+/** All settings allowed in a config. */
 export const KNOWN_SETTINGS = { ...CORE, ...FORMER_CORE_SETTINGS };
 
-type Current = Partial<Static<TObject<typeof KNOWN_SETTINGS>>>;
 /**
  * Settings by the names of their environment variables, such as `{ MAX_ATTEMPTS: 5, LOG_LEVEL: 'warn' }`. The reference of the settings lists
  * them all.
  */
-export type Settings = Current & {
-  [Name in keyof typeof RELEASED_NAMES as (typeof RELEASED_NAMES)[Name]]?: Current[Name];
-};
+export type Settings = Partial<Static<TObject<typeof KNOWN_SETTINGS>>>;
 
 /** Returns the core settings, plus any settings added by these kinds' plugins. */
 export const settingsFor = (kinds: Kinds): typeof CORE => ({ ...settingsOfPlugins(kinds), ...CORE });
 
-/** Returns the schema of a setting, given its current or former name. */
-export function findSetting(name: string): TProperties[string] | undefined {
-  const [current = name] = namesOf(name);
-  return Object.entries(KNOWN_SETTINGS).find(([known]) => known === current)?.[1];
-}
+export const findSetting = (name: string): TProperties[string] | undefined =>
+  Object.entries(KNOWN_SETTINGS).find(([known]) => known === name)?.[1];
 
 /** Lists the settings that `env` has with the prefix. Skips what Kubernetes sets for a service such as `ingestion-web`: INGESTION_WEB_PORT=tcp://… */
 export const prefixedIn = (env: NodeJS.ProcessEnv): string[] =>
@@ -41,12 +36,20 @@ export const prefixedIn = (env: NodeJS.ProcessEnv): string[] =>
     .map(([name]) => name.slice(SETTING_PREFIX.length))
     .filter(findSetting);
 
-/** Gives each setting the value of its prefixed variable. An empty one hides the plain variable. All other code reads the plain names. */
+/**
+ * Gives each setting the value of its prefixed variable. An empty one hides the plain variable. All other code reads the plain names.
+ * Throws a `ConfigurationError` if a variable that we refuse names another database.
+ */
 export function resolvePrefixed(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const prefixed = prefixedIn(env);
-  const hidden = new Set(prefixed.flatMap(namesOf));
+  const hidden = new Set(prefixed);
   const values = prefixed.map((name) => [name, env[SETTING_PREFIX + name]] as const).filter(([, text]) => text);
-  return Object.fromEntries([...Object.entries(env).filter(([name]) => !hidden.has(name)), ...values]);
+  const resolved: NodeJS.ProcessEnv = Object.fromEntries([
+    ...Object.entries(env).filter(([name]) => !hidden.has(name)),
+    ...values,
+  ]);
+  refuseOtherDatabase(resolved);
+  return resolved;
 }
 
 /** Leaves out empty variables, which count as unset. Empty prefixed settings stay, because they hide the plain ones. */
@@ -58,7 +61,7 @@ export function withoutEmpty(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 /** Copies plain values to the prefixed variables that are set, so that changes to a resolved environment survive when it is resolved again. */
 export const pinSettings = (env: NodeJS.ProcessEnv, names = prefixedIn(env)): NodeJS.ProcessEnv => ({
   ...env,
-  ...Object.fromEntries(names.map((name) => [SETTING_PREFIX + name, env[nameIn(env, name)] ?? ''])),
+  ...Object.fromEntries(names.map((name) => [SETTING_PREFIX + name, env[name] ?? ''])),
 });
 
 /** Prepares a resolved environment for a child process, in which handlers must find the application's own values under the plain names. */
@@ -72,7 +75,7 @@ export function forChildProcess(env: NodeJS.ProcessEnv, original = process.env):
  * itself. Such a line begins with the name of a setting. `variables` must not include the settings from the config or from options.
  */
 export function withPrefixHints(message: string, variables: NodeJS.ProcessEnv): string {
-  const hidden = new Set(prefixedIn(variables).flatMap(namesOf));
+  const hidden = new Set(prefixedIn(variables));
   const isPlain = (name: string) => findSetting(name) && variables[name] && !hidden.has(name);
   const withHint = (line: string) => {
     const name = findSetting(line.split(/[ :]/, 1).join()) && line.match(/\w+/g)?.find(isPlain);
@@ -82,5 +85,10 @@ export function withPrefixHints(message: string, variables: NodeJS.ProcessEnv): 
   return message.split('\n').map(withHint).join('\n');
 }
 
-export const unknownSetting = (name: string): string =>
-  `settings: ${name} does not exist. ${suggest(name, Object.keys(KNOWN_SETTINGS), 'The package lists all settings in docs/settings.env')}`;
+export function unknownSetting(name: string): string {
+  const replacement = REFUSED_SETTINGS.get(name);
+  const advice = replacement
+    ? `Rename it to ${replacement}`
+    : suggest(name, Object.keys(KNOWN_SETTINGS), 'The package lists all settings in docs/settings.env');
+  return `settings: ${name} does not exist. ${advice}`;
+}

@@ -1,9 +1,8 @@
 import { hasBroker, namesOfForeign } from '../messages/message-kind.ts';
 import type { Services } from '../messages/services.ts';
-import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
+import { ConfigurationError, readConfiguration, SETTING_PREFIX } from '../runtime/configuration.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { suggest } from '../runtime/options.ts';
-import { namesOf, overriding, SETTING_PREFIX } from '../runtime/released-names.ts';
 import { consumerSettings } from '../runtime/settings.ts';
 import { type Config, type ConfigDefinition, environmentOf, environmentOfSource, faultsIn } from './define.ts';
 import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
@@ -72,7 +71,7 @@ export const forConsumer = ({ sources, warnings, services, around }: Config) => 
 /** Builds the environment for a service embedded in an application. Throws a `ConfigurationError` on unknown settings. */
 export function environmentFor(config: Config, options: StartOptions, { isConsumer = false } = {}): NodeJS.ProcessEnv {
   const { files, own, given } = layersOf(options);
-  const variables = overriding(files, own);
+  const variables = { ...files, ...own };
   const unused = unusedBy(config, withGiven(variables, given), isConsumer).map((name) => [name, undefined] as const);
   const env = environmentOf(config, withGiven({ ...variables, ...Object.fromEntries(unused) }, given));
   bindPassword(options.databasePassword, env);
@@ -106,9 +105,7 @@ export function hintingAtPrefix<T>(options: StartOptions, start: () => T): T {
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
     const { files, own, given } = layersOf(options);
-    const variables = Object.entries(overriding(files, own)).filter(
-      ([name]) => !namesOf(name).some((one) => one in given),
-    );
+    const variables = Object.entries({ ...files, ...own }).filter(([name]) => !(name in given));
     const message = withPrefixHints(error.message, Object.fromEntries(variables));
     throw message === error.message ? error : new ConfigurationError(message);
   }
@@ -128,7 +125,7 @@ export function environmentForSource(config: Config, name: string, options: Star
   const { files, own, given } = layersOf(options);
   // While the `start` command is running, it provides each source's database URL in `running.env`.
   const database = { ...files, ...own }[`SOURCE_DATABASE_URL_${name.toUpperCase()}`];
-  const env = overriding({ ...files, ...(database && { SOURCE_DATABASE_URL: database }) }, own);
+  const env = { ...files, ...(database && { SOURCE_DATABASE_URL: database }), ...own };
   return environmentOfSource(config, withGiven(env, { ...given, SYSTEM: name }));
 }
 
@@ -140,7 +137,7 @@ export function configFor(config: Config, options: StartOptions, { isConsumer = 
   const { files, own, given } = layersOf(options);
   const isRead = (name: string) =>
     !(name in given) && (isConsumer || !(name in consumerSettings)) && !(options.logger && name.startsWith('LOG_'));
-  const ignored = foreignIn(overriding(files, own))
+  const ignored = foreignIn({ ...files, ...own })
     .filter(({ name }) => isRead(name))
     .map(
       ({ name, fault }) =>
@@ -166,7 +163,7 @@ const foreignIn = (env: NodeJS.ProcessEnv) =>
 /** Leaves out the application's own variables, and applies the settings that were `given` in code, which take precedence over all others. */
 function withGiven(env: NodeJS.ProcessEnv, given: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const foreign = Object.fromEntries(foreignIn(env).map(({ name }) => [name, undefined]));
-  return pinSettings(overriding(resolvePrefixed({ ...env, ...foreign }), given));
+  return pinSettings({ ...resolvePrefixed({ ...env, ...foreign }), ...given });
 }
 
 function layersOf({

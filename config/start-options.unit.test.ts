@@ -13,8 +13,8 @@ import { configFor, environmentFor, type StartOptions } from './start-options.ts
 const mail = defineKind({ name: 'mail', data: Type.Object({}), handle: () => undefined });
 const config = defineConfig({ kinds: [mail], settings: { MAX_ATTEMPTS: 7, BATCH_SIZE: 10, RETRY_DELAYS: '1s' } });
 
-test('the option settings takes precedence over the environment under either name, and that over the config', () => {
-  const env = { MAX_ATTEMPTS: '8', BATCH_SIZE: '20', ENDPUT_DATABASE_URL: 'postgres://one/db' };
+test('the option settings takes precedence over the environment, and that over the config', () => {
+  const env = { MAX_ATTEMPTS: '8', BATCH_SIZE: '20', DESTINATION_DATABASE_URL: 'postgres://one/db' };
   const merged = environmentFor(config, {
     env,
     settings: { BATCH_SIZE: 30, DESTINATION_DATABASE_URL: 'postgres://two/db' },
@@ -41,17 +41,17 @@ test('a start with a mistake rejects before it connects', async () => {
   await expect(startSource(config, 'billing', { env: {}, signal })).rejects.toThrow('no source "billing"');
 });
 
-test('a prefixed variable takes precedence over the plain one under either name, but not over the option settings', () => {
+test('a prefixed variable takes precedence over the plain one, but not over the option settings', () => {
   const env = {
     ...{ BATCH_SIZE: '20', INGESTION_BATCH_SIZE: '40', INGESTION_MAX_ATTEMPTS: '3', INGESTION_LANES: '', LANES: 'a' },
-    ...{ ENDPUT_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: 'postgres://two/db' },
+    ...{ DESTINATION_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: 'postgres://two/db' },
     ...{ INGESTION_PATH: '/not/a/setting', INGESTION_INTAKE_PORT: 'tcp://10.0.0.1:8010' },
   };
   const merged = environmentFor(config, { env, settings: { MAX_ATTEMPTS: 9 } });
   expect(merged).toMatchObject({ BATCH_SIZE: '40', MAX_ATTEMPTS: '9' });
   expect(merged.LANES).toBeUndefined();
   expect(merged.DESTINATION_DATABASE_URL).toBe('postgres://two/db');
-  expect([merged.ENDPUT_DATABASE_URL, merged.PATH, merged.INTAKE_PORT]).toEqual([undefined, undefined, undefined]);
+  expect([merged.PATH, merged.INTAKE_PORT]).toEqual([undefined, undefined]);
 });
 
 test('a child process gets our settings and what its parent assigns, and its handlers keep their own variables', () => {
@@ -88,10 +88,10 @@ test.each([
 const brokerless = defineConfig({ kinds: [mail], broker: false });
 const DATABASE = { DESTINATION_DATABASE_URL: 'postgres://127.0.0.1:1/none' };
 
-test('an empty prefixed variable hides the plain one under either name, so that the config or the default applies', () => {
+test('an empty prefixed variable hides the plain one, so that the config or the default applies', () => {
   const original = {
     ...{ BATCH_SIZE: '20', INGESTION_BATCH_SIZE: '', KAFKA_URL: 'own:9092', INGESTION_KAFKA_URL: '' },
-    ...{ ENDPUT_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: '' },
+    ...{ DESTINATION_DATABASE_URL: 'postgres://one/db', INGESTION_DESTINATION_DATABASE_URL: '' },
   };
   const env = environmentOf(config, original);
   const child = forChildProcess(env, original);

@@ -1,7 +1,6 @@
 import type { TProperties, TSchema } from 'typebox';
 import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../config/order-settings.ts';
 import { GIVEN_BY_LAUNCHER } from '../runtime/data-folder.ts';
-import { RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 
@@ -25,17 +24,6 @@ const ORDERS: Section[] = [
   ['The shop', shopSettings],
 ];
 
-const schemas: TProperties = Object.fromEntries(CORE.flatMap(([, settings]) => Object.entries(settings)));
-const EARLIER: Section = [
-  'Names of earlier releases, which still work',
-  Object.fromEntries(
-    Object.entries(RELEASED_NAMES).map(([name, released]) => {
-      const { default: preset } = schemas[name] as Described;
-      return [released, { default: preset, description: `The earlier name of ${name}.` }];
-    }),
-  ),
-];
-
 type Described = TSchema & { description?: string; default?: unknown; example?: string; enum?: unknown[] };
 
 function linesOf([name, schema]: [string, Described]): string {
@@ -56,7 +44,7 @@ function listOf(what: string, sections: readonly Section[]): string {
 
 /** Maps each generated settings file to its contents. The files in `docs/` ship with the package. */
 export const SETTING_LISTS = {
-  '.env.example': listOf('All settings of the demonstration', [...CORE, ...ORDERS, EARLIER]),
+  '.env.example': listOf('All settings of the demonstration', [...CORE, ...ORDERS]),
   'docs/settings.env': listOf('All settings', CORE),
   'docs/orders/settings.env': listOf('The settings that orders and the shop add', ORDERS),
 };

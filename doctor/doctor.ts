@@ -24,7 +24,6 @@ import { readConfiguration } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { refuseInBundle } from '../runtime/package-files.ts';
-import { withBothNames } from '../runtime/released-names.ts';
 import { kafkaRelaySettings } from '../runtime/settings.ts';
 import { collectorOf } from '../runtime/tracing.ts';
 import { faultOfLogin } from '../runtime/url-login.ts';
@@ -79,12 +78,11 @@ export type SourceChecks = (
 export type PluginChecks = (env: NodeJS.ProcessEnv, kinds: Kinds) => Check[];
 
 /** Runs read-only checks on the settings and every configured server. Problems are returned as findings, not thrown. */
-export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
+export async function runDoctor(env: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const warning of config.warnings)
     createReport('config', findings)[isAdvice(warning) ? 'warning' : 'problem']('config', warning);
-  const env = withBothNames(given);
-  const valid = withBothNames(checkSettings(createReport('settings', findings), given, config.kinds));
+  const valid = checkSettings(createReport('settings', findings), env, config.kinds);
   for (const warning of warningsOfSchema(valid.DESTINATION_DATABASE_URL ?? ''))
     createReport('settings', findings).warning('schema', warning);
   const examine = async ({ subject, needs = [], run }: Check): Promise<Finding[]> => {
@@ -233,9 +231,8 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
   const running = (name: string, setting: string, urls: readonly string[], access = {}): Check[] =>
     urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, ...access }) }));
-  const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find(
-    (url = '') => /^https?:/.test(url) && (URL.canParse(url) || faultOfLogin(url)),
-  );
+  const { INGESTION_URL: webUrl = '' } = env;
+  const hasWebUrl = /^https?:/.test(webUrl) && (URL.canParse(webUrl) || faultOfLogin(webUrl));
   /** Checks a running process on its configured port. The process's own port setting takes precedence over the one for the `start` command. */
   const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
     env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
@@ -268,7 +265,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
           ...ofWeb,
           ...(hasConfig ? [defaults] : []),
           ...(notify.length > 0 ? [notifications] : []),
-          ...(webUrl
+          ...(hasWebUrl
             ? running('web', 'WEB_HTTP_PORT', [webUrl])
             : runningAt('web', 'WEB_HTTP_PORT', web.http.port, 'WEB_PORT')),
           ...running('webhook intake', 'INTAKE_PORT', web.intake ? at(web.intake.port, web.intake.host) : []),

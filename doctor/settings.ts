@@ -5,8 +5,7 @@ import { settingsFor, withPrefixHints } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import { checkRetention } from '../messages/retention.ts';
-import { readConfiguration } from '../runtime/configuration.ts';
-import { namesOf, SETTING_PREFIX } from '../runtime/released-names.ts';
+import { readConfiguration, SETTING_PREFIX } from '../runtime/configuration.ts';
 import type { Report } from './finding.ts';
 
 /** Reports invalid settings and returns a copy of the environment without them, so that the remaining checks can run. */
@@ -33,7 +32,7 @@ const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
 function withoutInvalid(env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv {
   // Each error message starts with the setting's name.
   const named = faultsOf(env, kinds).map((fault) => fault.split(' ', 1).join());
-  const invalid = new Set(named.flatMap((name) => [name, ...namesOf(name.replace(SETTING_PREFIX, ''))]));
+  const invalid = new Set(named.flatMap((name) => [name, name.replace(SETTING_PREFIX, '')]));
   const valid = Object.entries(env).filter(([name]) => !invalid.has(name));
   // Removing one setting can invalidate others, so we repeat until nothing changes.
   return valid.length === Object.keys(env).length ? env : withoutInvalid(Object.fromEntries(valid), kinds);

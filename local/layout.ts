@@ -3,8 +3,7 @@ import type { Config } from '../config/define.ts';
 import { hasBroker } from '../messages/message-kind.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { IS_LIGHT } from '../runtime/edition.ts';
-import { RELEASED_SERVICES } from '../runtime/released-names.ts';
-import { databaseOf, type LauncherPart, loginOf, type Names, type Service } from './service.ts';
+import { databaseOf, DEMONSTRATION_NAMES, type LauncherPart, loginOf, type Names, type Service } from './service.ts';
 import { addressOf } from './services/node-program.ts';
 
 const DOCS = IS_LIGHT ? 'endpoints' : 'Swagger UI';
@@ -78,7 +77,7 @@ const NAMES: Names = { web: 'web', destination: 'destination', database: 'destin
 export function chooseNames(project: Pick<Project, 'kinds'>, exists: (name: string) => boolean = () => false): Names {
   const preferred = launcherPartsOf(project).find(({ names }) => names)?.names ?? NAMES;
   const existing = (part: keyof Names) =>
-    [preferred, NAMES, RELEASED_SERVICES].find((names) => exists(names[part])) ?? preferred;
+    [preferred, NAMES, DEMONSTRATION_NAMES].find((names) => exists(names[part])) ?? preferred;
   return { ...existing('destination'), web: existing('web').web };
 }
 

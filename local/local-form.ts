@@ -8,7 +8,6 @@ import { deskFolder, ROOT, PRIVATE_BROKER_VARIABLE } from '../runtime/data-folde
 import { IS_LIGHT } from '../runtime/edition.ts';
 import { ON_TERMINAL_VARIABLE } from '../runtime/logger.ts';
 import { STRICT_VARIABLE } from '../runtime/options.ts';
-import { overriding, withBothNames } from '../runtime/released-names.ts';
 import { addressesOf, addressTable, deskNote, firstLoginFlags, readyText, nextStep } from './addresses.ts';
 import { readBrokerHistory } from './broker-history.ts';
 import { commandLine } from './command-line.ts';
@@ -146,7 +145,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
     const parts = system.processes.map(({ name, env: own, isOptional, ...program }): Part => ({
       name,
       async start(started) {
-        const all = withBothNames(overriding(shared, own));
+        const all: NodeJS.ProcessEnv = { ...shared, ...own };
         const nodeOptions = inspector && program.main === 'consumer' ? [`--inspect=${inspector}`] : [];
         // The debugger attaches later, when the connections already exist.
         if (nodeOptions.length > 0 && all.BREAKPOINTS !== 'off') all.BREAKPOINTS = 'on';
@@ -169,7 +168,7 @@ export function localForm({ config, savePassword, screen, stop, watch, inspect, 
       return;
     }
     const firstLogin = [...(await nodeProgram('first-login')), ...firstLoginFlags(screen.isTerminal)];
-    const withDestination = pinSettings(withBothNames(overriding(shared, settingsOf(system.running))));
+    const withDestination = pinSettings({ ...shared, ...settingsOf(system.running) });
     const login = await outputOf(process.execPath, firstLogin, { cwd: ROOT, env: withDestination, timeout: 30_000 });
     signal.throwIfAborted();
     apiToken = apiTokenIn(login, screen.say);

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ADDRESS_FILE } from '../runtime/data-folder.ts';
 import { STRICT_VARIABLE } from '../runtime/options.ts';
-import { withBothNames } from '../runtime/released-names.ts';
 import type { Config } from '../config/define.ts';
 import { isWeb, launcherPartsOf, type Project, type Running, settingsOf } from './layout.ts';
 import { findProcess, stillRuns } from './services/process.ts';
@@ -89,22 +88,20 @@ export function writeRunning(
   apiToken?: string,
 ): NodeJS.ProcessEnv {
   const apis = running.flatMap(({ service: { system }, url }) => (system === undefined ? [] : `${system}=${url}`));
-  const { url: BALANCE_URL = '' } = running.find(({ service }) => isWeb(service)) ?? {};
+  const { url: INGESTION_URL = '' } = running.find(({ service }) => isWeb(service)) ?? {};
   const saved = launcherPartsOf(project)
     .flatMap((part) => part.saved ?? [])
     .map((name) => [name, textOf(name)] as const);
   const settings = {
     ...settingsOf(running),
-    BALANCE_URL,
+    INGESTION_URL,
     SOURCE_API_URLS: apis.join(','),
     ...(SOURCE_API_TOKEN && { SOURCE_API_TOKEN }),
     ...(apiToken && { INGESTION_TOKEN: apiToken }),
     ...Object.fromEntries(saved),
     [STRICT_VARIABLE]: '1',
   };
-  const lines = Object.entries(withBothNames(settings)).map(
-    ([name, value = '']) => `${name}='${value.replaceAll("'", '%27')}'\n`,
-  );
+  const lines = Object.entries(settings).map(([name, value = '']) => `${name}='${value.replaceAll("'", '%27')}'\n`);
   writeFileSync(join(folder, ADDRESS_FILE), lines.join(''), { mode: 0o600 });
   return settings;
 }

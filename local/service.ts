@@ -82,6 +82,9 @@ export interface Names {
   database: string;
 }
 
+/** The names in a project with orders. Any other project keeps them if its data is already stored under them. */
+export const DEMONSTRATION_NAMES: Names = { web: 'storefront', destination: 'endput', database: 'db_postgres_endput' };
+
 /** The services and links that a plugin adds to `order-ingestion start` and `init --docker`. */
 export interface LauncherPart {
   names?: Names;

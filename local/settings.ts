@@ -9,7 +9,6 @@ import { readConfiguration } from '../runtime/configuration.ts';
 import { dataFolder, GIVEN_BY_LAUNCHER, ROOT } from '../runtime/data-folder.ts';
 import { appendToEnvFile } from '../runtime/env-file.js';
 import { reasonOf } from '../runtime/errors.ts';
-import { namesOf, RELEASED_NAMES } from '../runtime/released-names.ts';
 import { type Project, servicesInDocker, servicesOf } from './layout.ts';
 import { UserError } from './user-error.ts';
 
@@ -29,12 +28,6 @@ export const assignedSettings = (project: Project): string[] => [
   ...servicesOf(project).shared.flatMap(({ settings = [] }) => settings),
 ];
 
-/**
- * The old name of DESTINATION_DATABASE_URL, which the launcher ignores. Releases up to 1.2.0 always ran a local destination, so a project
- * may have this set to a production database without expecting `start` to use it.
- */
-const RELEASED_DESTINATION = RELEASED_NAMES.DESTINATION_DATABASE_URL;
-
 /** Builds the launcher's environment. Omits the config's source URLs, because the launcher assigns its own. */
 export const launcherEnvironment = (
   { settings }: Pick<Config, 'settings'>,
@@ -45,8 +38,7 @@ export const launcherEnvironment = (
 /** Parses the settings for the launcher and its child processes. Throws a `ConfigurationError` that lists every invalid setting. */
 export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
   checkBrokerSettings(project.kinds, env);
-  const names = [...assignedSettings(project).flatMap(namesOf), RELEASED_DESTINATION];
-  const ignored = Object.fromEntries(names.map((name) => [name, undefined]));
+  const ignored = Object.fromEntries(assignedSettings(project).map((name) => [name, undefined]));
   // Default to a shorter stop timeout than standalone processes use, so that Ctrl-C stops everything within 10 s.
   const STOP_TIMEOUT = env.STOP_TIMEOUT || '3s';
   const schemas = { ...settingsFor(project.kinds), ...portsOf(project) };
@@ -90,7 +82,6 @@ export function serversPassword(env: NodeJS.ProcessEnv, file = join(ROOT, '.env'
 const ignoredOf = (assigned: string[]): Record<Form, [reason: string, ...names: string[]][]> => ({
   local: [
     ['the launcher runs its own servers and assigns names and ports to its processes', ...assigned],
-    ['to use your own destination, set DESTINATION_DATABASE_URL instead', RELEASED_DESTINATION],
     ['it applies to Docker only; without Docker, a single node of the installed RabbitMQ runs', 'COMPOSE_FILE'],
     ['it applies to Docker only; Prometheus, Grafana and Kafka do not run without it', 'COMPOSE_PROFILES'],
     ['this program runs only in Docker', 'PROMETHEUS_PORT', 'GRAFANA_PORT', 'MONGO_EXPRESS_PORT', 'KAFKA_PORT'],
@@ -111,9 +102,6 @@ const ignoredOf = (assigned: string[]): Record<Form, [reason: string, ...names: 
 export function ignoredSettings(form: Form, env: NodeJS.ProcessEnv, project: Project): string[] {
   const where = form === 'docker' ? 'in Docker' : 'without Docker';
   return ignoredOf(assignedSettings(project))[form].flatMap(([reason, ...names]) =>
-    names
-      .flatMap((name) => (name === RELEASED_DESTINATION ? name : namesOf(name)))
-      .filter((name) => env[name])
-      .map((name) => `${name} is set, but has no effect ${where}: ${reason}.`),
+    names.filter((name) => env[name]).map((name) => `${name} is set, but has no effect ${where}: ${reason}.`),
   );
 }

@@ -7,7 +7,6 @@ import { parse } from 'yaml';
 import demonstration from '../ingestion.config.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { settingsFor } from '../config/settings.ts';
-import { namesOf as allNamesOf } from '../runtime/released-names.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { layOut } from './layout.ts';
 import { assignedSettings, type Form, ignoredSettings, serversPassword } from './settings.ts';
@@ -34,7 +33,7 @@ test('settings that the launcher itself gives to its processes are reported as i
   );
 });
 
-test('only the current name of the setting replaces the destination, because 1.2.0 ignored the earlier one', () => {
+test('DESTINATION_DATABASE_URL replaces the destination', () => {
   const place = { ports: { DESTINATION_PORT: 7 }, consumers: [1], password: 'secret', folder: '/data' };
   const destinationFor = (env: NodeJS.ProcessEnv) =>
     layOut(demonstration, place, env).processes.map(
@@ -43,10 +42,7 @@ test('only the current name of the setting replaces the destination, because 1.2
   const own = 'postgres://db.example/copy';
   expect(destinationFor({ DESTINATION_DATABASE_URL: own })).toBe(own);
   expect(ignored('local', { DESTINATION_DATABASE_URL: own })).toEqual([]);
-  expect(destinationFor({ ENDPUT_DATABASE_URL: own })).toContain('@127.0.0.1:7/');
-  expect(ignored('local', { ENDPUT_DATABASE_URL: own }).join()).toMatch(
-    /^ENDPUT_DATABASE_URL is set, but has no effect/,
-  );
+  expect(destinationFor({})).toContain('@127.0.0.1:7/');
 });
 
 test('settings for Docker only are reported as ignored without Docker', () => {
@@ -55,8 +51,7 @@ test('settings for Docker only are reported as ignored without Docker', () => {
   );
   const wanted = [...described.map(([name]) => name), 'COMPOSE_FILE', 'COMPOSE_PROFILES'];
   expect(wanted).toContain('MONGO_EXPRESS_PORT');
-  const assigned = [...ASSIGNED.flatMap(allNamesOf), 'ENDPUT_DATABASE_URL'];
-  const more = namesOf(ignored('local', everything)).filter((name) => !assigned.includes(name));
+  const more = namesOf(ignored('local', everything)).filter((name) => !ASSIGNED.includes(name));
   expect(more).toEqual(wanted.sort());
   expect(ignored('local', { COMPOSE_PROFILES: 'monitoring' }).join()).toMatch(
     /^COMPOSE_PROFILES is set, but has no effect without Docker: .*Prometheus/,

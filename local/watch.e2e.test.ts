@@ -62,13 +62,12 @@ test('start --watch restarts our processes after a change, survives mistakes, an
 
   await says('Everything is ready');
   const running = parseEnv(await readFile(join(project, '.local/running.env'), 'utf8'));
-  const { BALANCE_URL = '', DESTINATION_DATABASE_URL: database = '' } = running;
-  expect(running.ENDPUT_DATABASE_URL).toBe(database);
+  const { INGESTION_URL = '', DESTINATION_DATABASE_URL: database = '' } = running;
   const startedAt = () => queryOnce(database, 'select pg_postmaster_start_time()');
   const started = await startedAt();
   const stores = async (name: string) => {
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"n":1}' };
-    expect((await fetch(`${BALANCE_URL}/${name}`, request)).ok).toBe(true);
+    expect((await fetch(`${INGESTION_URL}/${name}`, request)).ok).toBe(true);
     await eventually(async () => expect(await queryOnce(database, `select n from ${name}`)).toEqual([{ n: 1 }]));
   };
 

@@ -80,10 +80,7 @@ const WRONG: Record<string, Calls> = {
   startSource: { config: [{ kinds: [note] }], name: [config], 'options.signal': [config, 'a', { signal: 1 }] },
   deskHandler: { 'options.config': [{}], 'options.prefix': [{ config, prefix: 'ops' }] },
   deskPlugin: { app: [{}], 'options.config': [{ addHook: vi.fn() }, {}] },
-  ...each(
-    'runConsumer runSource runWeb runStorefront runKafkaRelay runDoctor start clean migrate planMigrations',
-    COMMAND,
-  ),
+  ...each('runConsumer runSource runWeb runKafkaRelay runDoctor start clean migrate planMigrations', COMMAND),
   ...each('stop logs balance', { env: [null] }),
   verify: {
     ...COMMAND,

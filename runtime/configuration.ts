@@ -1,7 +1,6 @@
 import ms, { type StringValue } from 'ms';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import { Value } from 'typebox/value';
-import { conflictsIn, nameIn, SETTING_PREFIX } from './released-names.ts';
 import { faultOfAddress } from './url-login.ts';
 import { recognizeAcrossCopies } from './copies.ts';
 
@@ -27,6 +26,9 @@ export class ConfigurationError extends Error {
 }
 recognizeAcrossCopies(ConfigurationError, 'ConfigurationError');
 
+/** Each setting can also be written with this prefix, for applications that use its plain name themselves. */
+export const SETTING_PREFIX = 'INGESTION_';
+
 /**
  * Reads settings from `env`, applies defaults and freezes the result. `relations` are cross-field validators, each returning an error
  * message or undefined. If validation fails, throws a `ConfigurationError` listing all errors.
@@ -39,9 +41,7 @@ export function readConfiguration<P extends TProperties>(
   const schema = Type.Object(settings);
   // Treat empty variables as unset, because Compose passes `${NAME:-}` as an empty string.
   const names = Object.keys(settings);
-  const given = Object.fromEntries(
-    names.map((name) => [name, env[nameIn(env, name)]] as const).filter(([, text]) => text),
-  );
+  const given = Object.fromEntries(names.map((name) => [name, env[name]] as const).filter(([, text]) => text));
   const configuration = Value.Default(schema, readTexts(schema, given)) as Static<Type.TObject<P>>;
   // Validate each setting separately, because TypeBox caps the number of errors per call. Report only the first error per setting.
   const checked = Object.entries(settings).filter(([name, setting]) => name in given || !Type.IsOptional(setting));
@@ -50,7 +50,7 @@ export function readConfiguration<P extends TProperties>(
       .slice(0, 1)
       .map((fault) => ({ ...fault, name })),
   );
-  const faults = [...conflictsIn(env, names), ...first.map((fault) => describeFault(fault, settings, env))];
+  const faults = first.map((fault) => describeFault(fault, settings, env));
   const broken = faults.length > 0 ? faults : relations.flatMap((relation) => relation(configuration) ?? []);
   if (broken.length > 0) throw new ConfigurationError(broken.join('\n'));
   return Object.freeze(configuration);
@@ -69,14 +69,13 @@ export function readTexts(schema: TSchema, given: object): Record<string, unknow
 }
 
 function describeFault(
-  { name: current, message, params }: ReturnType<typeof Value.Errors>[number] & { name: string },
+  { name: plain, message, params }: ReturnType<typeof Value.Errors>[number] & { name: string },
   settings: TProperties,
   env: NodeJS.ProcessEnv,
 ): string {
-  const plain = nameIn(env, current);
   const value = env[plain] ?? '';
   const name = env[SETTING_PREFIX + plain] === value ? SETTING_PREFIX + plain : plain;
-  const setting = (settings[current] ?? {}) as {
+  const setting = (settings[plain] ?? {}) as {
     isSecret?: boolean;
     default?: unknown;
     /** The example to show in error messages when the default would be a poor example. */

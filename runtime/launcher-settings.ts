@@ -1,6 +1,5 @@
 import Type from 'typebox';
-import { faultOfUrl } from './configuration.ts';
-import { checkedText, count, optionalText, port } from './setting-schemas.ts';
+import { count, optionalText, port } from './setting-schemas.ts';
 
 /** Settings for `local/`. Ports are bound to 127.0.0.1, and 0 selects a free port. */
 export const launcherSettings = {
@@ -50,12 +49,6 @@ export const launcherSettings = {
     description:
       'The API token with which commands such as status log in. The system that the command start runs provides one for itself.',
   }),
-  BALANCE_URL: checkedText(
-    '',
-    '^(https?://.+)?$',
-    'The earlier name of INGESTION_URL. It applies if that is empty.',
-    faultOfUrl,
-  ),
   RABBITMQ_PLUGINS_DIR: optionalText(
     'Additional RabbitMQ plugin folders, separated as in PATH. Transport plugin needs one with the delayed-message plugin. Not used with Docker.',
   ),

@@ -26,8 +26,8 @@ import { adaptConfig } from '../plugins/preset/adapt.ts';
 import { countDown, deadlineSignal } from '../runtime/debugger.ts';
 import { refuseMistakes, STRICT_VARIABLE } from '../runtime/options.ts';
 import type { ServicesContext } from '../messages/services.ts';
+import { SETTING_PREFIX } from '../runtime/configuration.ts';
 import type { HostLogger } from '../runtime/logger.ts';
-import { namesOf, SETTING_PREFIX } from '../runtime/released-names.ts';
 import type { TestServices } from './doubles.ts';
 import {
   type OpenTestWait,
@@ -219,9 +219,9 @@ export async function startForTest(config: Config, options: TestOptions = {}): P
     };
     // An application under test that also has a prefixed variable would otherwise still connect to its real server.
     const prefixed = prefixedIn({ ...readDotEnv().values, ...process.env });
-    const twins = Object.entries(addresses).flatMap(([name, text]) =>
-      prefixed.filter((one) => namesOf(one).includes(name)).map((one) => [SETTING_PREFIX + one, text] as const),
-    );
+    const twins = Object.entries(addresses)
+      .filter(([name]) => prefixed.includes(name))
+      .map(([name, text]) => [SETTING_PREFIX + name, text] as const);
     const env = { ...Object.fromEntries(twins), ...addresses };
     const pool = new pg.Pool({ Client, connectionString: env.DESTINATION_DATABASE_URL, max: 4 });
     // Ignore errors from idle connections, which break when the server stops. The pool discards those connections.
@@ -238,7 +238,7 @@ export async function startForTest(config: Config, options: TestOptions = {}): P
     const tested = { ...isolated, kinds: mapKinds(isolated.kinds, (kind) => adapted.get(kind) ?? kind), notify: [] };
 
     const { logger, timeout = 60_000 } = options;
-    const own = Object.entries(options.settings ?? {}).filter(([name]) => !namesOf(name).some((one) => one in env));
+    const own = Object.entries(options.settings ?? {}).filter(([name]) => !(name in env));
     const start = {
       env,
       settings: Object.fromEntries(own),

@@ -61,6 +61,6 @@ async function withStorefront(
     await fill(urls.endput, ...rows);
     const desk = { DESK_READING: 'anyone', DESK_OPERATOR_PASSWORD: PASSWORD };
     const env = { WEB_MAX_CLIENTS: String(SIZES.clients + 50), ...desk };
-    await work(await start({ name: 'storefront', main: 'storefront', env }), urls.endput, urls.rabbitmq);
+    await work(await start({ name: 'storefront', main: 'web', env }), urls.endput, urls.rabbitmq);
   });
 }

@@ -77,10 +77,9 @@ consumer:
     trigger: {} # More metadata for the RabbitMQ trigger.
   replicas: 1
 
-# The web process, which serves the page, the feed, the desk and the API that accepts messages. Set its values here, such as
-# `web: { replicas: 3 }`. They replace those under its earlier name below, which lists the defaults.
-web: {}
-storefront:
+# The web process, which serves the page, the feed, the desk and the API that accepts messages. Its Kubernetes objects are named
+# `storefront`, as is its job in Prometheus.
+web:
   enabled: true
   replicas: 2
   # Any Ingress controller works, but ingress-nginx no longer gets security fixes. The chart adds this host to ALLOWED_ORIGINS. With a

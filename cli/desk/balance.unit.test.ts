@@ -123,8 +123,7 @@ test('reads the balance from the given storefront and prints a table', async () 
   const url = `http://127.0.0.1:${port}`;
   const asked = await askBalance({}, url);
   expect(asked.code).toBe(0);
-  expect(await askBalance({ BALANCE_URL: url })).toEqual(asked);
-  expect(await askBalance({ INGESTION_URL: url, BALANCE_URL: 'the earlier name' })).toEqual(asked);
+  expect(await askBalance({ INGESTION_URL: url })).toEqual(asked);
   expect(await askBalance({ WEB_PORT: String(port) })).toEqual(asked);
   expect(asked.text.split('\n').slice(0, 2)).toEqual([
     'source     rows   unpublished   in flight   stored   dead   discarded   difference',
@@ -132,7 +131,7 @@ test('reads the balance from the given storefront and prints a table', async () 
   ]);
   server.close();
   server.closeAllConnections();
-  expect(await askBalance({ BALANCE_URL: url })).toEqual({
+  expect(await askBalance({ INGESTION_URL: url })).toEqual({
     code: EXIT.failed,
     text: expect.stringMatching(/^Reading the balance failed.* cannot be reached: \w+.*\nStart the system/) as string,
   });
@@ -155,14 +154,14 @@ test('logs in with the credentials in the environment if the storefront requires
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const env = { BALANCE_URL: url, DESK_OPERATOR_NAME: 'viewer' };
+  const env = { INGESTION_URL: url, DESK_OPERATOR_NAME: 'viewer' };
   expect((await askBalance({ ...env, DESK_OPERATOR_PASSWORD: 'right' })).code).toBe(0);
   expect(asked.map((one) => one.slice(0, 16))).toEqual(['GET /v0/balance ', 'POST /v0/login {', 'GET /v0/balance ']);
   const refused = await askBalance({ ...env, DESK_OPERATOR_PASSWORD: 'wrong' });
   expect(refused.code).toBe(EXIT.failed);
   expect(refused.text).toMatch(/The login as viewer failed. Check DESK_OPERATOR_PASSWORD/);
   expect(refused.text).not.toContain('wrong');
-  const without = await askBalance({ BALANCE_URL: url });
+  const without = await askBalance({ INGESTION_URL: url });
   expect(without.code).toBe(EXIT.failed);
   expect(without.text).toMatch(/requires a login. Set INGESTION_TOKEN/);
   server.close();

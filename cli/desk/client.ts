@@ -1,4 +1,5 @@
 // The web API client used by CLI commands.
+import { refuseOtherSystem } from '../../config/refused-settings.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { CodedError, isError, reasonOf } from '../../runtime/errors.ts';
 import { webSettings } from '../../runtime/settings.ts';
@@ -48,8 +49,9 @@ interface Asked {
 
 /** Returns the web process URL from the settings. Defaults to localhost. */
 export function webUrlIn(env: NodeJS.ProcessEnv): string {
+  refuseOtherSystem(env);
   const { WEB_PORT } = launcherSettings;
-  return env.INGESTION_URL || env.BALANCE_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
+  return env.INGESTION_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
 }
 
 /**

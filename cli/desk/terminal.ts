@@ -1,12 +1,12 @@
 // Provides commands with a web API client, and prints their results as text or JSON.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from './client.ts';
-import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
+import { printEnvWarnings, readDotEnv, readProjectSettings } from '../../config/project-settings.ts';
+import { refuseOtherSystem } from '../../config/refused-settings.ts';
 import { resolvePrefixed } from '../../config/settings.ts';
 import { pause } from '../../runtime/abort.ts';
 import { readRunningSettings } from '../../runtime/data-folder.ts';
 import { createProgress } from '../../runtime/progress.ts';
-import { overriding } from '../../runtime/released-names.ts';
 import { escapedJson, plain } from './text.ts';
 import { isError } from '../../runtime/errors.ts';
 
@@ -49,9 +49,11 @@ export async function runInTerminal(
 /** Loads the current project's settings, if any. Drops the local system's token if the command targets a different system. */
 export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
   printEnvWarnings();
-  const env = resolvePrefixed(overriding(readProjectSettings(process.env), process.env));
+  // The INGESTION_URL of a system that runs on this machine must not hide the mistake.
+  if (url === undefined) refuseOtherSystem({ ...readDotEnv().values, ...process.env });
+  const env = resolvePrefixed({ ...readProjectSettings(process.env), ...process.env });
   const running = readRunningSettings(env);
-  const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.BALANCE_URL;
+  const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.INGESTION_URL;
   return isElsewhere && env.INGESTION_TOKEN === running.INGESTION_TOKEN ? { ...env, INGESTION_TOKEN: undefined } : env;
 }
 

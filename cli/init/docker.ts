@@ -6,7 +6,6 @@ import { chooseNames, INTAKE_IN_DOCKER, type Project, servicesOf } from '../../l
 import type { Database } from '../../local/service.ts';
 import { serversPassword } from '../../local/settings.ts';
 import { hasBroker } from '../../messages/message-kind.ts';
-import { RELEASED_NAMES } from '../../runtime/released-names.ts';
 import { isError } from '../../runtime/errors.ts';
 import { saveSourceToken } from './dot-env.ts';
 
@@ -143,13 +142,11 @@ const postgres = ({ name: service, database, variable }: Database, port = 0): st
 `;
 
 /** Forwards environment variables referenced in the config's code, such as source URLs. Skips variables that the Compose file already sets. */
-function variablesOf(config: string, destinationUrl: string): string {
+function variablesOf(config: string): string {
   const names = [...config.matchAll(/process\.env(?:\.|\[['"])([A-Za-z_]\w*)/g)].map(([, name = '']) => name);
   const alreadySet =
     /^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|WEB_METRICS_PORT|NODE_ENV)$/;
-  const lines = [...new Set(names)]
-    .filter((name) => !alreadySet.test(name))
-    .map((name) => `\n    ${name}:${name === RELEASED_NAMES.DESTINATION_DATABASE_URL ? ` ${destinationUrl}` : ''}`);
+  const lines = [...new Set(names)].filter((name) => !alreadySet.test(name)).map((name) => `\n    ${name}:`);
   const comment = `
     # List the variables that your config reads. Their values come from .env or your shell.
     # In a container, this machine is host.docker.internal instead of localhost.`;
@@ -223,8 +220,7 @@ export async function initDocker(folder: string, project: Project): Promise<stri
   const others = (await readdir(folder)).filter((name) => name.includes('compose'));
   const earlier = await Promise.all(others.map((name) => readFile(join(folder, name), 'utf8').catch(() => '')));
   const names = chooseNames(project, (name) => earlier.some((text) => text.includes(`\n  ${name}:`)));
-  const parts = partsOf({ ...project, names });
-  const compose = composeFile(parts, variablesOf(configs.join('\n'), urlOf(parts.destination)));
+  const compose = composeFile(partsOf({ ...project, names }), variablesOf(configs.join('\n')));
   const files = {
     Dockerfile: isModule(join(folder, 'any.js')) ? DOCKERFILE : DOCKERFILE + AS_COMMONJS,
     '.dockerignore': ['.', 'src'].includes(base) ? IGNORED : `${IGNORED}!${base}\n`,

@@ -1,5 +1,5 @@
 // `start` writes the address of the web process and a token to .local/running.env.
-const web = process.env.BALANCE_URL ?? 'http://127.0.0.1:8000';
+const web = process.env.INGESTION_URL ?? 'http://127.0.0.1:8000';
 const at = new Date().toISOString();
 const response = await fetch(`${web}/readings`, {
   method: 'POST',

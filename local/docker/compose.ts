@@ -1,7 +1,6 @@
 import { existsSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { ROOT } from '../../runtime/data-folder.ts';
-import { withBothNames } from '../../runtime/released-names.ts';
 import type { Config } from '../../config/define.ts';
 import { commandLine } from '../command-line.ts';
 import { type Project, type Running, servicesInDocker, servicesOf } from '../layout.ts';
@@ -20,11 +19,9 @@ export async function runCompose(args: readonly string[], run: DockerRun): Promi
 
 /** Returns an environment that points Compose at the config's `compose` file. An existing COMPOSE_FILE takes precedence. */
 export function composeEnvironment(
-  given: NodeJS.ProcessEnv,
+  env: NodeJS.ProcessEnv,
   { compose = '' }: Pick<Config, 'compose'>,
 ): NodeJS.ProcessEnv {
-  // A Compose file may use either the old or the new name of a renamed setting.
-  const env = withBothNames(given);
   // For default filenames, leave COMPOSE_FILE unset so that Compose also picks up the override file.
   if (env.COMPOSE_FILE || /^(\.\/)?(docker-)?compose\.ya?ml$/.test(compose)) return env;
   return { ...env, COMPOSE_FILE: compose };

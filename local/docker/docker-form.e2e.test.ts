@@ -35,7 +35,7 @@ function say(command: string, env: Record<string, string> = {}) {
     FAKE_DOCKER: folder,
     DB1_PORT: '0',
     API_SYSTEM_1_PORT: '0',
-    STOREFRONT_PORT: '0',
+    WEB_PORT: '0',
     ...env,
   });
   launchers.push(launcher);
@@ -102,7 +102,9 @@ test('several storefronts are shown with the ports that Docker chose, and make b
     /storefront +http:\/\/127\.0\.0\.1:18000 .*\n +shop .*\n +dead-letter desk .*:18000\/desk .*operator-password/,
   );
   expect(shown).toMatch(/storefront_2 +http:\/\/127\.0\.0\.1:18003 .*\n +storefront_3 +http:\/\/127\.0\.0\.1:18004 /);
-  expect(await readFile(join(folder, 'data', 'running.env'), 'utf8')).toContain(`BALANCE_URL='http://127.0.0.1:18000'`);
+  expect(await readFile(join(folder, 'data', 'running.env'), 'utf8')).toContain(
+    `INGESTION_URL='http://127.0.0.1:18000'`,
+  );
   launcher.signal('SIGINT');
   expect(await launcher.exited).toBe(SUCCESS);
 });

@@ -6,7 +6,6 @@ import { ownIndex } from '../../config/own-copy.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import { overriding, withBothNames } from '../../runtime/released-names.ts';
 import { addressesOf, deskNote, firstLoginFlags, readyText, nextStep } from '../addresses.ts';
 import { commandLine } from '../command-line.ts';
 import { chooseNames, isWeb, numbered } from '../layout.ts';
@@ -52,7 +51,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     const ports = await compose.chooseDockerPorts(config, file.ports, containers, env);
     const info = await runDocker(['info', '--format', '{{json .}}'], { env, signal: stop });
     [...warningsOf(info.stdout), ...ports.notices].forEach(screen.say);
-    env = withBothNames(overriding(env, ports.env));
+    env = { ...env, ...ports.env };
     await watched('the build', (run) => buildImages(images, run, screen.say));
     // Check the storage format before making any changes, so that data written by a newer release stays intact if we refuse to start.
     for (const output of await compose.askDatabases(config, STORE_QUERY, project, containers, { env, signal: stop }))

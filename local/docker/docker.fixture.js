@@ -8,7 +8,7 @@ const {
   FAKE_DOCKER_TROUBLE: trouble = '',
   DB1_PORT = '',
   API_SYSTEM_1_PORT = '',
-  STOREFRONT_PORT = '',
+  WEB_PORT = '',
   FAKE_STOREFRONTS: storefronts = '',
 } = process.env;
 const args = process.argv.slice(2);
@@ -60,7 +60,7 @@ else if (called.startsWith('compose config'))
         // FAKE_STOREFRONTS lists the ports that Docker would choose from the range.
         storefront:
           storefronts === ''
-            ? service(8000, STOREFRONT_PORT, true)
+            ? service(8000, WEB_PORT, true)
             : { ...service(8000, '8000-8009', true), deploy: { replicas: storefronts.split(' ').length } },
       },
     }),
@@ -82,7 +82,7 @@ else if (called.startsWith('compose ps')) {
   else if (trouble === 'failing build') fail('dial tcp: lookup registry: no such host');
   else set('built');
 } else if (called.startsWith('compose up')) {
-  set('up', `${DB1_PORT} ${API_SYSTEM_1_PORT} ${STOREFRONT_PORT}`);
+  set('up', `${DB1_PORT} ${API_SYSTEM_1_PORT} ${WEB_PORT}`);
   set('volumes');
   // Like `docker compose up --wait`.
   if (trouble === 'restarting') untilInterrupted();

@@ -5,7 +5,6 @@ import { compile, RUNS_TYPESCRIPT } from '../../config/compile.ts';
 import { ownIndex } from '../../config/own-copy.ts';
 import { resolvePrefixed } from '../../config/settings.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
-import { nameIn } from '../../runtime/released-names.ts';
 import { freePort } from './ports.ts';
 import { type Command, startProcess, untilReady } from './process.ts';
 
@@ -38,8 +37,8 @@ const PORT_NAMES: Record<string, string> = {
 export async function startServer(program: Program) {
   const { env = {}, portName = PORT_NAMES[program.main] ?? 'CONSUMER_HTTP_PORT' } = program;
   const settings = resolvePrefixed(env);
-  const port = Number(settings[nameIn(settings, portName)] || (await freePort()));
-  const child = await startProgram({ ...program, env: { ...env, [nameIn(env, portName)]: String(port) } });
+  const port = Number(settings[portName] || (await freePort()));
+  const child = await startProgram({ ...program, env: { ...env, [portName]: String(port) } });
   const url = `http://${addressOf(settings.HTTP_HOST)}:${port}`;
   // With `partly=true`, a table that cannot be published does not block startup. The source's log and the balance still report it.
   const health = `${url}/health/ready${program.main === 'source' ? '?partly=true' : ''}`;

@@ -6,7 +6,6 @@ import { ConfigurationError, readConfiguration } from '../../runtime/configurati
 import { CodedError, reasonOf } from '../../runtime/errors.ts';
 import { withoutPassword } from '../../runtime/url-login.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import { nameIn } from '../../runtime/released-names.ts';
 import { attemptLogSettings, destinationSettings, sourceSettings } from '../../runtime/settings.ts';
 import { findLogUrl } from '../../db/attempt-log/choose.ts';
 import { LOG_STORE } from '../../db/attempt-log/postgres.ts';
@@ -76,7 +75,7 @@ async function forEachStore(
   use: (url: string, store: Store) => Promise<string[]>,
 ): Promise<StoreSteps[]> {
   checkBrokerSettings(kinds, given);
-  const hasDestination = Boolean(given[nameIn(given, 'DESTINATION_DATABASE_URL')]);
+  const hasDestination = Boolean(given.DESTINATION_DATABASE_URL);
   const env = hasDestination ? withAttemptLog(kinds, given) : given;
   const { SOURCE_DATABASE_URL } = sourceSettings;
   const urls = readConfiguration({ ...destinationSettings, ...attemptLogSettings, SOURCE_DATABASE_URL }, env);
@@ -92,7 +91,7 @@ async function forEachStore(
     isLogUrlSet: Boolean(env.ATTEMPT_LOG_URL),
   };
   const configured = stores.filter(
-    ({ setting, store }) => Boolean(env[nameIn(env, setting)]) || (store === LOG_STORE && hasDestination),
+    ({ setting, store }) => Boolean(env[setting]) || (store === LOG_STORE && hasDestination),
   );
   if (configured.length === 0)
     throw new ConfigurationError(`Set ${stores.map(({ setting }) => setting).join(' or ')} to the database to migrate`);

@@ -69,18 +69,6 @@ export async function runWeb(env: NodeJS.ProcessEnv, config: Config): Promise<vo
 }
 
 /**
- * The former name of {@link runWeb}.
- *
- * @example
- * ```ts
- * import { runStorefront } from 'order-ingestion';
- *
- * await runStorefront(process.env, config);
- * ```
- */
-export const runStorefront = runWeb;
-
-/**
  * Turns this process into the relay that publishes attempts to Kafka. It needs RabbitMQ and the full edition of the package. It handles
  * signals and exits like {@link runConsumer}.
  *

@@ -83,7 +83,7 @@ const MAIN_TOPICS: ApiPage[] = [
         'startSource',
       ],
       'Migrating and checking': ['migrate', 'planMigrations', 'runDoctor'],
-      'Running a whole process': ['runConsumer', 'runWeb', 'runSource', 'runKafkaRelay', 'runStorefront', 'kindsOf'],
+      'Running a whole process': ['runConsumer', 'runWeb', 'runSource', 'runKafkaRelay', 'kindsOf'],
       'Other commands as functions': ['init', 'start', 'stop', 'clean', 'logs', 'deskUser'],
       'For the demonstration': ['order', 'orderRow', 'Order', 'OrderMessage'],
     },

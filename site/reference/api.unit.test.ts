@@ -3,7 +3,6 @@ import * as client from '../../client.ts';
 import * as main from '../../index.ts';
 import * as webhooks from '../../plugins/webhooks/index.ts';
 import * as testing from '../../testing/index.ts';
-import { headingsOf } from '../pages.ts';
 import { ENTRY_POINTS } from './api-layout.ts';
 import { apiPages } from './api.ts';
 import { readSource } from './text.ts';
@@ -19,17 +18,6 @@ const sections = new Map(
 test.each(Object.keys(pages))('%s is up to date', (path) => {
   expect(readSource(path), `${path} is stale. Run make docs`).toBe(pages[path]);
 });
-
-// Each paragraph of this file has the name of a page, and the anchors that it had in 1.6.0.
-const released = readSource('site/reference/released-anchors.txt').trim().split('\n\n');
-
-test.each(released.map((text) => text.split(/\s+/)))(
-  'released links to %s still find their heading',
-  (name, ...anchors) => {
-    const today = new Set(headingsOf(pages[`docs/reference/api/${name}`] ?? '').map(([, anchor]) => anchor));
-    expect(anchors.filter((anchor) => !today.has(anchor))).toEqual([]);
-  },
-);
 
 test.each(ENTRY_POINTS)('every name that $entryPoint exports is in the reference', ({ entryPoint }) => {
   const lists = [entryPoint, 'plugins/preset/inferred/kinds.ts', 'plugins/preset/inferred/configs.ts'].flatMap(

@@ -5,9 +5,8 @@ import { EXIT_CODES, URL_OPTION } from '../../cli/web-command.ts';
 import { block, code, list, page, prose, sentence, table } from './text.ts';
 
 const help = new Help();
-/** The help lists the earlier name of `web` only in the demonstration. */
 const childrenOf = (parent: Command): Command[] =>
-  help.visibleCommands(parent).filter((command) => !['help', 'storefront'].includes(command.name()));
+  help.visibleCommands(parent).filter((command) => command.name() !== 'help');
 const leavesOf = (command: Command): Command[] =>
   command.commands.length === 0 ? [command] : childrenOf(command).flatMap(leavesOf);
 

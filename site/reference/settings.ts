@@ -17,14 +17,14 @@ interface Setting {
   isSecret?: boolean;
 }
 
-const { INGESTION_URL, INGESTION_TOKEN, BALANCE_URL, ...ofStart } = launcherSettings;
+const { INGESTION_URL, INGESTION_TOKEN, ...ofStart } = launcherSettings;
 const { RABBITMQ_PREVIOUS_PREFIX, ...ofDatabase } = groups.destinationSettings;
 const SECTIONS = {
   Consumer: groups.consumerSettings,
   Databases: { ...ofDatabase, ...groups.databaseSettings, ...groups.attemptLogSettings },
   'Dashboard and HTTP API': groups.webSettings,
   'Every process': groups.processSettings,
-  'Commands that ask the dashboard': { INGESTION_URL, INGESTION_TOKEN, BALANCE_URL },
+  'Commands that ask the dashboard': { INGESTION_URL, INGESTION_TOKEN },
   'The command start': ofStart,
   RabbitMQ: { ...groups.rabbitmqSettings, RABBITMQ_PREVIOUS_PREFIX },
   'Sources of tables': groups.sourceSettings,

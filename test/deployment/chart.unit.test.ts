@@ -1,13 +1,10 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { cp, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { format, resolveConfig } from 'prettier';
 import type { TProperties, TSchema } from 'typebox';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { readWebConfiguration } from '../../apis/web/configuration.ts';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
@@ -16,7 +13,6 @@ import { orderSourceSettings } from '../../config/order-settings.ts';
 import { laneQueue, PRIMARY_QUEUE } from '../../rabbitmq/topology.ts';
 import { createOriginCheck, listOrigins } from '../../runtime/allowed-origins.ts';
 import { parseDuration, readConfiguration } from '../../runtime/configuration.ts';
-import { namesOf, RELEASED_NAMES } from '../../runtime/released-names.ts';
 import * as groups from '../../runtime/settings.ts';
 
 const CHART = fileURLToPath(new URL('../../charts/order-ingestion', import.meta.url));
@@ -81,18 +77,18 @@ test('the chart knows the current settings (npx vitest run test/deployment/chart
   };
   const settable = Object.entries(READ).map(([component, settings]) => [
     component,
-    Object.keys(settings)
-      .filter((name) => !OWN.test(name))
-      .flatMap(namesOf),
+    Object.keys(settings).filter((name) => !OWN.test(name)),
   ]);
-  await write({ ...Object.fromEntries(settable), releasedNames: RELEASED_NAMES }, 'settings.json');
+  await write(Object.fromEntries(settable), 'settings.json');
 
   const schema = JSON.parse(read('values.schema.json')) as { definitions: { settings: { properties: object } } };
   const names = new Set(settable.flatMap(([, of = []]) => of));
   const described = Object.entries(all).filter(([name]) => names.has(name));
-  schema.definitions.settings.properties = Object.fromEntries(
-    described.flatMap((setting) => namesOf(setting[0]).map((name) => [name, schemaOf(setting)])),
-  );
+  schema.definitions.settings.properties = {
+    ...Object.fromEntries(described.map((setting) => [setting[0], schemaOf(setting)])),
+    // A template refuses this name, because an error of the schema could not say what to write instead.
+    ENDPUT_DATABASE_URL: { description: 'The chart refuses this name. Write DESTINATION_DATABASE_URL instead.' },
+  };
   await write(schema, 'values.schema.json');
 });
 
@@ -145,15 +141,13 @@ const helm = findOnPath('helm');
 const run = promisify(execFile);
 
 /** Renders the chart with the example's values and these. */
-const render = (values: object = {}, ...options: string[]) => renderChart(CHART, values, ...options);
-
-async function renderChart(chart: string, values: object, ...options: string[]): Promise<Manifest[]> {
+async function render(values: object = {}, ...options: string[]): Promise<Manifest[]> {
   const more = Object.entries(values).flatMap(([name, value]) => ['--set-json', `${name}=${JSON.stringify(value)}`]);
   const files = ['--values', `${CHART}/examples/values.yaml`];
   const { stdout } = await run('helm', [
     'template',
     'orders',
-    chart,
+    CHART,
     '--namespace',
     'shop',
     ...files,
@@ -172,7 +166,7 @@ const EVERYTHING = {
   },
   'sources.system_2': { settings: { SOURCE_DATABASE_URL: 'postgres://db/system_2' }, env: { LARGE: 12_345_678 } },
   kafkaRelay: { enabled: true, settings: { KAFKA_URL: 'kafka:9092' } },
-  'storefront.ingress': { host: 'orders.example', tlsSecret: 'certificate' },
+  'web.ingress': { host: 'orders.example', tlsSecret: 'certificate' },
 };
 const named = (manifests: Manifest[], kind: string) =>
   new Map(manifests.filter((one) => one.kind === kind).map((one) => [one.metadata.name, one]));
@@ -326,8 +320,8 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
         ? spec.template.spec.containers.map(({ args: [command = ''] }) => command)
         : [],
     );
-    expect(new Set(commands)).toEqual(new Set(['consumer', 'storefront', 'source', 'kafka-relay', 'migrate']));
-    const files = commands.map((command) => `${CHART}/../../cli/${command.replace('storefront', 'web')}.ts`);
+    expect(new Set(commands)).toEqual(new Set(['consumer', 'web', 'source', 'kafka-relay', 'migrate']));
+    const files = commands.map((command) => `${CHART}/../../cli/${command}.ts`);
     expect(files.filter((file) => !existsSync(file))).toEqual([]);
   });
 
@@ -388,13 +382,6 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
         },
       },
     ]);
-    const earlier = await render({
-      ...lanes,
-      'consumer.settings.ENDPUT_DATABASE_URL': { secret: 'database', key: 'url' },
-    });
-    expect(named(earlier, 'ScaledObject').get('orders-consumer')?.spec.triggers?.at(-1)).toMatchObject({
-      metadata: { connectionFromEnv: 'ENDPUT_DATABASE_URL' },
-    });
     const without = await render();
     expect(named(without, 'HorizontalPodAutoscaler').get('orders-consumer')).toBeDefined();
     // Otherwise each upgrade would undo the scaling.
@@ -450,23 +437,9 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     expect(await spaceWith({ 'mounts./tmp.emptyDir': null, 'mounts./tmp.hostPath.path': '/a' })).toBeUndefined();
   });
 
-  test('renders the same with the defaults of release 1.1.0, which helm upgrade --reuse-values keeps', async () => {
-    const chart = await mkdtemp(join(tmpdir(), 'chart-'));
-    onTestFinished(() => rm(chart, { recursive: true }));
-    await cp(CHART, chart, { recursive: true });
-    await cp(new URL('chart-values-1.1.0.yaml', import.meta.url), join(chart, 'values.yaml'));
-    for (const by of ['queue', 'cpu']) {
-      const values = { ...EVERYTHING, 'consumer.autoscaling.by': by, 'monitoring.enabled': true };
-      // This is the only default that has changed.
-      expect(await renderChart(chart, { ...values, 'consumer.resources.limits.memory': '1Gi' })).toEqual(
-        await render(values),
-      );
-    }
-  });
-
-  test('takes the released names of values and settings, and the current ones', async () => {
+  test('gives each process its own values', async () => {
     const values = {
-      'storefront.settings.ENDPUT_DATABASE_URL': 'postgres://db/released',
+      'web.settings.DESTINATION_DATABASE_URL': 'postgres://db/web',
       'consumer.settings.DESTINATION_DATABASE_URL': 'postgres://db/own',
       'web.replicas': 3,
     };
@@ -474,7 +447,7 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     const urlsOf = (name: string) =>
       deployments.get(name)?.spec.template.spec.containers[0]?.env.filter(({ name }) => name.endsWith('DATABASE_URL'));
     expect(urlsOf('orders-consumer')).toEqual([{ name: 'DESTINATION_DATABASE_URL', value: 'postgres://db/own' }]);
-    expect(urlsOf('orders-storefront')).toEqual([{ name: 'ENDPUT_DATABASE_URL', value: 'postgres://db/released' }]);
+    expect(urlsOf('orders-storefront')).toEqual([{ name: 'DESTINATION_DATABASE_URL', value: 'postgres://db/web' }]);
     expect(deployments.get('orders-storefront')?.spec.replicas).toBe(3);
     expect([...named(await render({ 'web.enabled': false }), 'Deployment').keys()]).toEqual(['orders-consumer']);
   });
@@ -507,7 +480,9 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     [{ 'consumer.replica': 3 }, "additional properties 'replica' not allowed"],
     [{ 'settings.RABBITMQ_URL': { secret: 'rabbitmq' } }, "missing property 'key'"],
     [{ 'settings.RABBITMQ_URL': 5 }, 'got number, want string or object'],
-    [{ 'settings.ENDPUT_DATABASE_URL': 'postgres://db/other' }, 'have different values'],
+    [{ 'settings.ENDPUT_DATABASE_URL': 'postgres://db/other' }, 'rename it to DESTINATION_DATABASE_URL'],
+    [{ 'web.env.INGESTION_ENDPUT_DATABASE_URL': 'postgres://db/other' }, 'rename it to DESTINATION_DATABASE_URL'],
+    [{ 'storefront.replicas': 3 }, 'storefront is not a value of this chart: rename it to web'],
     [{ 'image.tag': '' }, 'image.tag is missing'],
     [{ 'sources.shop': { attached: true } }, 'source-shop has no SOURCE_API_TOKEN'],
     [{ 'sources.shop': { attached: true }, 'settings.SOURCE_API_OPEN': false }, 'source-shop has no SOURCE_API_TOKEN'],

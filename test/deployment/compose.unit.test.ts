@@ -9,7 +9,6 @@ import demonstration from '../../ingestion.config.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
 import { orderSourceSettings, shopSettings } from '../../config/order-settings.ts';
-import { namesOf } from '../../runtime/released-names.ts';
 import { servicesInDocker } from '../../local/layout.ts';
 import { connectionsFor } from '../../local/local-servers.ts';
 import { NODE_OPTIONS } from '../../local/services/node-program.ts';
@@ -205,7 +204,7 @@ describe('images', () => {
       expect(build).toEqual({ context: '.', target: 'demonstration' });
       return command.join(' ');
     });
-    expect(commands).toEqual(['source system_1', 'source system_2', 'storefront', 'consumer', 'kafka-relay']);
+    expect(commands).toEqual(['source system_1', 'source system_2', 'web', 'consumer', 'kafka-relay']);
   });
 
   test('MongoDB starts on Linux 6.19 to 7.0.13', () => {
@@ -270,11 +269,9 @@ describe('images', () => {
 describe('settings', () => {
   test.each([...settingsOf])('%s gets all of its settings and no other variables', (name, settings) => {
     const service = compose.services[name] ?? {};
-    expect(
-      Object.keys(service.environment ?? {}).filter((variable) => !namesOf(variable).some((one) => one in settings)),
-    ).toEqual([]);
+    expect(Object.keys(service.environment ?? {}).filter((variable) => !(variable in settings))).toEqual([]);
     // The Dockerfile says why the image does not set this port.
-    const given = ['WEB_HTTP_PORT', ...Object.keys(environmentOf(service)).flatMap(namesOf)];
+    const given = ['WEB_HTTP_PORT', ...Object.keys(environmentOf(service))];
     expect(Object.keys(settings).filter((setting) => !given.includes(setting))).toEqual([]);
   });
 
@@ -403,16 +400,13 @@ describe('settings', () => {
       ...KNOWN_SETTINGS,
     };
     const asked = [...read('docker-compose.yml').matchAll(/\$\{(\w+)/g)].map((match) => match[1] ?? '');
-    expect(asked.filter((name) => !namesOf(name).some((one) => one in all))).toEqual([]);
+    expect(asked.filter((name) => !(name in all))).toEqual([]);
   });
 });
 
-/** Turns `${EARLIER:-${NAME:-1}}` into `${NAME:-1}`. */
-const withoutEarlierName = (port: string) => port.replace(/\$\{\w+:-(\$\{.*\})\}/, '$1');
-
 describe('services', () => {
   test('every port is published on 127.0.0.1 only, can be changed, and has the documented default', () => {
-    const published = services.flatMap(([, service]) => service.ports ?? []).map(withoutEarlierName);
+    const published = services.flatMap(([, service]) => service.ports ?? []);
     const defaults = published.map((port) => {
       const [, variable = '', preset] = /^127\.0\.0\.1:\$\{(\w+):-(\d+)\}:\d+$/.exec(port) ?? [];
       expect(Number(preset), port).toBe(ports[variable]);
@@ -424,7 +418,7 @@ describe('services', () => {
   test('the launcher knows every published port and its setting', () => {
     const published = services.flatMap(([service, { ports = [] }]) =>
       ports.map((port) => {
-        const [, variable = '', target = ''] = /\$\{(\w+):-\d+\}:(\d+)$/.exec(withoutEarlierName(port)) ?? [];
+        const [, variable = '', target = ''] = /\$\{(\w+):-\d+\}:(\d+)$/.exec(port) ?? [];
         return [`${service}:${target}`, variable];
       }),
     );

@@ -149,7 +149,7 @@ describe('a project from init --docker', () => {
     const { settings, exited } = await terminal.start('npx order-ingestion start');
     const reading = { sensor: 'cellar', celsius: 11.5, at: '2026-12-19T18:00:00Z' };
     expect(
-      await call({ url: settings.BALANCE_URL ?? '' }, 'POST', '/readings', reading, settings.INGESTION_TOKEN),
+      await call({ url: settings.INGESTION_URL ?? '' }, 'POST', '/readings', reading, settings.INGESTION_TOKEN),
     ).toMatchObject({ status: 202 });
     const stored = () =>
       queryOnce(settings.DESTINATION_DATABASE_URL ?? '', 'select sensor, celsius::float8 from readings');

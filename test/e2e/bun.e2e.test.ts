@@ -123,7 +123,7 @@ test.skipIf(status !== 0).each([{ broker: false }, { broker: true }])(
     });
     expect(consumer.output()).toContain('starting a process for the messages in the quarantine');
     const { token } = await logIn(web);
-    const letters = await app.run(`BALANCE_URL=${web.url} INGESTION_TOKEN=${token} ${CLI} dead-letters list --json`);
+    const letters = await app.run(`INGESTION_URL=${web.url} INGESTION_TOKEN=${token} ${CLI} dead-letters list --json`);
     expect(letters).toContain('consumer_crashed');
     expect(letters).toContain('On Bun');
     await app.run(`${CLI} token create reports --role viewer`);

@@ -106,7 +106,7 @@ describe('attached tables', () => {
     [source] = await Promise.all([startSource({ ...env, SYSTEM: 'shop' }, true, PROJECT), startConsumer()]);
     env.SOURCE_API_URLS = `shop=${source.url}`;
     storefront = await startStorefront({ ...env, VERIFY_INTERVAL: '0s' }, true, undefined, PROJECT);
-    env.BALANCE_URL = storefront.url;
+    env.INGESTION_URL = storefront.url;
     await eventually(async () => expect(await system.endput('select from sent')).toHaveLength(20));
     await untilBalance(true);
   });

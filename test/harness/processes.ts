@@ -75,7 +75,7 @@ export const startSource = (env: Record<string, string>, waits = true, project?:
 export const startStorefront = (
   env: Record<string, string>,
   waits = true,
-  main = 'storefront',
+  main = 'web',
   project?: string,
 ): Promise<OurProcess> =>
   startOurs('storefront', main, { ...deskSettings(), ...env }, waits, {

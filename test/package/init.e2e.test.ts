@@ -30,7 +30,7 @@ test("the manual's steps lead to a running system, and to a program that sends",
   });
   await untilReady(launcher, () => Promise.resolve(launcher.output().includes('Everything is ready')), 500_000);
 
-  const { BALANCE_URL: web = '', DESTINATION_DATABASE_URL: url = '' } = readRunningSettings({ LOCAL_DIR: data });
+  const { INGESTION_URL: web = '', DESTINATION_DATABASE_URL: url = '' } = readRunningSettings({ LOCAL_DIR: data });
   await home.run(`cd my-project\n${later.join('\n').replaceAll('localhost:8000', new URL(web).host)}`);
   await eventually(async () =>
     expect(await queryOnce(url, 'select sensor from readings')).toEqual([{ sensor: 'cellar' }, { sensor: 'cellar' }]),

@@ -15,7 +15,7 @@ import { OPEN_DESK } from '../harness/secret.ts';
 import type { SystemUrls } from '../harness/system.ts';
 import { withoutSettings } from '../harness/environment.ts';
 
-const PORTS = { consumer: 'CONSUMER_HTTP_PORT', storefront: 'WEB_HTTP_PORT', source: 'HTTP_PORT' };
+const PORTS = { consumer: 'CONSUMER_HTTP_PORT', web: 'WEB_HTTP_PORT', source: 'HTTP_PORT' };
 
 const npm = (cwd: string, ...args: string[]) => runToEnd({ name: `npm ${args[0] ?? ''}`, file: 'npm', args, cwd });
 

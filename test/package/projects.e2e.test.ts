@@ -31,7 +31,7 @@ afterEach(async () => {
 test('examples/own-kind: messages are received over HTTP, stored, and can be edited at the desk', async () => {
   const project = await installed.copyExample('own-kind');
   await installed.start(project, 'consumer', system.urls);
-  const storefront = await installed.start(project, 'storefront', system.urls, { DESK_READING: '' });
+  const storefront = await installed.start(project, 'web', system.urls, { DESK_READING: '' });
   const { token } = await logIn(storefront);
   expect(await call(storefront, 'POST', '/readings', {})).toMatchObject({ status: 401 });
   const at = '2026-12-19T18:00:00Z';
@@ -107,7 +107,7 @@ test('init --no-broker runs without Erlang, and keeps its data when it gets a br
     const launcher = startProcess(installed.command(project, ['start'], { ...ports, ...env }));
     try {
       const read = () => readRunningSettings({ LOCAL_DIR: join(project, '.local') });
-      await untilReady(launcher, () => Promise.resolve('BALANCE_URL' in read()), 300_000);
+      await untilReady(launcher, () => Promise.resolve('INGESTION_URL' in read()), 300_000);
       const running = read();
       const file = join(ROOT, 'node_modules/.bin/tsx');
       const args = ['--env-file=.local/running.env', 'send-welcome.ts'];
@@ -167,10 +167,7 @@ test('examples/own-tables: tables of another application are attached, copied an
   const rabbitmq = await createSourceUser(installedBroker(), urls.rabbitmq);
   const source = await installed.start(project, 'source', { ...urls, rabbitmq }, { ...env, SYSTEM: 'billing' });
   await installed.start(project, 'consumer', urls, { ...env, SOURCE_USERS: new URL(rabbitmq).username });
-  const storefront = await installed.start(project, 'storefront', urls, {
-    ...env,
-    SOURCE_API_URLS: `billing=${source.url}`,
-  });
+  const storefront = await installed.start(project, 'web', urls, { ...env, SOURCE_API_URLS: `billing=${source.url}` });
   const columns = 'id, customer, total, paid';
   const untilSame = () =>
     eventually(async () => {
@@ -227,7 +224,7 @@ test('examples/webhooks: only the web process needs the secrets, and a signed ev
   const project = await installed.copyExample('webhooks');
   const secrets = { STRIPE_WEBHOOK_SECRET: SECRET, SLACK_SIGNING_SECRET: SECRET };
   await installed.start(project, 'consumer', system.urls);
-  const web = await installed.start(project, 'storefront', system.urls, secrets);
+  const web = await installed.start(project, 'web', system.urls, secrets);
   const event = { id: 'evt_1', type: 'invoice.paid', data: { object: { id: 'in_1', amount_due: 1250 } } };
   for (const status of ['accepted', 'duplicate']) {
     const response = await fetch(`${web.url}/hooks/stripe`, { method: 'POST', ...fromStripe(JSON.stringify(event)) });

@@ -24,7 +24,7 @@ export async function createBilling() {
   });
   const env = {
     ...{ RABBITMQ_URL: vhost.url, RETRY_TRANSPORT: 'ttl', BILLING_DATABASE_URL: source.url },
-    ...{ ENDPUT_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: attemptLog.url },
+    ...{ DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: attemptLog.url },
   };
   return {
     source: source.url,

@@ -36,7 +36,7 @@ export async function fillStores(
 ): Promise<QueuedMessage[]> {
   const left: QueuedMessage[] = [];
   const shared = { ...SETTINGS, RABBITMQ_URL: stores.rabbitmq };
-  const settled = { ...shared, ENDPUT_DATABASE_URL: stores.endput, ATTEMPT_LOG_URL: stores.attemptLog };
+  const settled = { ...shared, DESTINATION_DATABASE_URL: stores.endput, ATTEMPT_LOG_URL: stores.attemptLog };
   const consume = (more: Record<string, string> = {}) =>
     startConsumer({ ...settled, RETRY_DELAYS: '100ms', PAYMENT_URL: provider.url, ...more });
   const kill = async (consumer: OurProcess) => {

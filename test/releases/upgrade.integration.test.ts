@@ -81,7 +81,7 @@ test.concurrent.for(releases)('everything that release %s stored goes on and bal
     SWEEP_OVERDUE: '15s',
     SWEEP_INTERVAL: '1s',
   };
-  const destination = { ...shared, ENDPUT_DATABASE_URL: endput, ATTEMPT_LOG_URL: stores.attemptLog };
+  const destination = { ...shared, DESTINATION_DATABASE_URL: endput, ATTEMPT_LOG_URL: stores.attemptLog };
   const startSystem = (system: string, url: string) =>
     embedSource({ ...shared, SYSTEM: system, SOURCE_DATABASE_URL: url, REDIS_URL: stores.redisUrl });
   const [source1, source2, consumer] = await Promise.all([

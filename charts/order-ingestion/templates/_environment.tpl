@@ -11,14 +11,6 @@ that the chart determines. Arguments: root, name, process.
 {{- if $isDesk }}{{ $known = concat $known $table.consumer }}{{ end -}}
 {{- $settings := dict -}}
 {{- range $given := list $root.Values.settings $process.values.settings -}}
-  {{- $given = $given | default dict -}}
-  {{- /* A renamed setting is passed on under the name that the values use, and replaces both names of the level before. */ -}}
-  {{- range $name, $released := $table.releasedNames -}}
-    {{- if and (hasKey $given $name) (hasKey $given $released) (not (deepEqual (get $given $name) (get $given $released))) -}}
-      {{- printf "%s and its earlier name %s have different values. Remove one of them" $name $released | fail -}}
-    {{- end -}}
-    {{- if or (hasKey $given $name) (hasKey $given $released) }}{{ $settings = omit $settings $name $released }}{{ end -}}
-  {{- end -}}
   {{- range $name, $value := $given -}}
     {{- if has $name $known }}{{ $_ := set $settings $name $value }}{{ end -}}
   {{- end -}}
@@ -99,8 +91,8 @@ that the chart determines. Arguments: root, name, process.
 {{- if not $processes -}}
   {{- $faults = append $faults "nothing is enabled: enable the consumer or web, or add a source" -}}
 {{- end -}}
-{{- $web := include "ingestion.web" . | fromJson -}}
-{{- if and (dig "intake" "ingress" "host" "" $web) (not (dig "intake" "enabled" false $web)) -}}
+{{- $web := .Values.web -}}
+{{- if and $web.intake.ingress.host (not $web.intake.enabled) -}}
   {{- $faults = append $faults "web.intake has an Ingress, but is not enabled: set web.intake.enabled to true" -}}
 {{- end -}}
 {{- if and .Values.desk (not (and $web.enabled (regexMatch "(^| )--take[ =]" (join " " .Values.desk)))) -}}
@@ -115,8 +107,12 @@ that the chart determines. Arguments: root, name, process.
   {{- if and (has "RABBITMQ_URL" ($process.needs | default list)) (not (include "ingestion.hasBroker" $root)) -}}
     {{- $faults = append $faults (printf "%s needs RabbitMQ: remove it, or `broker: false`" $name) -}}
   {{- end -}}
+  {{- $variables := merge dict ($process.values.settings | default dict) ($process.values.env | default dict) $root.Values.settings $root.Values.env -}}
+  {{- if or (hasKey $variables "ENDPUT_DATABASE_URL") (hasKey $variables "INGESTION_ENDPUT_DATABASE_URL") -}}
+    {{- $faults = append $faults (printf "%s does not read ENDPUT_DATABASE_URL: rename it to DESTINATION_DATABASE_URL" $name) -}}
+  {{- end -}}
   {{- $missing := list -}}
-  {{- range $process.needs }}{{ if not (or (hasKey $settings .) (hasKey $settings (get $known.releasedNames .))) }}{{ $missing = append $missing . }}{{ end }}{{ end -}}
+  {{- range $process.needs }}{{ if not (hasKey $settings .) }}{{ $missing = append $missing . }}{{ end }}{{ end -}}
   {{- with $missing }}{{ $faults = append $faults (printf "%s has no %s in its settings" $name (join ", " .)) }}{{ end -}}
   {{- if $process.system -}}
     {{- $given := merge dict $settings ($process.values.env | default dict) $root.Values.env -}}

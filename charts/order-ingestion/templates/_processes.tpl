@@ -7,19 +7,14 @@
 {{ default (include "ingestion.name" .) .Values.serviceAccount.name }}
 {{- end -}}
 
-{{/* Empty without a broker. With --reuse-values, the value may be missing. */}}
+{{/* Empty without a broker. */}}
 {{- define "ingestion.hasBroker" -}}
-{{- if ne (toString .Values.broker) "false" }}true{{ end -}}
+{{- if .Values.broker }}true{{ end -}}
 {{- end -}}
 
 {{/* Empty if a Job does not migrate. The command desk migrates when it starts. */}}
 {{- define "ingestion.migrates" -}}
 {{- if and .Values.migrate.enabled (not .Values.desk) }}true{{ end -}}
-{{- end -}}
-
-{{/* The values of the web process, as a JSON object. Its Kubernetes objects keep the released name, because selectors cannot change. */}}
-{{- define "ingestion.web" -}}
-{{- mergeOverwrite (deepCopy .Values.storefront) (.Values.web | default dict) | toJson -}}
 {{- end -}}
 
 {{/*
@@ -35,11 +30,12 @@ and `isServed` says whether other pods and browsers send requests to the process
   {{- $_ := set $processes "consumer" (dict "component" "consumer" "args" (list "consumer") "values" .Values.consumer
     "port" 8003 "portSetting" "CONSUMER_HTTP_PORT" "needs" $stores) -}}
 {{- end -}}
-{{- $web := include "ingestion.web" . | fromJson -}}
+{{- $web := .Values.web -}}
+{{- /* The objects of the web process are named `storefront`, because `helm upgrade` cannot change a selector. */ -}}
 {{- if $web.enabled -}}
   {{- $_ := set $processes "storefront" (dict "component" "storefront" "values" $web
-    "args" (.Values.desk | empty | ternary (list "storefront") (prepend (.Values.desk | default list) "desk"))
-    "port" 8000 "portSetting" "WEB_HTTP_PORT" "isServed" true "metricsPort" 8004 "intakePort" ($web | dig "intake" "enabled" false | ternary 8010 0)
+    "args" (.Values.desk | empty | ternary (list "web") (prepend .Values.desk "desk"))
+    "port" 8000 "portSetting" "WEB_HTTP_PORT" "isServed" true "metricsPort" 8004 "intakePort" ($web.intake.enabled | ternary 8010 0)
     "needs" (concat $stores (list "DESK_SIGNING_SECRET" "DESK_OPERATOR_PASSWORD"))) -}}
 {{- end -}}
 {{- range $system, $values := .Values.sources -}}

@@ -3,11 +3,10 @@
 {{- $name := printf "%s-consumer" (include "ingestion.name" .) }}
 {{- $hasKeda := .Capabilities.APIVersions.Has "keda.sh/v1alpha1/ScaledObject" }}
 {{- if eq $scaling.by "queue" | or (and (eq $scaling.by "auto") $hasKeda) }}
-{{- /* With --reuse-values, Helm uses the defaults of the installed chart, which may lack these and `lanes`. */}}
-{{- $rabbitmq := $scaling.rabbitmq | default dict }}
+{{- $rabbitmq := $scaling.rabbitmq }}
 {{- if not (include "ingestion.hasBroker" .) }}{{ $rabbitmq = dict "enabled" false }}{{ end }}
-{{- $postgresql := $scaling.postgresql | default dict }}
-{{- if not (or (dig "enabled" true $rabbitmq) (dig "enabled" true $postgresql)) }}
+{{- $postgresql := $scaling.postgresql }}
+{{- if not (or $rabbitmq.enabled $postgresql.enabled) }}
 {{- fail "consumer.autoscaling has no trigger: enable rabbitmq or postgresql, or set `by` to cpu" }}
 {{- end }}
 apiVersion: keda.sh/v1alpha1
@@ -27,7 +26,7 @@ spec:
   advanced:
     horizontalPodAutoscalerConfig: { name: {{ $name }} }
   triggers:
-    {{- if dig "enabled" true $rabbitmq }}
+    {{- if $rabbitmq.enabled }}
     {{- range $lane := $scaling.lanes | default (list "primary") }}
     {{- $queue := eq $lane "primary" | ternary "primary_queue" (printf "lane_%s" $lane) | print (include "ingestion.prefix" $) }}
     - type: rabbitmq
@@ -42,8 +41,8 @@ spec:
         {{- mergeOverwrite $metadata $scaling.trigger | toYaml | nindent 8 }}
     {{- end }}
     {{- end }}
-    {{- if dig "enabled" true $postgresql }}
-    {{- /* Messages with groups, shared limits or a send time wait in the destination. Its setting may have its earlier name. */}}
+    {{- if $postgresql.enabled }}
+    {{- /* Messages with groups, shared limits or a send time wait in the destination. */}}
     {{- $consumer := (include "ingestion.processes" . | fromJson).consumer }}
     {{- $settings := include "ingestion.settings" (dict "root" . "name" "consumer" "process" $consumer) | fromJson }}
     - type: postgresql
@@ -52,7 +51,7 @@ spec:
       {{- end }}
       metadata:
         {{- if or $postgresql.urlFromEnv (not $postgresql.authenticationRef) }}
-        connectionFromEnv: {{ $postgresql.urlFromEnv | default (hasKey $settings "DESTINATION_DATABASE_URL" | ternary "DESTINATION_DATABASE_URL" "ENDPUT_DATABASE_URL") | quote }}
+        connectionFromEnv: {{ $postgresql.urlFromEnv | default "DESTINATION_DATABASE_URL" | quote }}
         {{- end }}
         {{- /* `*` stands for all lanes, including their queues in the broker. Consumers with LANES could not help the others. */}}
         query: {{ $scaling.lanes | default (list (empty $settings.LANES | ternary "*" "primary")) | join "', '" | printf "select max(ingestion.runnable_messages(lane)) from unnest(array['%s']) lane" | quote }}

@@ -1,6 +1,6 @@
 {{- if and (include "ingestion.migrates" .) (not .Values.stopped) }}
 {{- $containers := dict }}
-{{- if or .Values.consumer.enabled (include "ingestion.web" . | fromJson).enabled }}
+{{- if or .Values.consumer.enabled .Values.web.enabled }}
   {{- $_ := set $containers "destination" (dict "component" "migrate" "args" (list "migrate") "values" .Values.migrate) }}
 {{- end }}
 {{- range $name, $process := include "ingestion.processes" . | fromJson }}{{ if and $process.system (not $process.isAttached) }}

@@ -1,4 +1,8 @@
-{{- $web := include "ingestion.web" . | fromJson }}
+{{- /* This check is here because Helm renders templates in reverse order of their names, and this one is the first to read `web`. */}}
+{{- if hasKey .Values "storefront" }}
+{{- fail "storefront is not a value of this chart: rename it to web. If it comes from --reuse-values, use --reset-then-reuse-values instead" }}
+{{- end }}
+{{- $web := .Values.web }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $ours := dict "podSelector" (dict "matchLabels" (include "ingestion.selector" (dict "root" .) | fromYaml)) }}
 apiVersion: networking.k8s.io/v1
@@ -12,7 +16,7 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     # Nothing but the HTTP ports.
-    - ports: [{ port: http }, { port: metrics }{{ if dig "intake" "enabled" false $web }}, { port: intake }{{ end }}]
+    - ports: [{ port: http }, { port: metrics }{{ if $web.intake.enabled }}, { port: intake }{{ end }}]
       {{- with .Values.networkPolicy.from }}
       from: {{ append . $ours | toJson }}
       {{- end }}
@@ -21,7 +25,7 @@ spec:
     - ports: [{ port: 53, protocol: UDP }, { port: 53, protocol: TCP }]
     {{- toYaml .Values.networkPolicy.egress | nindent 4 }}
 {{- end }}
-{{- range $port, $ingress := dict "http" $web.ingress "intake" (dig "intake" "ingress" dict $web) }}
+{{- range $port, $ingress := dict "http" $web.ingress "intake" $web.intake.ingress }}
 {{- with $ingress }}{{ if and .host $web.enabled }}
 ---
 apiVersion: networking.k8s.io/v1

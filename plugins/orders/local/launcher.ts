@@ -1,6 +1,11 @@
 // Servers to run and links to show in `order-ingestion start`, for orders and the shop.
-import { type Database, databaseOf, type LauncherPart, type Server } from '../../../local/service.ts';
-import { RELEASED_SERVICES } from '../../../runtime/released-names.ts';
+import {
+  type Database,
+  databaseOf,
+  DEMONSTRATION_NAMES,
+  type LauncherPart,
+  type Server,
+} from '../../../local/service.ts';
 import { redisUrlOf } from './redis-url.ts';
 
 const redis: Server = {
@@ -31,7 +36,7 @@ function sourceDatabaseOf(source: string, index: number): Database {
   return { ...database, port: [5432, 5433][index] ?? 0 };
 }
 
-export const ordersLauncher: LauncherPart = { names: RELEASED_SERVICES, note: 'live orders; Swagger UI at /docs' };
+export const ordersLauncher: LauncherPart = { names: DEMONSTRATION_NAMES, note: 'live orders; Swagger UI at /docs' };
 
 export const sourceLauncher: LauncherPart = {
   saved: ['SIMULATED_FAILURES'],
