@@ -1,6 +1,9 @@
-// Sends a request to the management API. `fetch` cannot take certificates, so a URL that names some goes through `node:https`.
-import type { IncomingMessage } from 'node:http';
-import { text as readText } from 'node:stream/consumers';
+// Sends a request to the management API with Node's HTTP client. `fetch` cannot take certificates.
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
+import { rememberingAll } from '../runtime/remembering.ts';
 import type { TlsParameters } from '../runtime/tls-parameters.ts';
 import { readTlsOptions } from './tls.ts';
 
@@ -13,48 +16,43 @@ export interface Question {
 
 export interface Answer {
   status: number;
-  header: (lowercaseName: string) => string | undefined;
+  headers: IncomingHttpHeaders;
   text: string;
   /** The other origin to which the server has redirected us, if any. */
-  elsewhere: string | undefined;
+  elsewhere?: string;
 }
-
-export type Send = (url: URL, question: Question) => Promise<Answer>;
 
 /** How long we keep an idle connection, in milliseconds. RabbitMQ closes it after 5 s, which could hit a request that reuses it. */
 const IDLE_TIMEOUT = 4_000;
 const MAX_REDIRECTS = 20;
+const HEADERS = { 'accept-encoding': 'gzip', 'user-agent': 'order-ingestion' };
 
-export function senderFor(parameters: TlsParameters): Send {
-  if (Object.values(parameters).every((value) => value === undefined)) return sendWithFetch;
-  // Applications bundle the publisher, so it must not import what only certificates need.
-  const { Agent, get } = process.getBuiltinModule('node:https');
+const clientFor = rememberingAll((protocol: string) => {
+  // Applications bundle the publisher, which makes no HTTP requests, so it must not import these modules.
+  const { Agent, get } = process.getBuiltinModule(protocol === 'https:' ? 'node:https' : 'node:http');
   // The agent keeps connections apart by their certificates, so a renewed one gets a new connection.
-  const agent = new Agent({ keepAlive: true, timeout: IDLE_TIMEOUT, maxCachedSessions: 0 });
-  return async (first, { headers, redirect, signal }) => {
-    const options = { ...(await readTlsOptions(parameters)), agent, headers, signal };
-    for (let url = first, redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        get(url, options, resolve).on('error', reject);
-      });
-      const { statusCode: status = 0, headers: received } = response;
-      const answer = { status, header: (name: string) => received[name]?.toString(), text: await readText(response) };
-      const location = redirect === 'follow' && status >= 300 && status < 400 ? received.location : undefined;
-      if (location === undefined) return { ...answer, elsewhere: undefined };
-      url = new URL(location, url);
-      if (url.origin !== first.origin) return { ...answer, elsewhere: url.origin };
-    }
-    throw new Error('it redirects too often');
-  };
+  return { get, agent: new Agent({ keepAlive: true, timeout: IDLE_TIMEOUT, maxCachedSessions: 0 }) };
+});
+
+export async function send(first: URL, tls: TlsParameters, { headers, redirect, signal }: Question): Promise<Answer> {
+  const { get, agent } = clientFor(first.protocol);
+  const options = { ...(await readTlsOptions(tls)), agent, headers: { ...HEADERS, ...headers }, signal };
+  for (let url = first, redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      get(url, options, resolve).on('error', reject);
+    });
+    const answer = await answerOf(response);
+    const { location } = answer.headers;
+    if (redirect === 'manual' || answer.status < 300 || answer.status >= 400 || location === undefined) return answer;
+    url = new URL(location, url);
+    if (url.origin !== first.origin) return { ...answer, elsewhere: url.origin };
+  }
+  throw new Error('it redirects too often');
 }
 
-async function sendWithFetch(url: URL, question: Question): Promise<Answer> {
-  const response = await fetch(url, question);
-  const { origin } = response.redirected ? new URL(response.url) : url;
-  return {
-    status: response.status,
-    header: (name) => response.headers.get(name) ?? undefined,
-    text: await response.text(),
-    elsewhere: origin === url.origin ? undefined : origin,
-  };
+async function answerOf(response: IncomingMessage): Promise<Answer> {
+  const { statusCode: status = 0, headers } = response;
+  const bytes = await buffer(response);
+  const body = headers['content-encoding'] === 'gzip' && bytes.length > 0 ? await promisify(gunzip)(bytes) : bytes;
+  return { status, headers, text: body.toString() };
 }

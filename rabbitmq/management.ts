@@ -4,7 +4,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { type TlsParameters, tlsParametersIn, usesExternalLogin } from '../runtime/tls-parameters.ts';
 import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
-import { type Answer, type Question, type Send, senderFor } from './management-http.ts';
+import { type Answer, type Question, send } from './management-http.ts';
 import { BASIC_AUTH_OFF, LAVINMQ, NO_PASSWORD, NOT_RABBITMQ, REDIRECTS } from './management-refusals.ts';
 import { asCertificateError } from './tls.ts';
 import { type Name, realName } from './topology.ts';
@@ -56,16 +56,12 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string, nodeUrl
   const brokers = [...parse(rabbitmqUrl), ...parse(nodeUrls)];
   const [user] = brokers;
   const isGuessed = given.length === 0;
-  const targets = (isGuessed ? parse(nodeUrls).flatMap(besideBroker) : given).map((url): Target => {
-    const tls = tlsParametersFor(url, brokers);
-    return {
-      base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
-      authorization: authorizationIn(url.username === '' && user ? user : url),
-      tls,
-      send: senderFor(tls),
-      isDoubtful: isGuessed && !STANDARD_PORTS.includes(url.port),
-    };
-  });
+  const targets = (isGuessed ? parse(nodeUrls).flatMap(besideBroker) : given).map((url): Target => ({
+    base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
+    authorization: authorizationIn(url.username === '' && user ? user : url),
+    tls: tlsParametersFor(url, brokers),
+    isDoubtful: isGuessed && !STANDARD_PORTS.includes(url.port),
+  }));
   return {
     addresses: targets.map(({ base }) => base),
     isGuessed,
@@ -134,7 +130,6 @@ interface Target {
   /** Undefined if we have no password, because AMQP logs in with a certificate. */
   authorization: string | undefined;
   tls: TlsParameters;
-  send: Send;
   /** True for a guessed port that RabbitMQ does not define. Any program may listen there. */
   isDoubtful: boolean;
   /** The last check of who answers on a doubtful port. `until` is a value of `performance.now()`. */
@@ -159,21 +154,20 @@ async function request(target: Target, path: string, timeout: number): Promise<u
     if (fieldsOf(parsed).lavinmq_version !== undefined) target.isLavinMq = true;
     return parsed;
   }
-  const isRefused = status === 401 || status === 403;
-  let reason = isRefused ? refusalIn(answer, target) : undefined;
-  if (elsewhere !== undefined && (isRefused || status < 400)) reason = `${REDIRECTS} (${elsewhere})`;
+  let reason = status === 401 || status === 403 ? refusalIn(answer, target) : undefined;
+  if (elsewhere !== undefined) reason = `${REDIRECTS} (${elsewhere})`;
   throw new ManagementError(`${base} responded with ${status}: ${reason ?? reasonIn(answer.text)}`, { status });
 }
 
 async function ask(target: Target, path: string, timeout: number, question: Omit<Question, 'signal'>): Promise<Answer> {
-  const { base, send, tls } = target;
+  const { base, tls } = target;
   const signal = AbortSignal.timeout(responseTimeout(timeout));
   try {
-    return await send(new URL(`${base}/api${path}`), { ...question, signal });
+    return await send(new URL(`${base}/api${path}`), tls, { ...question, signal });
   } catch (error) {
     const refusal = asCertificateError(error, tls);
     if (refusal) throw new ManagementError(`${base} cannot be used: ${refusal.message}`, { cause: refusal });
-    // After a timeout, `node:https` only reports that the request was aborted.
+    // After a timeout, Node only reports that the request was aborted.
     const cause: unknown = signal.aborted ? signal.reason : error;
     throw new ManagementError(`${base} does not respond: ${reasonOf(cause)}`, { cause });
   }
@@ -191,13 +185,13 @@ function jsonIn({ text }: Answer, base: string): unknown {
 async function checkIdentity(target: Target, timeout: number): Promise<void> {
   // A server that only redirects to RabbitMQ must not pass.
   const answer = await ask(target, '/overview', timeout, { headers: {}, redirect: 'manual' });
-  const { status, header } = answer;
-  if (status === 401 && header('www-authenticate')?.includes('realm="RabbitMQ Management"')) return;
+  const { status, headers } = answer;
+  if (status === 401 && headers['www-authenticate']?.includes('realm="RabbitMQ Management"')) return;
   throw new ManagementError(`${target.base} responded with ${status}: ${refusalIn(answer, target) ?? NOT_RABBITMQ}`);
 }
 
-function refusalIn({ header, text }: Answer, target: Target): string | undefined {
-  if (target.isLavinMq === true || header('lavinmq-version') !== undefined) return LAVINMQ;
+function refusalIn({ headers, text }: Answer, target: Target): string | undefined {
+  if (target.isLavinMq === true || headers['lavinmq-version'] !== undefined) return LAVINMQ;
   // RabbitMQ 4.3 gives the second reason to a request without credentials. With basic authentication on, it sends a challenge instead.
   return /HTTP access denied: (basic auth disabled|no credentials)/.test(text) ? BASIC_AUTH_OFF : undefined;
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManagementError, managementOf } from './management.ts';
 
@@ -62,6 +63,16 @@ test.each([
   ['amqp://broker/%2Fa%20b', '%2Fa%20b'],
 ])('the virtual host in requests for broker %s', (rabbitmqUrl, vhost) => {
   expect(managementOf(rabbitmqUrl, '').vhost).toBe(vhost);
+});
+
+test('a long list travels compressed', async () => {
+  const server = createServer(({ headers }, response) =>
+    response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(JSON.stringify([headers['accept-encoding']]))),
+  ).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close());
+  const { get } = managementOf('amqp://127.0.0.1', `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  expect(await get('/queues')).toEqual(['gzip']);
 });
 
 test('an error names the address without its password, or the setting to use if there is no address', async () => {
