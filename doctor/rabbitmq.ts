@@ -29,12 +29,13 @@ import {
 } from '../rabbitmq/topology.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
+import { isOlderVersion } from '../runtime/versions.ts';
 import { allowPrefix, allowVirtualHost, explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 import { checkPolicies } from './policies.ts';
 
 /** The first RabbitMQ version whose quorum queues support message TTLs and at-least-once dead lettering. */
-const OLDEST = [3, 10] as const;
+const OLDEST = '3.10';
 
 /** How long to wait for the broker to confirm each probe message, in milliseconds. */
 const ALARM_TIMEOUT = 8_000;
@@ -97,9 +98,8 @@ const onlyPublishes = async (connection: BrokerConnection): Promise<boolean> =>
 
 function checkVersion(report: Report, { version }: BrokerConnection, { address, user }: Target): void {
   report.ok('connection', `${address} accepts user ${user || 'guest'}`);
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  const isOld = major < OLDEST[0] || (major === OLDEST[0] && minor < OLDEST[1]);
-  if (isOld) report.problem('version', `version ${version} is too old: upgrade it to ${OLDEST.join('.')} or later`);
+  if (isOlderVersion(version, OLDEST))
+    report.problem('version', `version ${version} is too old: upgrade it to ${OLDEST} or later`);
   else report.ok('version', `version ${version} is supported`);
 }
 

@@ -1,4 +1,5 @@
 import type { Logger } from '../runtime/logger.ts';
+import { isOlderVersion } from '../runtime/versions.ts';
 import { type Management, ManagementError } from './management.ts';
 import { orderedKey, type Queue, type Topology } from './topology.ts';
 
@@ -172,9 +173,8 @@ const CLASSIC_BEFORE_4 = new RegExp(`^(${OF_STREAMS}|${OF_QUORUM_QUEUES}|queue-l
 const CLASSIC_BEFORE_3_12_7 = new RegExp(`^(${OF_STREAMS}|delivery-limit|dead-letter-strategy|queue-leader-locator)$`);
 
 function unsupportedKeysOf(type: string, version: string): RegExp | undefined {
-  const [major = 0, minor = 0, patch = 0] = version.split('.').map((part) => Number.parseInt(part, 10));
-  if (type !== 'classic' || major !== 3) return UNSUPPORTED[type];
-  return minor < 12 || (minor === 12 && patch < 7) ? CLASSIC_BEFORE_3_12_7 : CLASSIC_BEFORE_4;
+  if (type !== 'classic' || !isOlderVersion(version, '4')) return UNSUPPORTED[type];
+  return isOlderVersion(version, '3.12.7') ? CLASSIC_BEFORE_3_12_7 : CLASSIC_BEFORE_4;
 }
 
 /**

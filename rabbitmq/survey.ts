@@ -1,6 +1,7 @@
 // A virtual host as plain data, read from the management API. `routing.ts` and `hazards/` draw their conclusions from it.
 import { fieldsOf } from '../messages/body.ts';
 import { shareReading } from '../runtime/abort.ts';
+import { isOlderVersion } from '../runtime/versions.ts';
 import { ignoreManagementError, type Management, ManagementError } from './management.ts';
 import { policiesFor, type Policy, readPolicies, settingsOf } from './policies.ts';
 
@@ -191,8 +192,8 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
     const tags = queues.get(String(name))?.consumers;
     while (tags && tags.length < Number(count)) tags.push(HIDDEN_CONSUMER);
   }
-  const { major, version = '', policies, consumers, hasRates = true } = listings;
-  const namesLastDeath = major > 3 || Number(version.split('.')[1]) >= 13;
+  const { major, version = String(major), policies, consumers, hasRates = true } = listings;
+  const namesLastDeath = !isOlderVersion(version, '3.13');
   const hasStatistics = consumers !== undefined;
   return { major, namesLastDeath, queues, exchanges, policies, hasStatistics, seesPollers: hasStatistics && hasRates };
 }

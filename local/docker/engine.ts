@@ -1,5 +1,6 @@
 import { follow } from '../../runtime/abort.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
+import { isOlderVersion } from '../../runtime/versions.ts';
 import { findOnPath, startProcess, SUCCESS } from '../services/process.ts';
 import { parsedOf } from '../../messages/body.ts';
 
@@ -87,16 +88,16 @@ export function faultOf(
   }
   if (server.Os !== undefined && server.Os !== 'linux')
     return [`the Docker engine runs ${server.Os} containers`, 'Switch it to Linux containers'];
-  if (isOlder(server.Version, OLDEST_ENGINE))
+  if (isOlderVersion(server.Version, OLDEST_ENGINE))
     return [`Docker Engine ${server.Version} is older than ${OLDEST_ENGINE}`, 'Update Docker Engine'];
   if (!compose.ok)
     return ['Docker Compose is missing', `Install Compose ${OLDEST_COMPOSE} or newer (docker-compose-plugin)`];
   const version = compose.stdout.trim();
-  if (isOlder(version, OLDEST_COMPOSE))
+  if (isOlderVersion(version, OLDEST_COMPOSE))
     return [`Docker Compose ${version} is older than ${OLDEST_COMPOSE}`, 'Update Docker Compose'];
   // The version is the second word of the output, as in "github.com/docker/buildx v0.17.1 257815a".
   const builder = (buildx.ok && buildx.stdout.split(' ')[1]) || 'none';
-  if (isOlder(version, '5') || !isOlder(builder, OLDEST_BUILDX)) return undefined;
+  if (isOlderVersion(version, '5') || !isOlderVersion(builder, OLDEST_BUILDX)) return undefined;
   const why = `Docker Compose ${version} needs Buildx ${OLDEST_BUILDX} or newer, and the installed version is ${builder}`;
   return [why, 'Install Buildx (docker-buildx-plugin, or brew install docker-buildx)'];
 }
@@ -113,7 +114,7 @@ export function warningsOf(info: string, platform = process.platform): string[] 
     );
   // On macOS and with Docker Desktop, the engine runs in a virtual machine that the network cannot reach.
   const isInNetwork = platform === 'linux' && OperatingSystem !== 'Docker Desktop';
-  if (ServerVersion && isInNetwork && isOlder(ServerVersion, SAFE_ENGINE))
+  if (ServerVersion && isInNetwork && isOlderVersion(ServerVersion, SAFE_ENGINE))
     warnings.push(
       `With Docker Engine ${ServerVersion}, other machines on the local network may be able to reach ports published on 127.0.0.1.\n` +
         `Update it to ${SAFE_ENGINE} or newer, unless you trust that network.`,
@@ -122,12 +123,6 @@ export function warningsOf(info: string, platform = process.platform): string[] 
 }
 
 const parse = <T>(text: string) => parsedOf(text, Infinity) as Partial<T> | null | undefined;
-
-/** Compares versions such as `v2.40.3-desktop.1`. A version that cannot be parsed counts as older. */
-function isOlder(version: string, oldest: string): boolean {
-  const [numbers] = /\d+(\.\d+)*/.exec(version) ?? ['0'];
-  return numbers.localeCompare(oldest, 'en', { numeric: true }) < 0;
-}
 
 const isElsewhere = (host: string): boolean =>
   /^(ssh|tcp|https?):\/\//.test(host) && !/:\/\/([^@/]*@)?(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(host);

@@ -20,7 +20,7 @@ test.each(['client.js', 'webhooks.js'])('from %s, a bundler reaches no server an
   });
   const imports = Object.values(metafile.inputs).flatMap((file) => file.imports.filter(({ external }) => external));
   const allowed =
-    /^(@opentelemetry\/api|amqplib|croner|entities\/decode|leven|ms|p-limit|node:(?!fs|child_process|http).*)$/;
+    /^(@opentelemetry\/api|amqplib|croner|entities\/decode|leven|ms|p-limit|semver\/.*|node:(?!fs|child_process|http).*)$/;
   expect(imports.map(({ path }) => path)).toContain('ms');
   expect(imports.filter(({ path }) => !allowed.test(path))).toEqual([]);
 });
