@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { inColumns } from '../runtime/logger.ts';
+import { inColumns } from '../runtime/columns.ts';
 import { checksumOf, verifyChecksum } from './checksum.ts';
 import { type Surroundings, sum } from './machine.ts';
 import { type BenchResult, type ScenarioResult, whyNotSteady } from './result.ts';

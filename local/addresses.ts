@@ -3,7 +3,7 @@ import type { Config } from '../config/define.ts';
 import { sampleOf } from '../messages/sample.ts';
 import { ADDRESS_FILE, dataFolder } from '../runtime/data-folder.ts';
 import { withoutPassword } from '../runtime/url-login.ts';
-import { inColumns } from '../runtime/logger.ts';
+import { inColumns } from '../runtime/columns.ts';
 import { BY_MAKE, commandLine } from './command-line.ts';
 import { isWeb, numbered, type Running } from './layout.ts';
 import { USER } from './service.ts';

@@ -88,11 +88,3 @@ function standardOutput(): DestinationStream & { flushSync?: () => void } {
   const bytes = destination({ dest: 1, sync: false, contentMode: 'buffer' });
   return { write: (line) => bytes.write(Buffer.from(line) as unknown as string), flushSync: () => bytes.flushSync() };
 }
-
-/** Aligns rows of text in columns. If `areNumbers` is true, all columns except the first are right-aligned. */
-export function inColumns(rows: readonly (readonly string[])[], areNumbers = true): string[] {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  const align = (cell: string, column: number) =>
-    column > 0 && areNumbers ? cell.padStart(widths[column] ?? 0) : cell.padEnd(widths[column] ?? 0);
-  return rows.map((row) => row.map(align).join('   ').trimEnd());
-}

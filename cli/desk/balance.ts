@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import { inColumns } from '../../runtime/logger.ts';
+import { inColumns } from '../../runtime/columns.ts';
 import { labelOf, summaryOf } from '../../tables/verify/result.ts';
 import { createWebClient, EXIT } from './client.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';

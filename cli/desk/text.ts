@@ -1,5 +1,7 @@
 // Lays out text for a terminal. Long text is wrapped, never truncated.
 import { stripVTControlCharacters } from 'node:util';
+import widthOf from 'fast-string-width';
+import { aligned } from '../../runtime/columns.ts';
 
 /** Matches terminal control characters, line separators and bidirectional controls. */
 const CONTROLS = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
@@ -40,14 +42,6 @@ export const moment = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
 export const section = (heading: string, lines: readonly string[]): string[] =>
   lines.length === 0 ? [] : [heading, ...lines, ''];
 
-const WIDE = /[\p{Emoji_Presentation}\p{sc=Han}\p{sc=Hangul}\u3000-\u30ff\uff01-\uff60]/gu;
-const COMBINING = /[\p{Mn}\p{Cf}]/gu;
-const countOf = (pattern: RegExp, text: string): number => text.match(pattern)?.length ?? 0;
-
-/** Returns a string's display width in terminal cells. */
-const widthOf = (text: string): number =>
-  /^[ -~]*$/.test(text) ? text.length : countOf(/./gsu, text) + countOf(WIDE, text) - countOf(COMBINING, text);
-
 /** Word-wraps text. Overlong words such as URLs are never split, so that they can be copied. */
 export function wrap(text: string, width: number, indent = ''): string[] {
   const lines: string[] = [];
@@ -74,8 +68,8 @@ const GAP = '  ';
 /** Formats label/value pairs, skipping empty values. */
 export function fields(pairs: readonly (readonly [string, string | null | undefined])[], width: number): string[] {
   const given = pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
-  const longest = Math.max(...given.map(([label]) => label.length));
-  return given.flatMap(([label, value]) => hanging(`${label.padEnd(longest)}${GAP}`, value, width));
+  const labels = aligned(given.map(([label]) => label));
+  return given.flatMap(([, value], index) => hanging(`${labels[index]}${GAP}`, value, width));
 }
 
 export interface Column<Row> {
@@ -106,18 +100,12 @@ export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], wi
         title,
         ...values.map((value) => (typeof value === 'string' ? plain(value) : isText ? '' : number(value))),
       ];
-      const size = cells.reduce((most, cell) => Math.max(most, widthOf(cell)), 0);
-      return { cells, size, isText, isRight: isRight || values.some((value) => typeof value === 'number') };
+      const padded = aligned(cells, isRight || values.some((value) => typeof value === 'number'));
+      return { cells, padded, size: widthOf(padded[0] ?? ''), isText };
     });
   type Filled = (typeof columns)[number];
   const sizeOf = (some: Filled[]) => some.reduce((sum, { size }) => sum + size + GAP.length, 0);
-  const startOf = (some: Filled[], line: number) =>
-    some
-      .map(({ cells: { [line]: cell = '' }, size, isRight }) => {
-        const space = ' '.repeat(size - widthOf(cell));
-        return `${isRight ? space + cell : cell + space}${GAP}`;
-      })
-      .join('');
+  const startOf = (some: Filled[], line: number) => some.map(({ padded }) => `${padded[line]}${GAP}`).join('');
   const eachLine = (show: (line: number) => string[]) =>
     Array.from({ length: rows.length + 1 }, (_, line) => show(line)).flat();
 

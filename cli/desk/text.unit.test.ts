@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Column, escapedJson, plain, table } from './text.ts';
+import { type Column, escapedJson, plain, table, wrap } from './text.ts';
 
 const HOSTILE = '\x1b[2J\x1b]0;title\x07paid\r\n\x9b31m\u202eok\x08';
 
@@ -46,4 +46,17 @@ test.each([
 
 test('a table whose short columns do not fit becomes a list of fields', () => {
   expect(table(columns.slice(0, 3), [row], 12)).toEqual(['kind     請求', 'letters  5,000']);
+});
+
+test.each([
+  ['an emoji of several characters', '👩‍💻'],
+  ['a recent emoji', '🫠'],
+  ['vowel signs', 'ดื่ม'],
+])('the next column stays aligned after %s', (_, kind) => {
+  expect(table(columns.slice(0, 3), [{ ...row, kind }], 80)).toEqual(['kind  letters', `${kind}      5,000`]);
+});
+
+test('wrapping neither splits a URL nor composes an accent, so that both can be copied', () => {
+  const words = ['see', 'https://example.com/a/long/address', 'cafe\u0301'];
+  expect(wrap(words.join(' '), 20)).toEqual(words);
 });

@@ -23,7 +23,7 @@ import { identityOf, plainNameOf } from '../../messages/table-names.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { dataFolder } from '../../runtime/data-folder.ts';
 import { CodedError, reasonOf } from '../../runtime/errors.ts';
-import { inColumns } from '../../runtime/logger.ts';
+import { inColumns } from '../../runtime/columns.ts';
 import { counted } from '../../runtime/progress.ts';
 import { onDatabase } from '../connection.ts';
 import { print, warn } from '../output.ts';

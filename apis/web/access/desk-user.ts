@@ -11,6 +11,7 @@ import {
   writeAudit,
 } from '../../../db/destination/access/users.ts';
 import { createPool, inTransaction, type Pool } from '../../../db/pool.ts';
+import { inColumns } from '../../../runtime/columns.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
@@ -40,7 +41,7 @@ async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string>
   const logger = createLogger('desk-user', { LOG_LEVEL: 'error', LOG_FORMAT: configuration.LOG_FORMAT });
   const pool = createPool(configuration.destinationUrl, { name: 'desk-user', logger, max: 1 });
   try {
-    if (request.command === 'list') return (await listUsers(pool)).map(lineOf).join('');
+    if (request.command === 'list') return tableOf(await listUsers(pool));
     const password = fromStdin ? (await text(process.stdin)).replace(/\r?\n$/, '') : undefined;
     const known = request.command === 'add' ? undefined : await findUser(pool, request.name);
     const name = known?.name ?? request.name;
@@ -79,9 +80,15 @@ function requestOf([command, name, ...more]: string[], role: string | undefined)
   throw new Error('there is no such command');
 }
 
-function lineOf({ name, role, createdAt, disabledAt }: User): string {
-  const state = disabledAt ? `disabled since ${disabledAt.toISOString()}` : `since ${createdAt.toISOString()}`;
-  return `${name.padEnd(24)} ${role.padEnd(8)} ${state}\n`;
+function tableOf(users: readonly User[]): string {
+  const rows = users.map(({ name, role, createdAt, disabledAt }) => [
+    name,
+    role,
+    disabledAt ? `disabled since ${disabledAt.toISOString()}` : `since ${createdAt.toISOString()}`,
+  ]);
+  return inColumns(rows, false)
+    .map((line) => `${line}\n`)
+    .join('');
 }
 
 /** Atomically updates a user and ends their sessions. Resolves with the text to print. */

@@ -143,7 +143,7 @@ test('desk-user adds, changes and disables users, and ends their sessions', asyn
   expect(await sessionAt(storefront, login.token)).toBe(401);
   expect((await logIn(storefront, { name: 'vera', password: 'typed by hand' })).status).toBe(401);
   expect((await desk.deskUser(['list'])).stdout).toMatch(
-    /^operator +operator since .*\nvera +viewer +disabled since .*\n$/,
+    /^operator +operator +since .*\nvera +viewer +disabled since .*\n$/,
   );
   const entries = await desk.endput<{ action: string }>(
     `select action from audit where actor like 'desk-user (%' order by id`,
