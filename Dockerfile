@@ -1,6 +1,6 @@
 # The image `order-ingestion` runs any of our processes: the command says which one. Your project builds its own image on top of it,
 # as `demonstration` does. Build it from a clone, or from the installed package:
-#   docker build -t order-ingestion:1.8.0 node_modules/order-ingestion
+#   docker build -t order-ingestion:2.0.0 node_modules/order-ingestion
 
 FROM node:24.21.0-slim AS base
 WORKDIR /app
@@ -24,7 +24,7 @@ COPY . .
 RUN [ -e dist ] || node --input-type=module -e 'await (await import("/build/package/build/build.ts")).buildPrograms()'
 
 FROM base AS order-ingestion
-ARG VERSION=1.8.0
+ARG VERSION=2.0.0
 LABEL org.opencontainers.image.title="order-ingestion" \
       org.opencontainers.image.description="Runs background jobs on PostgreSQL, processes messages from RabbitMQ, and copies tables, with bounded retries and a dashboard for dead letters." \
       org.opencontainers.image.version="$VERSION" \

@@ -22,7 +22,7 @@ const CORE = [
 /** These unit tests check the build, the deployment files and the fault checker. Most of them run a compiler, Helm or another program. */
 const TOOLING = [
   'build/{build,types}.unit.test.ts',
-  'test/deployment/{chart,compose}.unit.test.ts',
+  'test/deployment/{chart,chart-upgrade,compose}.unit.test.ts',
   'test/faults/checker/*.unit.test.ts',
 ];
 /** These install the software of others, and depend more on its versions than on our changes. */

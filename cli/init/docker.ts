@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import manifest from '../../package.json' with { type: 'json' };
 import { findSourceConfig, isModule } from '../../config/toolchain.ts';
+import { BASE_IMAGE } from '../../local/docker/base-image.ts';
 import { chooseNames, INTAKE_IN_DOCKER, type Project, servicesOf } from '../../local/layout.ts';
 import type { Database } from '../../local/service.ts';
 import { serversPassword } from '../../local/settings.ts';
@@ -9,11 +9,9 @@ import { hasBroker } from '../../messages/message-kind.ts';
 import { isError } from '../../runtime/errors.ts';
 import { saveSourceToken } from './dot-env.ts';
 
-const IMAGE = `order-ingestion:${manifest.version}`;
-
 const DOCKERFILE = `# The image with your kinds of messages. Build the one below it first, after each update of the package:
-#   docker build -t ${IMAGE} node_modules/order-ingestion
-FROM ${IMAGE}
+#   docker build -t ${BASE_IMAGE} node_modules/order-ingestion
+FROM ${BASE_IMAGE}
 # If your kinds import further packages: USER root, RUN npm install NAME, USER node
 # .dockerignore lists the files to copy.
 COPY --chmod=755 . ./
@@ -198,7 +196,7 @@ ${broker?.volume ?? ''}${sources.volumes}`;
 const NEXT = `
 Run everything in containers:
 
-  docker build -t ${IMAGE} node_modules/order-ingestion
+  docker build -t ${BASE_IMAGE} node_modules/order-ingestion
   docker compose up --build
 
 npx order-ingestion start does both if ingestion.config.ts contains compose: 'docker-compose.yml'.

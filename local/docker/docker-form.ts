@@ -1,9 +1,8 @@
-import { realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import { ownIndex } from '../../config/own-copy.ts';
-import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { addressesOf, deskNote, firstLoginFlags, readyText, nextStep } from '../addresses.ts';
@@ -13,6 +12,7 @@ import { apiTokenIn, type Launch, writeRunning } from '../running.ts';
 import { logFolder } from '../settings.ts';
 import { ProcessError } from '../services/process.ts';
 import { checkStore, STORE_QUERY } from '../store-check.ts';
+import { BASE_IMAGE, checkBaseImage } from './base-image.ts';
 import { failedStepOutput } from './build-output.ts';
 import * as compose from './compose.ts';
 import { runDocker, warningsOf, type DockerRun } from './engine.ts';
@@ -52,6 +52,8 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     const info = await runDocker(['info', '--format', '{{json .}}'], { env, signal: stop });
     [...warningsOf(info.stdout), ...ports.notices].forEach(screen.say);
     env = { ...env, ...ports.env };
+    const dockerfile = join(ROOT, 'Dockerfile');
+    if (existsSync(dockerfile)) checkBaseImage(readFileSync(dockerfile, 'utf8'));
     await watched('the build', (run) => buildImages(images, run, screen.say));
     // Check the storage format before making any changes, so that data written by a newer release stays intact if we refuse to start.
     for (const output of await compose.askDatabases(config, STORE_QUERY, project, containers, { env, signal: stop }))
@@ -165,8 +167,7 @@ async function buildImages(images: readonly string[], run: DockerRun, say: (text
     // A user's project uses the installed package's image as its base, so build that first. In this repository, one Dockerfile builds both.
     const installed = join(dirname(ownIndex()), '..');
     if (realpathSync(installed) !== realpathSync(ROOT)) {
-      const tag = `order-ingestion:${manifest.version}`;
-      const { ok, lastLines } = await runDocker(['build', '--tag', tag, installed], { ...run, onLine });
+      const { ok, lastLines } = await runDocker(['build', '--tag', BASE_IMAGE, installed], { ...run, onLine });
       if (!ok) throw new Error(lastLines);
       // Discard this output, because the next build reuses the same step numbers.
       lines = [];

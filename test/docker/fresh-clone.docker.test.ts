@@ -9,7 +9,9 @@ import { sumOf } from '../../apis/web/storefront.fixture.ts';
 import { findDocker } from '../../local/docker/engine.ts';
 import { SUCCESS } from '../../local/services/process.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
+import { FORMAT } from '../../runtime/format.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
+import { PRETEND_OLDER_FORMAT } from '../harness/older-format.ts';
 import { queryOnce } from '../harness/query-once.ts';
 import { publishRetailOrders, RETAIL_SKIPPED } from '../harness/retail-orders.ts';
 import { call } from '../harness/system.ts';
@@ -145,8 +147,11 @@ describe('a project from init --docker', () => {
   });
   afterAll(terminal.removeProject);
 
+  let system: Awaited<ReturnType<typeof terminal.start>>;
+
   test('builds, and stores a message', async () => {
-    const { settings, exited } = await terminal.start('npx order-ingestion start');
+    system = await terminal.start('npx order-ingestion start');
+    const { settings } = system;
     const reading = { sensor: 'cellar', celsius: 11.5, at: '2026-12-19T18:00:00Z' };
     expect(
       await call({ url: settings.INGESTION_URL ?? '' }, 'POST', '/readings', reading, settings.INGESTION_TOKEN),
@@ -154,8 +159,25 @@ describe('a project from init --docker', () => {
     const stored = () =>
       queryOnce(settings.DESTINATION_DATABASE_URL ?? '', 'select sensor, celsius::float8 from readings');
     await eventually(async () => expect(await stored()).toEqual([{ sensor: 'cellar', celsius: 11.5 }]));
+  });
+
+  test('an upgrade waits for a container that was not replaced, and ends once Compose replaces all of them', async () => {
+    const { DESTINATION_DATABASE_URL: url = '', INGESTION_URL = '' } = system.settings;
+    const readFormat = () => queryOnce(url, 'select format from ingestion.store_format');
+    const replace = `WEB_PORT=${new URL(INGESTION_URL).port} docker compose up --detach --no-deps --force-recreate`;
+    await queryOnce(url, PRETEND_OLDER_FORMAT);
+    await terminal.run(`${replace} consumer`);
+    await eventually(async () =>
+      expect(await terminal.run('docker compose logs consumer')).toMatch(/older version uses the database: web on /),
+    );
+    expect(await readFormat()).not.toEqual([{ format: FORMAT.format }]);
+    await terminal.run(`${replace} --wait consumer web`);
+    expect(await readFormat()).toEqual([{ format: FORMAT.format }]);
+  });
+
+  test('stops', async () => {
     await terminal.run('npx order-ingestion stop');
-    expect(await exited).toBe(SUCCESS);
+    expect(await system.exited).toBe(SUCCESS);
   });
 
   test('says in its last lines why a build has failed, and how to run without Docker', async () => {

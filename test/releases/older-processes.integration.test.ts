@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
@@ -9,6 +8,7 @@ import { runMigrations } from '../../plugins/preset/migrate.ts';
 import { FORMAT } from '../../runtime/format.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
+import { listOlderProcess } from '../harness/older-format.ts';
 import { pgbouncer, poolerFor } from '../harness/pgbouncer.ts';
 import { recordingLogger } from '../harness/recording-logger.ts';
 import { OPEN_DESK } from '../harness/secret.ts';
@@ -20,10 +20,6 @@ const silent = pino({ level: 'silent' });
 const NO_POOLER = pgbouncer ? '' : ' (SKIPPED: PgBouncer is not installed)';
 const greet = defineKind({ name: 'greet', data: Type.Object({ name: Type.String() }), handle: () => undefined });
 
-/** A process that stays listed for the whole test, as if it renewed its row. */
-const listing = (name: string, format = 10) => `
-  insert into ingestion.processes (id, process, has_broker, lanes, seen_at, format)
-  values ('${randomUUID()}', '${name}', false, '{}', now() + interval '1 hour', ${format})`;
 const EXPIRE = `update ingestion.processes set seen_at = now() - interval '30 s'`;
 const STOP = 'delete from ingestion.processes';
 
@@ -51,7 +47,7 @@ const naming = (text: string) => ({ code: 'OLDER_PROCESS_RUNNING', message: expe
 
 test('a migration names the older processes that are running, and changes nothing until they have stopped', async () => {
   const { url, query, migrate, isUpgraded } = await restore();
-  await query(`${listing('consumer on a:1')}; ${listing('web on b:2')}`);
+  await query(`${listOlderProcess('consumer on a:1')}; ${listOlderProcess('web on b:2')}`);
   const before = await dumpDatabase(url);
   await expect(migrate()).rejects.toMatchObject(naming('consumer on a:1, web on b:2. Stop'));
   expect(await dumpDatabase(url)).toBe(before);
@@ -62,7 +58,7 @@ test('a migration names the older processes that are running, and changes nothin
 
 test('the command migrate names an older process once, and continues when that has stopped', async () => {
   const { url, query, isUpgraded } = await restore();
-  await query(listing('consumer on a:1'));
+  await query(listOlderProcess('consumer on a:1'));
   const { logger, lines } = recordingLogger();
   const { kinds } = defineConfig({ kinds: [greet], broker: false });
   const migrating = runMigrations({ env: { DESTINATION_DATABASE_URL: url }, kinds, logger });
@@ -82,7 +78,7 @@ test.each([
   const { query, migrate, connect, isUpgraded } = await restore();
   const frozen = await connect(session);
   const { rows } = await frozen.query<{ pid: number }>('select pg_backend_pid() as pid');
-  await query(`${listing(`${role} on a:1`)}; ${EXPIRE}`);
+  await query(`${listOlderProcess(`${role} on a:1`)}; ${EXPIRE}`);
   await expect(migrate()).rejects.toMatchObject(
     naming(`${role} on a:1 (not responding, but still connected with backend ${rows[0]?.pid})`),
   );
@@ -95,7 +91,7 @@ test('the sessions of applications and of waiting processes are not mistaken for
   const { query, migrate, connect, isUpgraded } = await restore();
   for (const name of ['web', 'consumer', `consumer (format ${FORMAT.format})`, `web: tasks (format ${FORMAT.format})`])
     await connect(name);
-  await query(`${listing('consumer on a:1')}; ${listing('web on a:2')}; ${EXPIRE}`);
+  await query(`${listOlderProcess('consumer on a:1')}; ${listOlderProcess('web on a:2')}; ${EXPIRE}`);
   await migrate();
   expect(await isUpgraded()).toBe(true);
 });
@@ -112,7 +108,7 @@ test.skipIf(NO_POOLER)(`behind a pooler, a process counts until its row has expi
   const { url, query, migrate, connect, isUpgraded } = await restore();
   const pooled = await poolerFor(url, 'transaction', 5);
   await connect('consumer (format 2)');
-  await query(listing('consumer on a:1'));
+  await query(listOlderProcess('consumer on a:1'));
   await expect(migrate(pooled)).rejects.toMatchObject(naming('consumer on a:1'));
   await query(EXPIRE);
   await migrate(pooled);
@@ -122,7 +118,7 @@ test.skipIf(NO_POOLER)(`behind a pooler, a process counts until its row has expi
 test('a process that joins while the migration begins holds it up, too', async () => {
   const { query, migrate, connect, isUpgraded } = await restore();
   const joining = await connect('consumer (format 2)');
-  await joining.query(`begin; ${listing('consumer on a:1')}`);
+  await joining.query(`begin; ${listOlderProcess('consumer on a:1')}`);
   const failure = migrate().catch((error: unknown) => error);
   const waits = `select from pg_locks where relation = 'ingestion.processes'::regclass and not granted
                     and database = (select oid from pg_database where datname = current_database())`;
@@ -135,8 +131,8 @@ test('a process that joins while the migration begins holds it up, too', async (
 test('a process of the previous format cannot join after the migration', async () => {
   const { query, migrate } = await restore();
   await migrate();
-  await expect(query(listing('consumer on a:1', FORMAT.format - 1))).rejects.toThrow('needs_release');
-  await query(listing('consumer on a:2', FORMAT.format));
+  await expect(query(listOlderProcess('consumer on a:1', FORMAT.format - 1))).rejects.toThrow('needs_release');
+  await query(listOlderProcess('consumer on a:2', FORMAT.format));
 });
 
 test.each([
@@ -150,7 +146,7 @@ test.each([
 
 test('new processes are not ready and leave the data alone until the older one has stopped', async () => {
   const { url, query, connect } = await restore();
-  await query(listing('consumer on a:1'));
+  await query(listOlderProcess('consumer on a:1'));
   // A process that is not ready reports why, so that the older dashboard shows it.
   const readData = async () =>
     (await dumpDatabase(url)).replaceAll(/ALTER TABLE ingestion\.\w*reports DISABLE.*?ENABLE TRIGGER USER;\n\n/gs, '');

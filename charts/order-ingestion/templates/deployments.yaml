@@ -1,4 +1,5 @@
 {{- include "ingestion.check" . }}
+{{- include "ingestion.requireStop" . }}
 {{- define "ingestion.template" -}}
 metadata:
   labels:
@@ -52,6 +53,8 @@ metadata:
   name: {{ include "ingestion.name" $ }}-{{ $name }}
   labels:
     {{- include "ingestion.labels" $arguments | nindent 4 }}
+  annotations:
+    order-ingestion/format: {{ include "ingestion.format" $ | quote }}
 spec:
   {{- if $.Values.stopped }}
   replicas: 0
