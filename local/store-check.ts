@@ -21,7 +21,7 @@ export function checkStore(output: string, env: NodeJS.ProcessEnv): void {
   if (answer.isTooOld)
     throw new UserError(
       `The database ${answer.name} was created by a version before 0.1.0 and cannot be upgraded. Nothing was changed, so that\n` +
-        `version still starts. To start with new data, run ${commandLine(env, 'clean')} first. See docs/upgrading.md.`,
+        `version still starts. To start with new data, run ${commandLine(env, 'clean')} first.`,
     );
   requireKnownFormat(`database ${answer.name}`, answer);
 }

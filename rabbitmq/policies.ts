@@ -111,7 +111,7 @@ interface Effect {
   remedy?: string | undefined;
 }
 
-/** A delivery limit this high counts as unlimited. docs/upgrading.md recommends it for queues whose limit cannot be disabled. */
+/** A delivery limit this high counts as unlimited. docs/rabbitmq/upgrading.md recommends it for queues whose limit cannot be disabled. */
 const HARMLESS_LIMIT = 1_000_000;
 
 /**

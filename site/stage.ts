@@ -21,7 +21,7 @@ const forSite = (text: string): string =>
 
 rmSync(STAGED, { recursive: true, force: true });
 const files = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'demo/README.md', 'demo/orders.md'];
-for (const path of [...files, ...filesIn('docs'), ...filesIn('upgrading')]) {
+for (const path of [...files, ...filesIn('docs')]) {
   if (path.endsWith('.md')) write(path.replace(/README\.md$/, 'index.md'), forSite(readSource(path)));
   else if (/\.(png|svg)$/.test(path)) cpSync(join(ROOT, path), join(STAGED, path));
   else if (path.endsWith('.env')) cpSync(join(ROOT, path), join(STAGED, 'public', path));

@@ -118,7 +118,7 @@ kafkaRelay:
 migrate:
   enabled: true
 
-# Stops all processes, for example to restore a backup, or before an upgrade that the old version must not run alongside.
+# Stops all processes, for example to restore a backup, or before an upgrade to a new format of the data.
 stopped: false
 
 # For each process without `resources` of its own.

@@ -15,7 +15,7 @@ process.env.VITE_EXTRA_EXTENSIONS = 'env';
 
 /** Old releases, signposts and the lists of exports would push the answers out of the first results. */
 const isSearched = (path: string) =>
-  !SIGNPOSTS.includes(path) && !/^(upgrading\/|CHANGELOG|docs\/index|docs\/reference\/api\/(client|main))/.test(path);
+  !SIGNPOSTS.includes(path) && !/^(CHANGELOG|docs\/index|docs\/reference\/api\/(client|main))/.test(path);
 
 export default {
   title: 'order-ingestion',

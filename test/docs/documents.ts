@@ -20,7 +20,7 @@ const markdownIn = (folder: string, recursive: boolean): string[] =>
 
 /** All Markdown files, starting with those in the root folder. */
 export const documents: Document[] = [
-  ...['', 'upgrading', 'contributing', 'demo', 'bench', 'examples/rabbitmq-tour'].flatMap((at) =>
+  ...['', 'contributing', 'demo', 'bench', 'examples/rabbitmq-tour'].flatMap((at) =>
     markdownIn(at, false),
   ),
   ...markdownIn('docs', true),
@@ -31,7 +31,7 @@ export const isGenerated = ({ text }: Document): boolean => text.startsWith('<!-
 
 /** These pages describe the demonstration, or explain the names of earlier releases. */
 export const ABOUT_ORDERS =
-  /^((demo|bench|upgrading|docs\/orders|docs\/reference)\/.*|docs\/upgrading\.md|CHANGELOG\.md)$/;
+  /^((demo|bench|docs\/orders|docs\/reference)\/.*|docs\/upgrading\.md|CHANGELOG\.md)$/;
 
 export function documentAt(path: string): Document {
   const found = documents.find((document) => document.path === path);
