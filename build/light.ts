@@ -35,6 +35,7 @@ const LEFT_OUT = /^(mongodb|@platformatic\/kafka|ioredis|fflate|@fastify\/swagge
 /** The files of libraries that go into `dist/libraries`, because browsers or the compiler read them. */
 const COPIED = {
   'lit-html': /^(directives\/)?[\w-]+\.js$/,
+  diff: /^libesm\/diff\/(array|base)\.js$/,
   typebox: /\.d\.mts$/,
   '@standard-schema/spec': /^dist\/index\.d\.ts$/,
 };

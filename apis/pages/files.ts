@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import compress from '@fastify/compress';
 import files from '@fastify/static';
@@ -12,10 +12,14 @@ import { ADD_SLASH, IMPORT_MAP, type Pages } from './markup.ts';
 /** The folder with the pages' scripts and styles. They are served unchanged, without a build step. */
 export const PAGE_FOLDER = fileURLToPath(new URL('browser', import.meta.url));
 
-/** The lit-html package folder, served at `/lit-html/` to match the import map. */
-export const LIT_HTML_FOLDER = IS_LIGHT
-  ? fileURLToPath(new URL('libraries/lit-html', PACKAGE_URL))
-  : dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
+const copyOf = (library: string) => fileURLToPath(new URL(`libraries/${library}`, PACKAGE_URL));
+const folderOf = (module: string) => dirname(createRequire(import.meta.url).resolve(module));
+
+/** The folders of the libraries that browsers load, by their paths in the import map. */
+export const LIBRARY_FOLDERS = {
+  '/lit-html/': IS_LIGHT ? copyOf('lit-html') : dirname(folderOf('lit-html')),
+  '/diff/': join(IS_LIGHT ? copyOf('diff') : folderOf('diff/package.json'), 'libesm'),
+};
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
 
@@ -43,7 +47,7 @@ export async function registerPages(app: FastifyInstance, { html, folders }: Pag
   await app.register(compress, { threshold: 1_024, encodings: ['br', 'gzip'], globalDecompression: false });
   // File names are not versioned, so browsers must revalidate.
   await app.register(files, { root: PAGE_FOLDER, maxAge: 0, setHeaders });
-  for (const [prefix, root] of Object.entries({ '/lit-html/': LIT_HTML_FOLDER, ...folders }))
+  for (const [prefix, root] of Object.entries({ ...LIBRARY_FOLDERS, ...folders }))
     await app.register(files, { root, prefix, maxAge: 0, setHeaders, decorateReply: false });
   for (const [path, markup] of Object.entries(html)) {
     const etag = `W/"${hashOf(markup)}"`;

@@ -34,7 +34,11 @@ describe.each(Object.keys(PAGES))('%s', (path) => {
       expect(headers['content-security-policy']).toContain(createHash('sha256').update(script).digest('base64'));
     const [, , map = ''] = inline.at(-1) ?? [];
     const { imports } = JSON.parse(map) as { imports: Record<string, string> };
-    for (const file of [imports['lit-html'], `${imports['lit-html/']}directives/repeat.js`]) {
+    for (const file of [
+      imports['lit-html'],
+      `${imports['lit-html/']}directives/repeat.js`,
+      `${imports['diff/lib/']}diff/array.js`,
+    ]) {
       const answer = await get(file ?? '', { 'accept-encoding': 'br' });
       expect(answer.headers['content-type']).toMatch(/javascript; charset=utf-8$/);
       expect(answer.headers).not.toHaveProperty('content-security-policy');

@@ -14,11 +14,17 @@ import type { Texts } from './browser/text/texts.js';
 const html = String.raw;
 
 /**
- * Tells the browser where to find lit-html and the core scripts. Plugin scripts import core scripts by their relative paths in the
+ * Tells the browser where to find the libraries and the core scripts. Plugin scripts import core scripts by their relative paths in the
  * repository, but are served from a URL that is two levels shallower. The last entry corrects those paths.
  */
-export const IMPORT_MAP =
-  '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../../apis/pages/browser/": "./" } }';
+export const IMPORT_MAP = JSON.stringify({
+  imports: {
+    'lit-html': './lit-html/lit-html.js',
+    'lit-html/': './lit-html/',
+    'diff/lib/': './diff/',
+    '../../apis/pages/browser/': './',
+  },
+});
 
 /** Adds the trailing slash that relative URLs need. A proxy may serve the home page at both `/ops` and `/ops/` without telling us. */
 export const ADD_SLASH =

@@ -20,7 +20,7 @@ const PROGRAM = `import { outcome, sendIn, startConsumer, startWeb } from 'order
   const { result } = await outcome(pool, await sendIn(pool, double, { n: 21 }), { wait: '2m' });
   const { state } = await outcome(pool, await sendIn(pool, note, {}), { wait: '2m' });
   const [{ timeout }] = (await pool.query('select * from notes')).rows;
-  const paths = ['/', '/desk', '/lit-html/lit-html.js', '/lit-html/directives/repeat.js', '/docs/', '/metrics'];
+  const paths = ['/', '/desk', '/lit-html/lit-html.js', '/lit-html/directives/repeat.js', '/diff/diff/array.js', '/diff/diff/base.js', '/docs/', '/metrics'];
   const failing = [];
   for (const path of paths) {
     const response = await fetch(web.url + path);

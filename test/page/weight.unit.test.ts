@@ -2,16 +2,16 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join, posix, relative, sep } from 'node:path';
 import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { LIT_HTML_FOLDER, PAGE_FOLDER } from '../../apis/pages/files.ts';
+import { LIBRARY_FOLDERS, PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { ALL_PAGES } from './all-pages.ts';
 
 const MAX_BYTES = 150_000;
 const PAGES = ALL_PAGES.html;
 /** Folders by the path that serves them. The last one matches every address. */
-const FOLDERS = Object.entries({ ...ALL_PAGES.folders, '/lit-html/': LIT_HTML_FOLDER, '/': PAGE_FOLDER });
+const FOLDERS = Object.entries({ ...ALL_PAGES.folders, ...LIBRARY_FOLDERS, '/': PAGE_FOLDER });
 
 async function filesOfThePage() {
-  const own = FOLDERS.filter(([, folder]) => folder !== LIT_HTML_FOLDER).map(async ([prefix, folder]) => {
+  const own = FOLDERS.filter(([prefix]) => !(prefix in LIBRARY_FOLDERS)).map(async ([prefix, folder]) => {
     const entries = await readdir(folder, { recursive: true, withFileTypes: true });
     // The build leaves out tsconfig.json.
     const paths = entries
@@ -25,7 +25,9 @@ async function filesOfThePage() {
 
 /** Resolves a module as the import map does. */
 const addressOf = (module: string) =>
-  module === 'lit-html' ? 'lit-html/lit-html.js' : module.replace(/^\/(apis\/pages\/browser\/)?/, '');
+  module === 'lit-html'
+    ? 'lit-html/lit-html.js'
+    : module.replace('diff/lib/', 'diff/').replace(/^\/(apis\/pages\/browser\/)?/, '');
 
 /** All files that a page may request, including itself: from its markup and from imports. */
 async function filesOf(page: string) {
@@ -38,7 +40,7 @@ async function filesOf(page: string) {
     found.set(name, bytes);
     // A browser does not request the modules that a JSDoc comment imports for their types.
     const code = bytes.toString().replaceAll(/\/\*\*[^]*?\*\//g, '');
-    const imports = code.matchAll(/(?:^import |\bfrom ?|\bimport\()['"]((?:\.|lit-html)[^'"]*)['"]/gm);
+    const imports = code.matchAll(/(?:^import |\bfrom ?|\bimport\()['"]((?:\.|lit-html|diff\/)[^'"]*)['"]/gm);
     const named = [...imports].map(([, file = '']) =>
       addressOf(file.startsWith('.') ? posix.join('/', posix.dirname(name), file) : file),
     );

@@ -31,7 +31,8 @@ const ROUTES = {
     ...['GET /health/live', 'GET /health/ready'],
     ...['GET /docs', 'GET /docs/static/*', 'GET /docs/static/index.html'],
     'GET /docs/static/swagger-initializer.js',
-    ...['GET /', 'GET /desk', 'GET /kind', 'GET /shop', 'GET /*', 'GET /lit-html/*', 'GET /plugins/orders/*'],
+    ...['GET /', 'GET /desk', 'GET /kind', 'GET /shop', 'GET /*', 'GET /plugins/orders/*'],
+    ...['GET /lit-html/*', 'GET /diff/*'],
     ...['POST /v0/login', 'POST /open', 'POST /hook', 'GET /hook', 'POST /pedido', 'POST /queue/neworder'],
   ],
   private: [

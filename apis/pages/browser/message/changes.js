@@ -1,6 +1,7 @@
 import { html, nothing } from 'lit-html';
-import { diffLines, readable } from '../desk/message-text.js';
+import { readable } from '../desk/message-text.js';
 import { foreignText, icon } from '../view/html.js';
+import { diffLines } from './diff.js';
 
 /** @import { Desk } from '../desk/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').LetterEvent>} LetterEvent */
