@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { minVersion, satisfies } from 'semver';
 import { expect, test } from 'vitest';
 import manifest from '../package.json' with { type: 'json' };
 import { LIGHT_DEPENDENCIES, LIGHT_ENGINES } from './light.ts';
@@ -12,17 +13,8 @@ const { packages } = JSON.parse(readFileSync(new URL('../package-lock.json', imp
   packages: Record<string, Locked>;
 };
 
-const rankOf = (version: string): number => {
-  const [major = 0, minor = 0, patch = 0] = (version.match(/\d+/g) ?? []).map(Number);
-  return major * 1e6 + minor * 1e3 + patch;
-};
-
-/** Each alternative of a range begins at its first version. Only `>=` and `*` reach into later major versions. */
-const allows = (rank: number, range = '*'): boolean =>
-  range.split('||').some((one) => rankOf(one) <= rank && (/[>*]/.test(one) || rank - rankOf(one) < 1e6));
-
 const refusing = (paths: Iterable<string>, { node }: { node: string }) =>
-  [...paths].filter((path) => !allows(rankOf(node), packages[path]?.engines?.node));
+  [...paths].filter((path) => !satisfies(minVersion(node) ?? '', packages[path]?.engines?.node ?? '*'));
 
 test('the light edition consists of at most 40 packages, which all allow its oldest Node', () => {
   const paths = new Set(Object.keys(LIGHT_DEPENDENCIES).map((name) => `node_modules/${name}`));
