@@ -11,8 +11,8 @@ export const readDotEnv = (file = join(ROOT, '.env')): { values: NodeJS.ProcessE
   readEnvFile(file, keepsHash);
 
 /**
- * Whether a # is part of the value rather than the start of a comment. Up to release 1.3.0, # always started a comment, as in
- * `MAX_ATTEMPTS=5#default`. We keep that behavior unless the # could be part of a secret.
+ * Whether a # in an unquoted value belongs to it. Node and dotenv, which may read the same file, begin a comment there, as in
+ * `MAX_ATTEMPTS=5#default`. So do we, unless the # could be part of a secret.
  */
 function keepsHash(name: string, value: string): boolean {
   const setting = findSetting(name);

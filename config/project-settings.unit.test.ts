@@ -72,13 +72,21 @@ test.each([
 
 const wide = (text: string) => Buffer.from(text, 'utf16le');
 test.each([
-  ['little-endian', wide('\ufeffONE=ä\r\nTWO=2')],
-  ['big-endian', wide('\ufeffONE=ä\r\nTWO=2').swap16()],
-  ['after UTF-8', Buffer.concat([Buffer.from('ONE=ä\r\n'), wide('TWO=2')])],
+  ['little-endian', wide('\ufeffONE=ä\r\nTWO=€я上')],
+  ['big-endian', wide('\ufeffONE=ä\r\nTWO=€я上').swap16()],
+  ['without a byte order mark', wide('ONE=ä\r\nTWO=€я上')],
+  ['after UTF-8', Buffer.concat([Buffer.from('ONE=ä\r\n'), wide('TWO=€я上')])],
+  ['before UTF-8', Buffer.concat([wide('\ufeffONE=ä\r\n'), Buffer.from('TWO=€я上')])],
 ])('UTF-16 (%s) is read, and converted before a line is added', (_, bytes) => {
-  expect(read(bytes)).toEqual({ values: { ONE: 'ä', TWO: '2' }, warnings: [expect.stringContaining('UTF-16')] });
+  expect(read(bytes)).toEqual({ values: { ONE: 'ä', TWO: '€я上' }, warnings: [expect.stringContaining('UTF-16')] });
   appendToEnvFile(file, 'THREE=3\n');
-  expect(readFileSync(file, 'utf8')).toBe('ONE=ä\r\nTWO=2\nTHREE=3\n');
+  expect(readFileSync(file, 'utf8')).toBe('ONE=ä\r\nTWO=€я上\nTHREE=3\n');
+});
+
+test('a value in Windows-1252 is named, with the advice to save the file as UTF-8', () => {
+  expect(read(Buffer.from('# für\nA=sénha\n', 'latin1')).warnings).toEqual([
+    expect.stringMatching(/^\.env, line 2: A .* save the file as UTF-8$/),
+  ]);
 });
 
 test('a variable in .env.local is reported only if it is unset, and the config or its imports use it', async () => {

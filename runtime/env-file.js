@@ -1,4 +1,4 @@
-// Parses .env files. Node's parser varies between versions and, like dotenv, silently skips lines. This is plain JavaScript with no
+// Parses .env files. Node's parser and dotenv cut a password at a #, and silently skip or join lines. This is plain JavaScript with no
 // dependencies, because local/bootstrap.js runs before packages are installed.
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -9,6 +9,8 @@ import { basename } from 'node:path';
 const INVISIBLE = /\p{Cf}/gu;
 const AT_EDGES = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu;
 const ONLY_COMMENT = /^[\s\p{Cf}]*(#|$)/u;
+/** Matches the bytes of a line in little-endian UTF-16, which begins with a byte order mark or an ASCII character. */
+const UTF_16_LINE = /((?=\xff\xfe|.\0)(?:..)*?(?:\n\0|.?$))/s;
 
 /**
  * Returns the variables in a file, which may be missing, and a warning for each suspicious line. Warnings never quote a value.
@@ -102,12 +104,14 @@ function readUnquoted(text, doubt, keepsHash) {
 /** Treats a directory as an empty file, because Python projects often have a .env directory. @param {string} file */
 const bytesOf = (file) => (existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0));
 
-/** Windows PowerShell writes UTF-16, even when appending to a UTF-8 file. In such mixed files, stripping NUL bytes recovers the ASCII text. @param {Buffer} bytes */
+/** Windows PowerShell writes UTF-16, even when appending to a UTF-8 file, so each line can have its own encoding. @param {Buffer} bytes */
 function decode(bytes) {
   const raw = bytes.toString('latin1');
-  if (raw.includes('\0') && !/\w{3}=/.test(raw))
-    return new TextDecoder(/^(\xfe\xff|\0)/.test(raw) ? 'utf-16be' : 'utf-16le').decode(bytes);
-  return Buffer.from(raw.replaceAll(/\0|\xff\xfe|\xfe\xff/g, ''), 'latin1').toString();
+  if (/^(\xfe\xff|\0)/.test(raw)) return new TextDecoder('utf-16be').decode(bytes);
+  return raw
+    .split(UTF_16_LINE)
+    .map((part, index) => new TextDecoder(index % 2 === 0 ? 'utf-8' : 'utf-16le').decode(Buffer.from(part, 'latin1')))
+    .join('');
 }
 
 /**
