@@ -1,7 +1,7 @@
 import { isAscii } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { storableText } from './failure.ts';
-import { DEEPEST_NESTING, noteOnDigits, parseJson } from './json.ts';
+import { DEEPEST_NESTING, noteOnDigits, parseAsWritten, parseJson } from './json.ts';
 import { isError } from '../runtime/errors.ts';
 
 export { DEEPEST_NESTING };
@@ -44,11 +44,11 @@ export const isBodyError = (thrown: unknown): thrown is BodyError =>
  * Parses a JSON body, returning numbers as strings if they would lose precision. Throws a `BodyError` if the body is too large, too deeply
  * nested, or not valid UTF-8 or JSON. For a string body, `limit` counts characters, which only matches the byte count for ASCII.
  */
-export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknown {
+export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES, parse = parseJson): unknown {
   if (body.length > limit) throw new BodyTooLargeError(`the body has ${body.length} bytes, the limit is ${limit}`);
   let parsed: unknown;
   try {
-    parsed = parseJson(typeof body === 'string' ? body : isAscii(body) ? body.toString('latin1') : utf8.decode(body));
+    parsed = parse(typeof body === 'string' ? body : isAscii(body) ? body.toString('latin1') : utf8.decode(body));
   } catch (error) {
     throw new BodyError(`the body is not JSON: ${isError(error) ? error.message : String(error)}`);
   }
@@ -106,17 +106,17 @@ export function isDeeperThan(value: unknown, levels: number): boolean {
 }
 
 /** Like `parseBody`, but returns undefined instead of throwing. */
-export function parsedOf(body: Buffer | string, limit?: number): unknown {
+export function parsedOf(body: Buffer | string, limit?: number, parse = parseJson): unknown {
   try {
-    return parseBody(body, limit);
+    return parseBody(body, limit, parse);
   } catch {
     return undefined;
   }
 }
 
-/** Like `parsedOf`, but uses the size limit for bodies stored in the destination. */
-export const parsedOfKept = (messageId: string, body: Buffer | string): unknown =>
-  parsedOf(body, limitOfKept(messageId, body));
+/** Like `parsedOf`, but uses the size limit for bodies stored in the destination, and keeps the spelling of numbers for `writeJson`. */
+export const parsedOfKept = (messageId: string, body: Buffer | string, parse = parseAsWritten): unknown =>
+  parsedOf(body, limitOfKept(messageId, body), parse);
 
 /** Returns an unvalidated body's `message_id` if it is a canonical lowercase UUID. */
 export function claimedMessageId(body: unknown): string | undefined {

@@ -210,8 +210,11 @@ const ESCAPES: Rewrite = [
   },
 ];
 
+/** Resolves one layer of escapes, such as `&#252;`, `\u00fc` and `%C3%BC`. */
+export const unescaped = (text: string): string => text.replace(...ESCAPES);
+
 function layersOf(text: string, layers = MAX_LAYERS): string[] {
-  const decoded = layers === 0 ? text : text.replace(...ESCAPES);
+  const decoded = layers === 0 ? text : unescaped(text);
   return decoded === text ? [text] : [text, ...layersOf(decoded, layers - 1)];
 }
 

@@ -5,7 +5,7 @@ import { outlineOf } from './cause.ts';
 import { credentialsOf, hideCredentials } from './credentials.ts';
 import { type Failure, LONGEST_STACK, RESUMES_AFTER, storableError } from './failure.ts';
 import { createFinder, maskSpans, SHORT } from './find-values.ts';
-import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
+import { inheritLongNumbers, parseAsWritten, writeJson } from './json.ts';
 import { findNamedValues } from './named-values.ts';
 import { HIDDEN } from '../runtime/added-values.ts';
 import { isError } from '../runtime/errors.ts';
@@ -42,7 +42,7 @@ const isObject = (value: unknown): value is Record<string, unknown> => typeof va
 export function jsonIn(text: string): object | undefined {
   if (!/^\s*["[{]/.test(text)) return undefined;
   try {
-    const parsed = parseJson(text.trim());
+    const parsed = parseAsWritten(text.trim());
     return typeof parsed === 'string' ? jsonIn(parsed) : fieldsOf(parsed);
   } catch {
     return undefined;
@@ -103,6 +103,7 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
     Object.assign(shown.received, {
       bytes: undefined,
       text: undefined,
+      storedData: undefined,
       rawProperties: undefined,
       error: typeof error === 'string' ? maskUnknown(error) : error,
     });

@@ -4,6 +4,8 @@ import { sharedByCopies } from '../runtime/copies.ts';
 
 /** Matches numbers that may not fit in a double: 16 or more digits, or a three-digit exponent. Can also match inside strings. */
 const LONG_NUMBER = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
+/** Matches the other numbers that JavaScript may write differently, such as 2.0, 1e3, 0.0000001 and -0. Can also match inside strings. */
+const UNUSUAL_NUMBER = /[:,[]\s*(?:-0|0\.0{6}|-?\d+(?:\.\d*0\b|(?:\.\d+)?[eE]))/;
 const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** Matches long integers of up to 21 digits. JavaScript writes larger ones with an exponent. */
 const LONG_INTEGER = /^-?\d{16,21}$/;
@@ -19,12 +21,18 @@ export interface LongNumber {
 
 /**
  * Tracks which strings were long numbers in the JSON. Every object or array with such a number at any depth has an entry, which maps its
- * own long-number fields to their digits. The map is global because a kind may come from another copy of this package.
+ * own long-number fields to their digits. `withSpellings` adds the numbers that JavaScript would only write differently.
+ * The map is global because a kind may come from another copy of this package.
  */
 const marks = sharedByCopies('long numbers', new WeakMap<object, Map<string, string>>());
 const marksOf = (value: unknown) => marks.get(value as object);
 const isMarked = (holder: unknown, key: string, value: unknown): value is string =>
   typeof value === 'string' && marksOf(holder)?.get(key) === value;
+
+function writtenAs(holder: unknown, key: string, value: unknown): string | undefined {
+  const digits = marksOf(holder)?.get(key);
+  return digits === value || (digits !== undefined && Number(digits) === value) ? digits : undefined;
+}
 
 /** Depth is capped because `JSON.parse` accepts bodies nested thousands of levels deep that `JSON.stringify` cannot serialize. */
 export const DEEPEST_NESTING = 500;
@@ -39,18 +47,37 @@ export function parseJson(text: string): unknown {
   return exact;
 }
 
+/** Like `parseJson`, but `writeJson` will write all numbers as they were written, such as 2.0 and 149.90. Use it for what people read. */
+export const parseAsWritten = (text: string): unknown => withSpellings(parseJson(text), text);
+
+/** Records how the numbers of a value from `parseJson` are spelled in its text. They stay numbers. Returns the value. */
+export function withSpellings(parsed: unknown, text: string): unknown {
+  if (!UNUSUAL_NUMBER.test(text) && !LONG_NUMBER.test(text)) return parsed;
+  const quoted = replaceTokens(text, (number) => (String(Number(number)) === number ? number : `"${number}"`));
+  if (quoted !== text) mark(parsed as Fields, JSON.parse(quoted) as Fields, DEEPEST_NESTING);
+  return parsed;
+}
+
+/** Returns the text of a field that is a number. */
+export function spellingOf(holder: object, key: string): string {
+  const value = (holder as Fields)[key];
+  return writtenAs(holder, key, value) ?? String(value);
+}
+
 export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
 
-/** Records in `marks` which strings stand for long numbers, by comparing a lossless parse with a plain one. Returns true if there are any. */
-function mark(exact: Fields, rounded: Fields, levels: number): boolean {
+/** Records in `marks` the fields that are a string in one parse of a text, and a number in the other. Returns true if there are any. */
+function mark(target: Fields, other: Fields, levels: number): boolean {
   let own: Map<string, string> | undefined;
-  for (const key in exact) {
-    const value = exact[key];
-    if (typeof value === 'string' && typeof rounded[key] === 'number') (own ??= new Map()).set(key, value);
-    else if (typeof value === 'object' && levels > 0 && mark(value as Fields, rounded[key] as Fields, levels - 1))
-      own ??= new Map();
+  for (const key in target) {
+    const value = target[key];
+    const twin = other[key];
+    if (typeof value !== typeof twin)
+      (own ??= marksOf(target) ?? new Map<string, string>()).set(key, String(typeof value === 'string' ? value : twin));
+    else if (typeof value === 'object' && levels > 0 && mark(value as Fields, twin as Fields, levels - 1))
+      own ??= marksOf(target) ?? new Map<string, string>();
   }
-  if (own) marks.set(exact, own);
+  if (own) marks.set(target, own);
   return own !== undefined;
 }
 
@@ -100,9 +127,10 @@ export function writeJson(value: unknown, replacer?: (name: string, value: unkno
   if (!replacer && !marksOf(value)) return replaceRounded(JSON.stringify(value), withExponent);
   let raw = 0;
   const written = JSON.stringify(value, function (this: unknown, name: string, field: unknown) {
-    if (!isMarked(this, name, field)) return replacer ? replacer(name, field) : field;
+    const digits = writtenAs(this, name, field);
+    if (digits === undefined) return replacer ? replacer(name, field) : field;
     raw += 1;
-    return RAW + field;
+    return RAW + digits;
   });
   const json = replaceRounded(written, withExponent);
   return raw > 0 ? json.replace(RAW_NUMBER, '$1') : json;
@@ -127,16 +155,20 @@ export const noteOnDigits = (value: unknown): string =>
     : '';
 
 /** Replaces numbers that would lose precision. */
-function replaceRounded(json: string, replace: (number: string) => string): string {
-  if (!LONG_NUMBER.test(json)) return json;
+const replaceRounded = (json: string, replace: (number: string) => string): string =>
+  LONG_NUMBER.test(json) ? replaceTokens(json, (number) => (isRounded(number) ? replace(number) : number)) : json;
+
+/** Replaces the numbers outside of strings. */
+function replaceTokens(json: string, replace: (number: string) => string): string {
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
   let replaced = '';
   let copied = 0;
   for (let found = quoteOrNumber.exec(json); found; found = quoteOrNumber.exec(json)) {
     const [token] = found;
+    const replacement = token === '"' ? token : replace(token);
     if (token === '"') quoteOrNumber.lastIndex = endOfString(json, found.index);
-    else if (isRounded(token)) {
-      replaced += json.slice(copied, found.index) + replace(token);
+    else if (replacement !== token) {
+      replaced += json.slice(copied, found.index) + replacement;
       copied = quoteOrNumber.lastIndex;
     }
   }

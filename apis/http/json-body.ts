@@ -1,8 +1,8 @@
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders } from 'node:http';
-import { TextDecoder } from 'node:util';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
+import { charsetOf, decodeText, encodingOf } from '../../messages/charsets.ts';
 import { endOfString, parseJson } from '../../messages/json.ts';
 import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
@@ -38,40 +38,23 @@ export function acceptJson(app: FastifyInstance): void {
   });
 }
 
-/**
- * Decodes the body as UTF-8 if possible, regardless of the declared charset, since other encodings are rarely valid UTF-8. Falls back to
- * the declared charset. If that fails too, throws an `ApiError`, because guessing could corrupt the data.
- */
+/** Throws an `ApiError` if the body is not in the character set that it declares, because guessing could corrupt the data. */
 function decodeBody(body: Buffer, headers: IncomingHttpHeaders): string {
   refuseCompressed(headers, body);
-  const { 'content-type': type = '' } = headers;
-  const isWide = body.subarray(0, 4).includes(0);
-  if (!isWide && isUtf8(body)) return body.toString().replace(/^\uFEFF/, '');
-  const [, announced = 'utf-8'] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(type) ?? [];
-  const decoder = decoderOf(announced, body);
-  if (decoder.encoding === 'utf-8') {
-    const actual = isWide ? 'UTF-16 or UTF-32' : 'not UTF-8';
-    const message = `The body is ${actual}. Send JSON in UTF-8, or name its encoding in the header, for example "content-type: application/json; charset=ISO-8859-1".`;
+  const label = charsetOf(headers['content-type'])?.slice(0, 100);
+  const encoding = encodingOf(body, label);
+  if (encoding === undefined)
+    throw new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', `The charset "${label}" is not supported. Send JSON in UTF-8.`);
+  // Some clients declare ISO-8859-1 by default. Any bytes fit it, so decoding would not fail.
+  if (encoding === 'windows-1252' && !isAscii(body) && isUtf8(body)) {
+    const message = `The body is UTF-8, but its content type says ${label}. Remove the charset from the header.`;
     throw new ApiError(400, 'BODY_NOT_UTF8', message);
   }
-  try {
-    // Without `stream`, Node 20 decodes Windows-1252 as Latin-1.
-    return decoder.decode(body, { stream: true });
-  } catch {
-    const message = `The body is not ${announced}, as its content type says. Send JSON in UTF-8.`;
-    throw new ApiError(400, 'BODY_NOT_UTF8', message);
-  }
-}
-
-function decoderOf(charset: string, body: Buffer): TextDecoder {
-  // JSON starts with an ASCII character or a byte order mark, so the first byte reveals the endianness.
-  const isBigEndian = body[0] === 0 || body[0] === 0xfe;
-  try {
-    return new TextDecoder(/^utf-?16$/i.test(charset) && isBigEndian ? 'utf-16be' : charset, { fatal: true });
-  } catch {
-    const message = `The charset "${charset.slice(0, 100)}" is not supported. Send JSON in UTF-8.`;
-    throw new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', message);
-  }
+  const text = decodeText(body, label);
+  // JSON has no NUL, but UTF-16 that is read as UTF-8 does.
+  if (text !== undefined && !text.slice(0, 2).includes('\0')) return text;
+  const message = `The body is not ${label ?? 'UTF-8'}. Send JSON in UTF-8, or name its encoding in the header, for example "content-type: application/json; charset=ISO-8859-1".`;
+  throw new ApiError(400, 'BODY_NOT_UTF8', message);
 }
 
 function faultOf(text: string): string {

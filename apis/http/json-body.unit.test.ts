@@ -25,12 +25,14 @@ const withCharset = (charset: string) => `application/json; charset=${charset}`;
 test.each<[string, Buffer, string]>([
   ['UTF-8', Buffer.from(NAME), 'application/json'],
   ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${NAME}`), 'application/json'],
-  ['UTF-8 that is announced as something else', Buffer.from(NAME), withCharset('ISO-8859-1')],
+  ['UTF-8 whose mark contradicts the charset', Buffer.from(`\uFEFF${NAME}`), withCharset('ISO-8859-1')],
   ['ISO-8859-1', latin1, withCharset('ISO-8859-1')],
   ['Windows-1252', latin1, withCharset('"windows-1252"')],
   ['UTF-16', utf16, withCharset('utf-16')],
   ['UTF-16 in big-endian order', Buffer.from(utf16).swap16(), withCharset('UTF-16')],
   ['UTF-16 without a byte order mark', utf16.subarray(2), withCharset('utf-16le')],
+  ['big-endian UTF-16 without a mark', Buffer.from(NAME, 'utf16le').swap16(), withCharset('utf-16')],
+  ['UTF-16 with a mark and no charset', utf16, 'application/json'],
   ['another JSON type', Buffer.from(NAME), 'application/vnd.example+json'],
 ])('JSON in %s is decoded', async (_, body, type) => {
   expect(await send(body, type)).toEqual({ status: 200, body: { name: 'João' } });
@@ -43,8 +45,9 @@ test('the euro sign and quotes of Windows-1252 are decoded', async () => {
 
 test.each<[string, Buffer | string, string, number, RegExp]>([
   ['ISO-8859-1 without a charset', latin1, 'application/json', 400, /not UTF-8\. Send JSON in UTF-8, or name/],
-  ['ISO-8859-1 that is announced as UTF-8', latin1, withCharset('utf-8'), 400, /not UTF-8\. Send JSON in UTF-8/],
-  ['UTF-16 without a charset', utf16, 'application/json', 400, /is UTF-16 or UTF-32\. Send JSON in UTF-8/],
+  ['ISO-8859-1 that is announced as UTF-8', latin1, withCharset('utf-8'), 400, /not utf-8\. Send JSON in UTF-8/],
+  ['UTF-8 that is announced as ISO-8859-1', NAME, withCharset('ISO-8859-1'), 400, /is UTF-8, but.*Remove the charset/],
+  ['UTF-16 without a mark or a charset', Buffer.from('{}', 'utf16le'), 'application/json', 400, /not UTF-8\. Send/],
   ['an unknown charset', latin1, withCharset('klingon'), 415, /"klingon" is not supported\. Send JSON in UTF-8/],
   [
     'bytes that the charset does not have',

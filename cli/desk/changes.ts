@@ -1,5 +1,4 @@
 // The `dead-letters` subcommands that start an operation.
-import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
@@ -155,19 +154,21 @@ export async function editLetter(
   const { header: headers, queue, comment } = options;
   if ((file ?? headers ?? queue) === undefined) throw mistake('Pass a file with the new body.');
   const bytes = file === undefined ? undefined : await (file === '-' ? buffer(process.stdin) : readFile(file));
-  const unreadable = (form: string) =>
-    mistake(`${file === '-' ? 'The input' : String(file)} is not ${form}. Correct it, and try again.`);
+  const name = file === '-' ? 'The input' : String(file);
+  const { decodeText } = await import('../../messages/charsets.ts');
+  const text = bytes && decodeText(bytes);
+  if (bytes && (text === undefined || text.slice(0, 2).includes('\0')))
+    throw mistake(`${name} is not UTF-8. Save it as UTF-8: we convert it to the character set of the letter.`);
   const letter = await terminal.web.get<LetterDetails>(path);
   const { cycle = letter.cycle } = options;
   let edit: string;
   if (letter.sends_back) {
-    if (bytes && !isUtf8(bytes)) throw unreadable('UTF-8');
-    edit = `"changes":${JSON.stringify({ text: bytes?.toString(), headers, queue })}`;
+    edit = `"changes":${JSON.stringify({ text, headers, queue })}`;
   } else {
-    if (!bytes || (headers ?? queue) !== undefined)
+    if (text === undefined || (headers ?? queue) !== undefined)
       throw mistake('--header and --queue are for the letters of other programs.');
-    const body = jsonIn(bytes);
-    if (body === undefined) throw unreadable('JSON');
+    const body = jsonIn(Buffer.from(text));
+    if (body === undefined) throw mistake(`${name} is not JSON. Correct it, and try again.`);
     edit = `"body":${body}`;
   }
   const command = `${JSON.stringify({ cycle, comment }).slice(0, -1)},${edit}}`;

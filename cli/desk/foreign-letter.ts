@@ -53,7 +53,8 @@ export const startOfBody = ({ format, body }: Preview): string =>
       : body;
 
 const NOTES_ON_FORMATS: Partial<Record<LetterContent['format'], string>> = {
-  binary: 'It is binary. In a config, the option decode can make it readable.',
+  binary:
+    'It is binary, or not in the character set that it declares (by default UTF-8). In a config, the option decode can make it readable.',
   too_large: `It unpacks to more than ${MAX_UNPACKED_BYTES / 2 ** 20} MiB, so we neither show nor search it.`,
   too_deep: 'It is nested too deeply to have fields.',
   hidden: 'It is not JSON, so we cannot hide single fields, and hide all of it.',

@@ -1,4 +1,5 @@
 // The fields of a letter: its routing key, its properties, its headers and the paths of its body, without the hidden ones.
+import { unescaped } from '../find-values.ts';
 import { HIDDEN, type Hide } from '../hide.ts';
 import { hasLongNumbers } from '../json.ts';
 import type { View } from './view.ts';
@@ -72,7 +73,9 @@ export function fieldsIn({ properties, headers, body, hide }: View, wanted?: rea
 
   for (const name of Object.keys(properties)) visit(name, properties, name);
   for (const name of Object.keys(headers)) visit(`header.${name}`, headers, name);
-  if (body.format === 'text') visit('body', body, 'text');
+  // XML and other text may escape its characters, so a condition can match either form.
+  if (body.format === 'text' && wanted?.some(isOfBody) !== false)
+    for (const text of new Set([body.text, unescaped(body.text)])) visit('body', { text }, 'text');
   fields.isBodyRead = body.format === 'json' && !hasTooManyValues(body.json.data);
   if (body.format === 'json' && fields.isBodyRead) visit('body', body.json, 'data');
   return fields;

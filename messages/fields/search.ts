@@ -1,7 +1,8 @@
 // Decides whether a message has the words of a search.
 import { fieldsOf } from '../body.ts';
+import { unescaped } from '../find-values.ts';
 import { jsonIn } from '../hide.ts';
-import { DEEPEST_NESTING } from '../json.ts';
+import { DEEPEST_NESTING, parseAsWritten, parseJson, spellingOf } from '../json.ts';
 import { isForeign, type Kinds } from '../message-kind.ts';
 import { type Named, type View, viewOf } from './view.ts';
 
@@ -11,15 +12,17 @@ const BOOKKEEPING = /^x-(death$|(first|last)-death-|(delivery|acquired)-count$|i
 function valuesIn(value: unknown, depth = 0): string {
   if (depth > DEEPEST_NESTING) return '';
   if (typeof value === 'string') return `${value}\n${valuesIn(jsonIn(value), depth + 1)}`;
-  if (typeof value === 'number' || typeof value === 'boolean') return String(value);
-  return Object.values(fieldsOf(value))
-    .map((part) => valuesIn(part, depth + 1))
+  if (typeof value === 'boolean') return String(value);
+  const fields = fieldsOf(value);
+  return Object.keys(fields)
+    .map((name) => (typeof fields[name] === 'number' ? spellingOf(fields, name) : valuesIn(fields[name], depth + 1)))
     .join('\n');
 }
 
 function textOf({ properties, headers, body }: View): string {
   const own = Object.entries(headers).flatMap(([name, value]) => (BOOKKEEPING.test(name) ? [] : [value]));
-  const content = body.format === 'json' ? valuesIn(body.json.data) : 'text' in body ? body.text : '';
+  const content =
+    body.format === 'json' ? valuesIn(body.json) : 'text' in body ? `${body.text}\n${unescaped(body.text)}` : '';
   // Nearly every letter has the same delivery mode.
   return `${content}\n${valuesIn([own, { ...properties, delivery_mode: undefined }])}`;
 }
@@ -62,7 +65,7 @@ export function matchOf(
   const { error, hasData } = message;
   if (error && isIn(error)) return 'error';
   if (!hasData || !body) return undefined;
-  const view = viewOf(kinds, message, body);
+  const view = viewOf(kinds, message, body, /\d/.test(words.join()) ? parseAsWritten : parseJson);
   if (isIn(textOf(view))) return 'data';
   // The database has ruled out other messages by their stored text, so counting one would reveal what its hidden body contains.
   if (!isForeign(kinds, message.kind)) return undefined;

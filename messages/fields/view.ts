@@ -2,7 +2,7 @@
 import { fieldsOf, parsedOfKept } from '../body.ts';
 import { hasCredentials, hideCredentials } from '../credentials.ts';
 import { type Hide, hideInBody } from '../hide.ts';
-import { inheritLongNumbers, writeJson } from '../json.ts';
+import { inheritLongNumbers, parseAsWritten, writeJson } from '../json.ts';
 import type { Kinds } from '../message-kind.ts';
 import { fullTypeOf, receivedOf } from '../received.ts';
 import { hideOf } from '../table-patterns.ts';
@@ -33,12 +33,13 @@ const ENVELOPE = new Set([
   'scheduled_at',
 ]);
 
-export function viewOf(kinds: Kinds, { messageId, kind }: Named, stored: Buffer): View {
-  const parsed = parsedOfKept(messageId, stored);
+/** `parseJson` is faster than the default, if the spelling of numbers does not matter. */
+export function viewOf(kinds: Kinds, { messageId, kind }: Named, stored: Buffer, parse = parseAsWritten): View {
+  const parsed = parsedOfKept(messageId, stored, parse);
   const envelope = parsed ?? stored.toString();
   const hide = hideOf(kinds, kind, fieldsOf(envelope).origin);
   const sendsBack = kinds.get(kind)?.sendsBack;
-  const foreign = sendsBack?.bodyOf(envelope);
+  const foreign = sendsBack?.bodyOf(envelope, parse);
   const isMasked = hide !== undefined || hasCredentials(envelope);
   const decoded = isMasked && foreign ? withBody(envelope, foreign) : envelope;
   const shown = hide ? hideInBody(hide, decoded) : isMasked ? hideCredentials(decoded) : envelope;

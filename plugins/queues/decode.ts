@@ -2,7 +2,7 @@
 import { decodeJson, digitsOf, type Payload } from '../../messages/incoming.ts';
 import { fieldsOf, MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import { textOf } from '../../messages/failure.ts';
-import { exactNumber, writeJson } from '../../messages/json.ts';
+import { exactNumber, withSpellings, writeJson } from '../../messages/json.ts';
 import { distinctKey } from '../../messages/keys.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import {
@@ -103,6 +103,8 @@ function openBody(
 
   const body = isDeclared ? parse(bytes) : readerOf(bytes)(delivery);
   if (!isDeclared && !looksLikeEvent(body.data)) return { read: () => body };
+  // The data is written anew, and the desk shows its numbers as they were.
+  if ('json' in body) withSpellings(body.data, body.json);
   const { data, data_base64: base64, ...attributes } = fieldsOf(body.data);
   if (typeof base64 === 'string') return { attributes, read: readerOf(Buffer.from(base64, 'base64')) };
   if (!decode) return { attributes, read: data === undefined || data === null ? noData : () => ({ data }) };

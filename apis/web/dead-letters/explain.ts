@@ -18,6 +18,7 @@ import { explain, type Group, type Sampled } from '../../../messages/explanation
 import { type Fields, fieldsIn, isWithin } from '../../../messages/fields/fields.ts';
 import { viewOf } from '../../../messages/fields/view.ts';
 import { matcherOf } from '../../../messages/fields/where.ts';
+import { parseJson } from '../../../messages/json.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 
 /** We add the `newest` letters, because an old backlog may fill the sample, and has no recovered letters among it. */
@@ -69,7 +70,7 @@ async function readSample(
   for await (const [letter, body] of withBodies(pool, letters)) {
     signal.throwIfAborted();
     if (!body) continue;
-    const view = viewOf(kinds, letter, body);
+    const view = viewOf(kinds, letter, body, parseJson);
     for (const name of kinds.get(letter.kind)?.sendsBack?.changedFieldsOf(view.envelope) ?? []) changed.add(name);
     const headers = Object.entries(view.headers).filter(([name]) => !changed.has(`header.${name}`));
     const fields = fieldsIn({ ...view, headers: Object.fromEntries(headers) });
@@ -163,7 +164,7 @@ export async function explainLetters(
       if (!scanned) continue;
       const [letter, body] = scanned;
       letters += 1;
-      if (body) counter.add(fieldsIn(viewOf(kinds, letter, body), names));
+      if (body) counter.add(fieldsIn(viewOf(kinds, letter, body, parseJson), names));
     }
   }
   const { explained, ...counted } = counter.result(isEstimate ? letters / Math.max(1, dead.length) : 1);

@@ -8,6 +8,7 @@ import { isCredentialName } from '../../../messages/credentials.ts';
 import { fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
 import { type Named, PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
 import type { Where } from '../../../messages/fields/where.ts';
+import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
@@ -43,7 +44,7 @@ export async function requireKnownFields(
   function learnFrom(letter: Named, body: Buffer | undefined): void {
     if (!body) return;
     hasLetters = true;
-    for (const name of fieldsIn(viewOf(kinds, letter, body)).values.keys()) {
+    for (const name of fieldsIn(viewOf(kinds, letter, body, parseJson)).values.keys()) {
       unseen.delete(name);
       if (names.size < MAX_SUGGESTED) names.add(name);
     }

@@ -14,6 +14,7 @@ import { named, nullable } from '../schemas.ts';
 
 const Format = Type.Enum(['json', 'text', 'binary', 'too_large', 'too_deep', 'hidden'], {
   description:
+    'json: also NDJSON and forms. binary: also a text that is not in its declared character set. ' +
     `too_large: it unpacks to more than ${MAX_UNPACKED_BYTES / 2 ** 20} MiB. too_deep: JSON with too many levels, which counts as text without fields. ` +
     'hidden: a text whose kind hides fields.',
 });
@@ -27,7 +28,7 @@ const LetterContent = named('LetterContent', {
   cut: Type.Boolean({ description: 'True if `text` has only the first mebibyte.' }),
   bytes: Type.Integer({ description: 'Its size as it arrived.' }),
   content_type: nullable(Type.String(), 'Null if the message has none.'),
-  compression: Type.Optional(Type.Enum(['gzip', 'deflate'])),
+  compression: Type.Optional(Type.Enum(['gzip', 'deflate', 'br'])),
   too_many_values: Type.Optional(
     Type.Boolean({
       description: `True if it has more than ${MAX_VALUES.toLocaleString('en-US')} values, and therefore no fields.`,

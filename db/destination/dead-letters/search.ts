@@ -3,6 +3,7 @@ import { fieldsIn, isOfBody, MAX_VALUES } from '../../../messages/fields/fields.
 import { matchOf, type Wanted } from '../../../messages/fields/search.ts';
 import { viewOf } from '../../../messages/fields/view.ts';
 import { matcherOf, type Where, wordsOf } from '../../../messages/fields/where.ts';
+import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { ifMayContain, mayShow } from '../messages/text-filter.ts';
@@ -117,7 +118,7 @@ export async function* searchLetters(
   function ofWhere(letter: Candidate, body: Buffer | undefined): 'match' | 'unread' | undefined {
     if (where.length === 0) return 'match';
     if (!body) return undefined;
-    const fields = fieldsIn(viewOf(kinds, letter, body), names);
+    const fields = fieldsIn(viewOf(kinds, letter, body, parseJson), names);
     const result = matches(fields);
     // A letter with a hidden value is not counted. The database has let it through because of that value, which the count would reveal.
     return result ? 'match' : result === undefined && !fields.isBodyRead && names.some(isOfBody) ? 'unread' : undefined;

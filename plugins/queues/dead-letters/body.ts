@@ -1,25 +1,36 @@
 // Answers the questions of `messages/fields` that need a letter's framework. Kind definitions import this module.
+import { isAscii } from 'node:buffer';
 import { fieldsOf } from '../../../messages/body.ts';
+import { encodingOf } from '../../../messages/charsets.ts';
 import { textOf } from '../../../messages/failure.ts';
-import { type LetterBody, readBytes } from '../../../messages/fields/body.ts';
-import { inheritLongNumbers, parseJson, writeJson } from '../../../messages/json.ts';
+import type { LetterBody } from '../../../messages/fields/body.ts';
+import { declaredCharset, readBytes } from '../../../messages/fields/read-bytes.ts';
+import { inheritLongNumbers, parseAsWritten, writeJson } from '../../../messages/json.ts';
 import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { type Decoding, decodeBody } from '../decode.ts';
-import { keptLetterOf } from './kept.ts';
+import { type KeptLetter, keptLetterOf } from './kept.ts';
 import { LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER } from './letter.ts';
 import { messageOfKept } from './message.ts';
 import { headersAfterRedrive } from './sending/properties.ts';
 
+/** Whether the data of the envelope, which we have read as UTF-8, is what the letter declares. */
+function readsAsUtf8(letter: KeptLetter): boolean {
+  const charset = declaredCharset(letter.properties ?? {}, '');
+  if (charset === undefined || /^utf-?8$/i.test(charset)) return true;
+  const { body } = messageOfKept(letter);
+  return isAscii(body) || encodingOf(body, charset) === 'utf-8';
+}
+
 /** Returns undefined if the message was not read from a queue. */
-export function bodyOf(envelope: unknown, decode: Decoding['decode']): LetterBody | undefined {
+export function bodyOf(envelope: unknown, decode: Decoding['decode'], parse = parseAsWritten): LetterBody | undefined {
   const letter = keptLetterOf(envelope);
   if (!letter) return undefined;
   const withoutDecode = (): LetterBody => {
     const { data } = fieldsOf(envelope);
     const bytes = Buffer.byteLength(letter.bytes, 'base64');
-    if (data !== undefined) return { format: 'json', json: inheritLongNumbers({ data }, envelope), bytes };
-    const { body, properties } = messageOfKept(letter);
-    return readBytes(body, properties);
+    if (data !== undefined && readsAsUtf8(letter))
+      return { format: 'json', json: inheritLongNumbers({ data }, envelope), bytes };
+    return readBytes(messageOfKept(letter), parse);
   };
   if (!decode) return withoutDecode();
   const message = messageOfKept(letter);
@@ -29,7 +40,7 @@ export function bodyOf(envelope: unknown, decode: Decoding['decode']): LetterBod
     const delivery = { queue, exchange: originalExchangeOf(exchange), routingKey, headers, properties };
     const content = decodeBody(body, delivery, decode);
     const text = 'json' in content ? content.json : writeJson(content.data);
-    return { format: 'json', json: parseJson(`{"data":${text}}`) as { data: unknown }, bytes: body.length };
+    return { format: 'json', json: parse(`{"data":${text}}`) as { data: unknown }, bytes: body.length };
   } catch (error) {
     return { ...withoutDecode(), decodeError: textOf(error).replace(/^from\./, '') };
   }

@@ -101,7 +101,7 @@ function kindOf(
     sendsBack: {
       ...withoutUndefined({ errorHeader, returnTo, retries }),
       watch: parseDuration(watch),
-      bodyOf: (envelope) => bodyOf(envelope, options.decode),
+      bodyOf: (envelope, parse) => bodyOf(envelope, options.decode, parse),
       changedFieldsOf: (envelope) => changedFieldsOf(envelope, errorHeader),
       exchangeOf: originalExchangeOf,
       hasDecoder: options.decode !== undefined,

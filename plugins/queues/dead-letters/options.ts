@@ -89,7 +89,7 @@ export interface DeadLettersOptions {
    */
   keep?: AnyKind['keep'];
   /**
-   * The fields and headers to hide, by name, also in the letters that we already have. A body that is not JSON is then hidden as a whole.
+   * The fields and headers to hide, by name, also in the letters that we already have. Bodies other than JSON and forms are hidden entirely.
    * Headers that look like credentials, such as `Authorization`, are always hidden. A redrive still sends the real values.
    */
   hide?: readonly string[];
@@ -97,7 +97,7 @@ export interface DeadLettersOptions {
    * Turns a body in another format, such as Protobuf, into JSON data for the desk, as `from.decode` does. It gets the bytes as they arrived,
    * and the queue and route of the death. It must be synchronous, and also applies to existing letters. A redrive still sends the original bytes.
    *
-   * @defaultValue JSON and text are shown as they are, and gzip and deflate are unpacked. That also applies if your function throws.
+   * @defaultValue JSON, forms and text are shown, and gzip, deflate and Brotli are unpacked. That also applies if your function throws.
    */
   decode?: FromOptions<unknown>['decode'];
   /**

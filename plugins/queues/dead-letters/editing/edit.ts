@@ -1,14 +1,10 @@
 // Applies an operator's correction to another program's dead letter.
-import { isUtf8 } from 'node:buffer';
-import { isDeepStrictEqual } from 'node:util';
 import type { LetterChanges, LetterDraft } from '../../../../apis/web/dead-letters/editor.ts';
-import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../../../messages/body.ts';
-import { hasCredentials, hideCredentials, restoreCredentials } from '../../../../messages/credentials.ts';
+import { BodyError } from '../../../../messages/body.ts';
+import { hasCredentials, hideCredentials } from '../../../../messages/credentials.ts';
 import { withDecodedBody } from '../../../../messages/fields/body.ts';
-import type { QueueDelivery } from '../../../../messages/from.ts';
-import { HIDDEN, hideInBody, restoreHidden } from '../../../../messages/hide.ts';
-import { decodeJson, envelopeOf } from '../../../../messages/incoming.ts';
-import { writeJson } from '../../../../messages/json.ts';
+import { HIDDEN, hideInBody } from '../../../../messages/hide.ts';
+import { envelopeOf } from '../../../../messages/incoming.ts';
 import type { AnyKind } from '../../../../messages/message-kind.ts';
 import { metadataOf, receivedOf } from '../../../../messages/received.ts';
 import {
@@ -24,9 +20,7 @@ import { contentHashesOf, LETTER_HEADER } from '../letter.ts';
 import { messageOfKept, payloadOf, propertiesOfKept } from '../message.ts';
 import { headersAfterRedrive } from '../sending/properties.ts';
 import { isShortText } from '../sending/target.ts';
-
-const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
-const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
+import { draftOfBody, editedBytes } from './body.ts';
 
 const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
 
@@ -34,26 +28,6 @@ export function letterIn(envelope: unknown): KeptLetter {
   const letter = keptLetterOf(envelope);
   if (!letter) throw new BodyError('it was not read from a queue');
   return letter;
-}
-
-const payloadIn = (envelope: unknown): string => Buffer.from(receivedOf(envelope)?.bytes ?? '', 'base64').toString();
-
-function whyBodyStays(kind: AnyKind, envelope: unknown): string | undefined {
-  const { bytes: base64, headers = {}, properties = {} } = letterIn(envelope);
-  const bytes = Buffer.from(base64, 'base64');
-  const { contentEncoding = '', contentType = '' } = properties as QueueDelivery['properties'];
-  if (headers.compression !== undefined) return 'it is compressed';
-  if (!/^(utf-?8|(us-)?ascii|identity|)$/i.test(contentEncoding)) return `it is encoded as ${contentEncoding}`;
-  if (/charset=(?!"?utf-?8)/i.test(contentType)) return 'its character set is not UTF-8';
-  if (bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
-  if (!isUtf8(bytes) || bytes.some((byte) => byte < 0x20 && ![0x09, 0x0a, 0x0d].includes(byte))) return 'it is binary';
-  const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
-  if (signature !== undefined) return `its header ${signature} would no longer match`;
-  if (SIGNED_TOKEN.test(bytes.toString())) return 'it is signed';
-  const { data } = fieldsOf(withDecodedBody(kind, envelope));
-  if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(bytes)).data, data)))
-    return 'its kind hides fields, so only plain JSON can be edited';
-  return undefined;
 }
 
 /** Whether a header would arrive as the operator has set it. A redrive sets, resets or removes the others. */
@@ -70,33 +44,12 @@ export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'qu
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
   const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : hideCredentials(envelope);
-  const refusal = whyBodyStays(kind, envelope) ?? null;
-  const textOf = () => (kind.hide ? writeJson(fieldsOf(shown).data) : payloadIn(shown));
   const headers = Object.entries(receivedOf(shown)?.headers ?? {}).flatMap(([name, value]): [string, string][] =>
     isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
       ? [[name, String(value as string | number | boolean)]]
       : [],
   );
-  return { text: refusal === null ? textOf() : null, refusal, headers: Object.fromEntries(headers) };
-}
-
-function bytesOf(kind: AnyKind, envelope: unknown, text: string): Buffer {
-  const why = whyBodyStays(kind, envelope);
-  if (why !== undefined) throw new BodyError(`the body cannot be edited, because ${why}. Have it published again`);
-  const bytes = Buffer.from(text);
-  if (bytes.toString() !== text || bytes.length > MAX_BODY_BYTES)
-    throw new BodyError(`the text must be valid Unicode of at most ${MAX_BODY_BYTES} bytes`);
-  const decoded = decodeJson(bytes);
-  const restored = () => Buffer.from(restoreCredentials(envelope, payloadIn(envelope), text));
-  const { message_id: id, data } = fieldsOf(envelope);
-  if ('error' in decoded) {
-    if (data !== undefined) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
-    return restored();
-  }
-  if (fieldsOf(decoded.data).message_id === id)
-    throw new BodyError('the text is our envelope. Give only the body that the service should receive');
-  if (!kind.hide) return restored();
-  return Buffer.from(writeJson(fieldsOf(restoreHidden(kind.hide, { data: decoded.data }, envelope)).data));
+  return { ...draftOfBody(kind, letter, envelope), headers: Object.fromEntries(headers) };
 }
 
 /** A header keeps its wire type, because services in typed languages depend on it. */
@@ -121,7 +74,7 @@ export function applyChanges(
 ): Buffer {
   const letter = letterIn(envelope);
   const { text, queue = letter.sendTo } = changes;
-  const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : bytesOf(kind, envelope, text);
+  const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : editedBytes(kind, letter, envelope, text);
   const properties = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   const [wires, shown] = [new Map(properties.headers), new Map(Object.entries(letter.headers ?? {}))];
   const { wrapper } = messageOfKept(letter);
