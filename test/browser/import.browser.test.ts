@@ -32,6 +32,9 @@ describeInChromium('the import page', (chromium) => {
     const { page, errors } = await chromium.visit(`${url}/import`);
     await expectAccessible(page);
     await chooseFile(page, 'umsatz.csv', GERMAN);
+    await page.getByRole('alert').getByText('in line 4 is not UTF-8').waitFor();
+    await expectAccessible(page);
+    await page.getByRole('combobox', { name: 'Encoding' }).selectOption('windows-1252');
     await page.getByRole('combobox', { name: 'Product' }).waitFor();
     await page.getByRole('combobox', { name: 'Product' }).selectOption('Artikel');
     await page.getByRole('combobox', { name: 'Price' }).selectOption('Preis');

@@ -33,7 +33,7 @@ export function describeUnderstood(understood: Understood): Static<typeof Unders
   const { positions, key } = table.columns;
   return {
     format: table.format,
-    encoding: table.encoding?.name ?? null,
+    encoding: table.encoding ?? null,
     delimiter: table.delimiter === undefined ? null : table.delimiter === '\t' ? 'tab' : (table.delimiter as ','),
     quotes: quotes === undefined ? null : quotes ? 'double' : 'none',
     header: table.header ?? null,

@@ -30,7 +30,7 @@ describe('a CSV file', () => {
   it.each([65_536, 1, 2, 7, 50])(
     'reads the same in pieces of %i bytes, and a broken row costs only itself',
     async (size) => {
-      expect(await rowsOf(MIXED, {}, [size])).toEqual(READ);
+      expect(await rowsOf(MIXED, { encoding: 'utf-8' }, [size])).toEqual(READ);
     },
   );
 

@@ -1,8 +1,12 @@
+import { getManyValues, none } from 'stream-chain/core';
+import { jsonParser, type Token } from 'stream-json/core/parser.js';
+import { stringer } from 'stream-json/core/stringer.js';
 import { DEEPEST_NESTING, isDeeperThan } from '../../../messages/body.ts';
+import { textOf } from '../../../messages/failure.ts';
 import { longNumbersIn, parseJson } from '../../../messages/json.ts';
 import { isLongFraction, replaceNumbers } from '../../../messages/numbers.ts';
 import { UnreadableFileError } from './file.ts';
-import type { Line } from './delimited.ts';
+import type { Line } from './lines.ts';
 import type { RejectedRow } from './rows.ts';
 
 /** The maximum object length in characters. */
@@ -56,105 +60,78 @@ export async function* readObjectLines(lines: AsyncIterable<Line[]>): AsyncGener
   }
 }
 
-/** The first pattern finds the next JSON token outside a string. The second finds the next quote or backslash inside one. */
-const TOKENS = /["{}[\],\n]|[^\s:"{}[\],]+/g;
-const IN_STRING = /["\\]/g;
+/** Yields the tokens of each piece of text, with their lines. Throws an `UnreadableFileError` if the JSON is invalid. */
+async function* readTokens(texts: AsyncIterable<string>): AsyncGenerator<{ line: number; tokens: Token[] }[]> {
+  const parse = jsonParser({ jsonStreaming: true, streamValues: false, maxPackedLength: 2 * LONGEST_OBJECT });
+  let line = 1;
+  function tokensIn(text: string | typeof none) {
+    try {
+      const tokens = parse(text as string);
+      return { line, tokens: tokens === none ? [] : getManyValues(tokens) };
+    } catch (error) {
+      throw new UnreadableFileError(
+        text === none
+          ? 'the JSON ends in the middle, or is not valid at its end. Export it again, or send all of it'
+          : `the JSON is not valid in line ${line}, or just before it (${textOf(error)}). Correct it, or export it again`,
+      );
+    }
+  }
+  for await (const piece of texts)
+    // The parser does not count lines, so it gets one at a time.
+    yield piece.split(/(?<=\n)/).map((text) => {
+      const tokens = tokensIn(text);
+      if (text.endsWith('\n')) line += 1;
+      return tokens;
+    });
+  yield [tokensIn(none)];
+}
 
 /**
  * Streams a JSON array's elements in constant memory. The array may be nested in an object, as in `{"count": 2, "orders": [...]}`. If `form` is
- * `objects`, reads concatenated objects instead. Throws an `UnreadableFileError` if the file is truncated or has more than one array of objects.
+ * `objects`, reads concatenated objects instead. Throws an `UnreadableFileError` if the file is invalid or has more than one array of objects.
  */
 export async function* readObjects(
   texts: AsyncIterable<string>,
   form: 'array' | 'objects',
 ): AsyncGenerator<(ObjectRow | RejectedRow)[]> {
-  /** The stack of open brackets. */
-  const open: string[] = [];
-  /** The bracket depth at which the row objects start. Undefined while we are outside the array that holds them. */
-  let around = form === 'objects' ? 0 : undefined;
+  let depth = 0;
+  /** The depth of the outermost open array, and whether it holds the rows. That is undefined until its first element. */
+  let list: { depth: number; hasRows?: boolean } | undefined =
+    form === 'objects' ? { depth, hasRows: true } : undefined;
   let hasTable = false;
-  let isFirst = false;
-  let inString = false;
-  let isEscaped = false;
-  let line = 1;
-  let text = '';
-  let start: { at: number; line: number } | undefined;
-  let rows: (ObjectRow | RejectedRow)[] = [];
+  /** We write each row as text again, so that `parseObject` reads the numbers of all forms. */
+  let row: { line: number; json: string; write: ReturnType<typeof stringer> } | undefined;
 
-  const finishRow = (end: number) => {
-    if (start) rows.push(toRow(start.line, text.slice(start.at, end)));
-    start = undefined;
-  };
-  const startValue = (at: number, sign: string) => {
-    if (open.length !== around || start) return;
-    if (isFirst && sign !== '{' && open.length > 1) {
-      // Skip an array of strings or numbers, which cannot hold the rows.
-      around = undefined;
-      return;
-    }
-    if (isFirst && hasTable) {
+  function holdsRows(first: Token): boolean {
+    // An inner array of strings or numbers cannot hold the rows.
+    if (depth > 1 && first.name !== 'startObject') return false;
+    if (hasTable)
       throw new UnreadableFileError('the file has more than one array of objects: send only the array with the orders');
-    }
-    isFirst = false;
-    hasTable = true;
-    start = { at, line };
-  };
-
-  const readToken = (token: string, at: number) => {
-    if (token === '}' || token === ']') {
-      if (open.length === around && form === 'array') {
-        finishRow(at);
-        around = undefined;
-      }
-      if (open.pop() !== (token === '}' ? '{' : '[')) throw new UnreadableFileError(`line ${line} is not valid JSON`);
-      if (form === 'objects' && open.length === 0) finishRow(at + 1);
-      return;
-    }
-    if (token === ',') {
-      if (open.length === around) finishRow(at);
-      return;
-    }
-    startValue(at, token);
-    if (token === '"') inString = true;
-    if (token !== '{' && token !== '[') return;
-    open.push(token);
-    if (token === '[' && around === undefined && open.indexOf('[') === open.length - 1) {
-      around = open.length;
-      isFirst = true;
-    }
-  };
-
-  for await (const piece of texts) {
-    let at = text.length;
-    text += piece;
-    while (at < text.length) {
-      if (isEscaped) {
-        isEscaped = false;
-        at += 1;
-        continue;
-      }
-      const next: RegExp = inString ? IN_STRING : TOKENS;
-      next.lastIndex = at;
-      const token: string = next.exec(text)?.[0] ?? '';
-      if (token === '') break;
-      at = next.lastIndex - token.length;
-      if (token === '\n') line += 1;
-      else if (inString) isEscaped = inString = token === '\\';
-      else readToken(token, at);
-      at += token.length;
-    }
-    const kept = start as { at: number; line: number } | undefined;
-    if (kept && text.length - kept.at > LONGEST_OBJECT * 2) {
-      throw new UnreadableFileError(`the JSON value in line ${kept.line} has more than ${LONGEST_OBJECT} characters`);
-    }
-    text = kept ? text.slice(kept.at) : '';
-    if (kept) kept.at = 0;
-    yield rows;
-    rows = [];
+    return (hasTable = true);
   }
-  if (open.length > 0 || inString) {
-    throw new UnreadableFileError(
-      'the JSON ends in the middle: the file is incomplete. Export it again, or send all of it',
-    );
+
+  function read(token: Token, line: number): ObjectRow | RejectedRow | undefined {
+    if (list?.depth === depth) {
+      if (token.name === 'endArray') list = undefined;
+      else if ((list.hasRows ??= holdsRows(token))) row = { line, json: '', write: stringer({ useValues: true }) };
+    }
+    if (token.name === 'startObject' || token.name === 'startArray') depth += 1;
+    if (token.name === 'endObject' || token.name === 'endArray') depth -= 1;
+    if (token.name === 'startArray') list ??= { depth };
+    if (row && row.json.length <= LONGEST_OBJECT) row.json += row.write(token) as string;
+    if (!row || list?.depth !== depth) return undefined;
+    const finished = toRow(row.line, row.json);
+    row = undefined;
+    return finished;
+  }
+
+  for await (const lines of readTokens(texts)) {
+    const rows: (ObjectRow | RejectedRow)[] = [];
+    for (const { line, tokens } of lines)
+      for (const token of tokens) {
+        const finished = read(token, line);
+        if (finished) rows.push(finished);
+      }
+    yield rows;
   }
 }

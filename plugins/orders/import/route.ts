@@ -10,9 +10,9 @@ import {
 } from '../../../apis/http/errors.ts';
 import type { HttpServer } from '../../../apis/http/http-server.ts';
 import type { SourceServices } from '../../../apis/source/source.ts';
+import { charsetOf, encodingNamed } from '../../../messages/charsets.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
 import { describeUnderstood, DryRun, ImportProgress, ImportResult, ImportState, RefusedFile } from './answers.ts';
-import { encodingNamed } from './encoding.ts';
 import { UnreadableFileError } from './file.ts';
 import type { ImportRequest, Imports } from './import.ts';
 import { LISTED_REJECTIONS } from './store.ts';
@@ -24,7 +24,7 @@ The body is the file itself: CSV, TSV, JSON, NDJSON or an Excel workbook (.xlsx)
     curl -X POST --data-binary @orders.csv -H 'content-type: text/csv' \\
       'http://127.0.0.1:8001/v0/orders/import?product=Description&price=UnitPrice'
 
-* **The whole file is read before anything is stored.** Encoding, delimiter, header line, decimal mark and date order are found
+* **The whole file is read before anything is stored.** Delimiter, header line, decimal mark and date order are found
   automatically, and the answer names them in \`understood\`. If two readings are possible, or hardly any row can be read, nothing is
   imported, and the answer says which query parameter to add. With \`dry_run=true\` nothing is stored in any case.
 * Rows are committed 5,000 at a time, and **committed rows stay**. Once the file has arrived, the import no longer needs its client.
@@ -32,6 +32,7 @@ The body is the file itself: CSV, TSV, JSON, NDJSON or an Excel workbook (.xlsx)
   ${LISTED_REJECTIONS} rejected rows are listed.
 * To send a file again safely, add a header \`Idempotency-Key\`: the import continues where it was interrupted, or gives the same answer again.
   Or name the columns that identify a row with \`key\`: rows that were imported before are not inserted again.
+* Text is UTF-8, unless a byte order mark, \`encoding\` or the \`charset\` of the content type says otherwise.
 * Times without a zone are UTC.`;
 
 const columnName = (text: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 200, description: text }));
@@ -206,7 +207,7 @@ const TABLES =
 
 /** Reads the file's encoding and format from the headers. Throws an `ApiError` (415) if the content type is unsupported. */
 function announcedBy({ headers }: FastifyRequest): FormatHints['announced'] {
-  const [given = '', ...parameters] = (headers['content-type'] ?? '').toLowerCase().split(';');
+  const [given = ''] = (headers['content-type'] ?? '').toLowerCase().split(';');
   const type = given.trim();
   const refuse = (message: string) => new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', message);
   if (type.startsWith('multipart/'))
@@ -217,10 +218,9 @@ function announcedBy({ headers }: FastifyRequest): FormatHints['announced'] {
     );
   }
   refuseCompressed(headers);
-  const charset = parameters.map((parameter) => /^\s*charset="?([^"\s]+)"?\s*$/.exec(parameter)?.[1]).find(Boolean);
-  const encoding = charset === undefined ? undefined : encodingNamed(charset);
+  const charset = charsetOf(headers['content-type']);
   return {
-    ...(encoding !== undefined && { charset: encoding }),
+    ...(charset !== undefined && { charset }),
     ...(type === 'text/tab-separated-values' && { format: 'tsv' as const }),
     ...(/ndjson|jsonl/.test(type) && { format: 'ndjson' as const }),
   };

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { hasLongNumbers } from '../../../messages/json.ts';
 import { type Columns, findColumns, type WantedColumns } from './columns.ts';
-import { type Dialect, type Line, readDelimited, readLines, type QuoteEvidence } from './delimited.ts';
-import { decode, detectEncoding, type Encoding } from './encoding.ts';
+import { type Dialect, readDelimited, type QuoteEvidence } from './delimited.ts';
+import { checkedEncoding, decode, wrongEncoding } from './encoding.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
 import {
   jsonFormOf,
@@ -13,6 +13,7 @@ import {
   readObjectLines,
   readObjects,
 } from './json.ts';
+import { type Line, readLines } from './lines.ts';
 import { type RejectedRow, type Row, isEmpty, textOf } from './rows.ts';
 import { recognize } from './signatures.ts';
 import { readWorkbook } from './workbook.ts';
@@ -25,7 +26,7 @@ export interface TableHints {
   delimiter?: string;
   quotes?: boolean;
   encoding?: string;
-  /** Hints from the Content-Type header. They are often wrong, so they are only used if the content is ambiguous. */
+  /** What the Content-Type header says. Its format is often wrong, so it is only used if the content is ambiguous. */
   announced?: { charset?: string; format?: 'tsv' | 'ndjson' };
   /** The header's line number, or `none`. */
   header?: number | 'none';
@@ -34,7 +35,7 @@ export interface TableHints {
 /** A format-independent view of a file as rows with named columns. */
 export interface Table {
   format: Format;
-  encoding: Encoding | undefined;
+  encoding: string | undefined;
   delimiter: string | undefined;
   /** The header's 1-based line number. Undefined if the file has no header. */
   header: number | undefined;
@@ -58,11 +59,11 @@ const DELIMITERS = [',', ';', '\t', '|'];
 /** Detects a file's format and finds its header. Throws an `UnreadableFileError` if the file is not tabular. */
 export async function openTable(file: StoredFile, hints: TableHints): Promise<Table> {
   if (recognize(file) === 'xlsx') return openWorkbook(file, hints);
-  const encoding = await detectEncoding(file, hints.encoding, hints.announced?.charset);
-  const texts = () => decode(file, encoding.name);
+  const encoding = await checkedEncoding(file, hints.encoding, hints.announced?.charset);
+  const texts = () => decode(file, encoding);
   const head = await readHead(texts());
   if (head.some(({ text }) => text.includes('\0')) && !/[a-z]{3}/i.test(head[0]?.text ?? ''))
-    throw new UnreadableFileError('the file is not text: send CSV, TSV, JSON or XLSX');
+    throw wrongEncoding('the file is UTF-16 without a byte order mark, or it is not CSV, TSV, JSON or XLSX');
   const start = head.map(({ text }) => text).join('');
   const form = jsonFormOf(start) ?? (hints.announced?.format === 'ndjson' ? 'lines' : undefined);
   if (form === undefined) return openDelimited(texts, head, encoding, hints);
@@ -90,7 +91,7 @@ async function readHead(texts: AsyncIterable<string>): Promise<Line[]> {
 async function openDelimited(
   texts: () => AsyncIterable<string>,
   head: Line[],
-  encoding: Encoding,
+  encoding: string,
   hints: TableHints,
 ): Promise<Table> {
   // Excel allows a first line such as `sep=;` that declares the delimiter.
@@ -207,7 +208,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
 async function openJson(
   texts: () => AsyncIterable<string>,
   form: JsonForm,
-  encoding: Encoding,
+  encoding: string,
   hints: TableHints,
 ): Promise<Table> {
   const objects = () => (form === 'lines' ? readObjectLines(readLines(texts())) : readObjects(texts(), form));

@@ -167,12 +167,6 @@ function warningsOf({ table }: Understood, hints: TableHints, currencies: [strin
         'Only the numbers are imported.',
     );
   }
-  const { name, example } = table.encoding ?? {};
-  if (example !== undefined) {
-    warnings.push(
-      `The file is not UTF-8 and was read as ${name}, for example ${shown(example)}. If letters are wrong, add encoding=...`,
-    );
-  }
   for (const role of ['product', 'price'] as const) {
     const position = table.columns.positions[role] ?? 0;
     if (hints.columns[role] === undefined && table.names[position]?.toLowerCase() !== role)

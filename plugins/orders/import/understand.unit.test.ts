@@ -15,11 +15,13 @@ describe('a file is read whatever program wrote it:', () => {
     ['plain CSV', 'product,price\nKäse,2.50\n"Mug, blue",1234.90\n'],
     ['old line ends, and spaces after commas', 'product, price\rKäse, 2.50\r"Mug, blue", 1234.90\r'],
     ['German Excel', GERMAN],
-    ['German Excel in Windows-1252', latin1(GERMAN)],
+    ['German Excel in Windows-1252, by the query', latin1(GERMAN), { encoding: 'windows-1252' }],
+    ['the same, by its content type', latin1(GERMAN), { announced: { charset: 'ISO-8859-1' } }],
+    ['a byte order mark that contradicts the query', `\ufeff${GERMAN}`, { encoding: 'windows-1252' }],
     ['UTF-16 with a byte order mark', Buffer.from(`\ufeff${GERMAN}`, 'utf16le')],
-    ['UTF-16 without one', Buffer.from(GERMAN, 'utf16le')],
+    ['UTF-16 without one', Buffer.from(GERMAN, 'utf16le'), { announced: { charset: 'utf-16' } }],
     ['UTF-16, big-endian', utf16be(`\ufeff${GERMAN}`)],
-    ['a wrong content type', GERMAN, { announced: { charset: 'windows-1252', format: 'tsv' } }],
+    ['a wrong content type', GERMAN, { announced: { format: 'tsv' } }],
     ['the separator in its first line', `sep=;\r\n${GERMAN}`],
     ['pipes and currency signs', 'price|product\n€ 2.50|Käse\n1,234.90 EUR|Mug, blue\n'],
     ['tabs, and spaces between thousands', 'product\tprice\nKäse\t2,50\nMug, blue\t1\u202f234,90\n'],
@@ -54,6 +56,17 @@ describe('a file is read whatever program wrote it:', () => {
     expect(rows.map((row) => (typeof row === 'string' ? row : `${row[1]} ${Number(row[2]).toFixed(2)}`))).toEqual(TWO);
   });
 
+  it('the elements of a JSON array keep their lines and their digits, and one that is not an order costs only itself', async () => {
+    const long = JSON.stringify({ product: Array(20).fill('long'.repeat(15_000)), price: 1 });
+    const file = `{"orders":[\n{"product":"Tea",\n"price":12345678901234567.89},\n7,\n${long},\n\n{"product":"Mug","price":2}]}`;
+    expect(await rowsOf(file)).toEqual([
+      [2, 'Tea', '12345678901234567.89'],
+      '4: this is not a JSON object',
+      '5: the object has more than 1048576 characters',
+      [7, 'Mug', '2'],
+    ]);
+  });
+
   it('a single order may have arrays of its own, and "price" comes before "Price"', async () => {
     const order = { product: 'Tea', Price: 9, price: 2, tags: [{ name: 'hot' }] };
     for (const json of [JSON.stringify(order), JSON.stringify(order, null, 2)])
@@ -79,21 +92,15 @@ describe('a file is read whatever program wrote it:', () => {
   });
 
   it('and the answer names what was found', async () => {
-    const { understood } = await readFile(latin1(`Report\n${GERMAN}`));
+    const { understood } = await readFile(latin1(`Report\n${GERMAN}`), { announced: { charset: 'cp1252' } });
     expect(understood).toMatchObject({
-      table: {
-        format: 'csv',
-        encoding: { name: 'windows-1252' },
-        delimiter: ';',
-        header: 2,
-        names: ['product', 'price'],
-      },
+      table: { format: 'csv', encoding: 'windows-1252', delimiter: ';', header: 2, names: ['product', 'price'] },
       ...{ decimal: 'comma', dates: undefined, quotes: true, rows: 2, lastLine: 4 },
       examples: [
         ['Käse', 'Mug, blue'],
         ['2,50', '1.234,90'],
       ],
-      warnings: [expect.stringMatching(/read as windows-1252, for example "Käse"/)],
+      warnings: [],
     });
   });
 });
@@ -138,6 +145,16 @@ describe('a file is refused as a whole, with the remedy, if', () => {
       'product,price\nTea,2,50\nMug,8,00\n',
       /0 of 2 rows.*number of columns \(3\)/,
     ],
+    ['it is in Windows-1252', latin1(GERMAN), /"K\ufffdse" in line 2 is not UTF-8.*encoding=windows-1252/],
+    ['it is UTF-16 without a mark', Buffer.from('product,price\nTea,1', 'utf16le'), /UTF-16 without.*utf-16le/],
+    [
+      'it is UTF-8, and says otherwise',
+      GERMAN,
+      /says ISO-8859-1.*encoding=utf-8/,
+      { announced: { charset: 'ISO-8859-1' } },
+    ],
+    ['its charset is unknown', GERMAN, /"klingon" of the content type/, { announced: { charset: 'klingon' } }],
+    ['it has a mark and a damaged line', latin1(`\xef\xbb\xbf${GERMAN}`), /line 2 is not UTF-8. Correct it/],
     [
       'it is Cyrillic',
       Buffer.concat([
@@ -160,6 +177,11 @@ describe('a file is refused as a whole, with the remedy, if', () => {
     ['it is a web page', '<html><table><tr><td>Tea', /web page/],
     ['it is a picture', latin1('\x89PNG\r\n\x1a\n\0\0'), /picture/],
     ['its JSON ends in the middle', '[{"product":"Tea","price":1},{"product":"M', /the JSON ends in the middle/],
+    [
+      'its JSON lacks a comma',
+      '[\n{"product":"Tea","price":1}\n{"product":"Mug"}]',
+      /not valid in line 3.*expected ','/,
+    ],
     ['it has two arrays', '{"a":[{"product":"Tea"}],"b":[{"product":"Mug"}]}', /more than one array/],
   ])('%s', async (_, file, message, hints) => {
     const refused = rowsOf(file, hints);

@@ -108,7 +108,7 @@ const filePanel = () =>
               </label>`
         }
         <p class="well fault small firm" data-tone="bad" role="alert">${failure}</p>
-        ${understood && !run.isActive() ? corrections(understood, questions) : nothing}
+        ${run.isActive() ? nothing : corrections(understood, questions)}
       </div>
     `,
   );

@@ -15,7 +15,17 @@ const READINGS = {
   quotes: ['double', 'none'],
   decimal: ['comma', 'point'],
   dates: ['dmy', 'mdy'],
-  encoding: ['utf-8', 'windows-1252', 'iso-8859-2', 'windows-1251', 'utf-16le', 'utf-16be'],
+  encoding: [
+    'utf-8',
+    'windows-1252',
+    'windows-1250',
+    'iso-8859-2',
+    'windows-1251',
+    'shift_jis',
+    'gb18030',
+    'utf-16le',
+    'utf-16be',
+  ],
 };
 
 /** Translation keys use these words in place of the delimiter characters. @type {Record<string, string>} */
@@ -58,10 +68,10 @@ export function createCorrections(page, choose) {
     });
   }
 
-  /** @param {Understood} understood @param {readonly Question[]} questions */
+  /** @param {Understood | null} understood @param {readonly Question[]} questions */
   function readings(understood, questions) {
     return Object.entries(READINGS).flatMap(([name, values]) => {
-      const value = understood[/** @type {keyof typeof READINGS} */ (name)] ?? '';
+      const value = understood?.[/** @type {keyof typeof READINGS} */ (name)] ?? '';
       const isOpen = questions.some(({ parameter }) => parameter === name);
       // Hide an option that does not affect this file.
       if (value === '' && !isOpen) return [];
@@ -76,7 +86,8 @@ export function createCorrections(page, choose) {
     });
   }
 
-  return (/** @type {Understood} */ understood, /** @type {readonly Question[]} */ questions) => html`
+  /** @param {Understood} understood @param {readonly Question[]} questions */
+  const all = (understood, questions) => html`
     <fieldset class="corrections">
       <legend class="firm">${text('columns.title')}</legend>
       ${columns(understood, questions)}
@@ -87,6 +98,14 @@ export function createCorrections(page, choose) {
       <div class="corrections">${readings(understood, questions)}</div>
     </details>
   `;
+
+  // A file in an unknown encoding has no columns yet.
+  return (/** @type {Understood | null} */ understood, /** @type {readonly Question[]} */ questions) =>
+    understood
+      ? all(understood, questions)
+      : questions.length > 0
+        ? html`<div class="corrections">${readings(null, questions)}</div>`
+        : nothing;
 }
 
 /** Renders the counts, warnings and rejected rows for an import or preview. @param {ImportPage} page @param {Result} result */
