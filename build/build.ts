@@ -1,5 +1,5 @@
 import { build, type Plugin } from 'esbuild';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };
@@ -28,7 +28,7 @@ const EXAMPLE = ['ingestion.config.ts', 'send.ts', 'post.ts', 'kinds/reading.ts'
 
 /**
  * Bundles the package's entry points, leaving dependencies external. A few large files load faster than hundreds of small ones. Resolves
- * with the output file names. Files from earlier builds are kept, because running processes may still load them.
+ * with the output file names. Scripts from earlier builds are kept, because running processes may still load them.
  */
 export async function buildPrograms(): Promise<string[]> {
   const assets = await listAssets();
@@ -103,8 +103,15 @@ export async function bundle(
     await mkdir(dirname(path), { recursive: true });
     await replaceFile(path, contents, path === join(dist, 'cli.js') ? 0o777 : 0o666);
   }
+  await removeStaleSql(dist, assets);
   const others = [...assets, 'build/build.ts', 'build/libraries.ts', 'package.json', 'tsconfig.json'];
   return { inputs: [...sources, ...others.map((path) => join(ROOT, path))], outputs: files.map(({ path }) => path) };
+}
+
+/** Processes run every SQL file in a folder, so one that an earlier build has copied must not outlive its source. */
+async function removeStaleSql(dist: string, assets: readonly string[]): Promise<void> {
+  for (const path of await readdir(dist, { recursive: true }))
+    if (path.endsWith('.sql') && !assets.includes(path)) await rm(join(dist, path), { force: true });
 }
 
 async function assetsIn(folder: string): Promise<string[]> {
