@@ -8,7 +8,6 @@ import { CodedError } from '../../runtime/errors.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
 import { describeBefore } from '../../tables/read/descriptions.ts';
 import { type SourceBatch, type SourceInlet, ServerUnavailableError } from '../../tables/read/inlet.ts';
-import { findNewFormat, OlderConsumersError, requireFormat } from './formats.ts';
 import { publicationsOf } from './publications.ts';
 import { roundsOf } from './sequence.ts';
 import type { Reports, SessionOptions } from './session.ts';
@@ -83,7 +82,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
   }
 
   /** Publishes a batch. For an ordered batch, the AMQP messages are built here, because their routing depends on the broker's current bindings. */
-  async function send(batch: SourceBatch, { publications, newFormat }: Prepared, readAt: number): Promise<void> {
+  async function send(batch: SourceBatch, publications: Publication[] | undefined, readAt: number): Promise<void> {
     const current = session ?? (await options.connect());
     if (abort.aborted) {
       // Publishing has already ended, so nothing else will close this connection.
@@ -94,13 +93,11 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     if (Date.now() - readAt > (options.retention ?? Infinity))
       throw new CodedError('RUN_OUTAGE', 'a page has waited for longer than keep. The next run reads it again');
     try {
-      if (newFormat) await requireFormat(newFormat, current, options);
       const descriptions = describeBefore(batch, current, { lanes: options.lanes, user });
       const publish: Publish = (some) => current.publisher.publishAll([...descriptions, ...some], options.outageLimit);
       const rounds = publications ? [publications] : await roundsOf(batch, current, { ...options, user });
       for (const round of rounds) await publishTraced(options, round, publish);
     } catch (error) {
-      if (error instanceof OlderConsumersError) throw error;
       session = undefined;
       void current.connection.close();
       throw error;
@@ -122,16 +119,16 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
       // The inlet no longer waits, and its reason would hide that of a later step.
       waitFor(inlet, undefined);
       const readAt = Date.now();
-      let prepared: Prepared;
+      let publications: Publication[] | undefined;
       try {
-        prepared = prepare(batch, options.lanes, user);
+        publications = batch.isSequence ? undefined : publicationsOf(batch, options.lanes, user);
       } catch (error) {
         // Let the inlet handle the error. If only one table is affected, the inlet continues with the remaining tables.
         next = await batches.throw(error);
         continue;
       }
       const startedAt = performance.now();
-      await keepTrying(() => send(batch, prepared, readAt));
+      await keepTrying(() => send(batch, publications, readAt));
       const seconds = (performance.now() - startedAt) / 1_000;
       try {
         await keepTrying(batch.confirm);
@@ -154,18 +151,6 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     either.release();
     if (session) options.onEnd(session);
   }
-}
-
-interface Prepared {
-  publications?: Publication[];
-  newFormat?: string | undefined;
-}
-
-function prepare(batch: SourceBatch, lanes: Lanes, user: string): Prepared {
-  if (batch.isSequence) return {};
-  const messages = batch.messages();
-  const publications = publicationsOf({ ...batch, messages: () => messages }, lanes, user);
-  return { publications, newFormat: findNewFormat(batch, messages, publications) };
 }
 
 const isOutage = (error: unknown): error is Error & { code: string } =>

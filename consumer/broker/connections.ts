@@ -8,6 +8,7 @@ import { usesScheduler } from '../../messages/placement.ts';
 import { type BrokerConnection, BrokerUnavailableError, openConnection } from '../../rabbitmq/connection.ts';
 import { adviseOnTimeout } from '../../rabbitmq/consumer-timeout.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
+import { bindListKeys } from '../../rabbitmq/list-keys.ts';
 import { markersOf } from '../../rabbitmq/markers.ts';
 import { shareConnections } from '../../rabbitmq/shared-connections.ts';
 import { createSubscription, type Subscription } from '../../rabbitmq/subscription.ts';
@@ -25,12 +26,9 @@ import { DestinationOutageError } from '../outage/hold.ts';
 import { sweeperTask } from './sweeper.ts';
 import { waitingCopiesTask } from '../tasks/waiting-copies.ts';
 import { releaseTask } from './untrusted.ts';
-import { formatsTask } from './formats.ts';
 import { brokerOutlet, type OutletContext } from './outlet.ts';
 import type { CarrierContext } from '../session.ts';
 
-/** Time allowed for settling an attempt after its handler times out, in milliseconds. */
-const TIME_TO_SETTLE = 5_000;
 /** How often to check that the broker still belongs to this destination, in milliseconds. */
 const PAIRING_INTERVAL = 10_000;
 
@@ -96,7 +94,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     closers.push('subscriptions', () => Promise.allSettled(subscribing.map(async (one) => (await one)[1].close())));
     const subscriptions = new Map(await Promise.all(subscribing));
     const intakes = await openIntakes(served, { ...context, broker, cutOff, connectionFor }, closers);
-    if (served.some(({ name }) => name === PRIMARY_LANE)) await announceFormats(broker, context, closers);
+    if (served.some(({ name }) => name === PRIMARY_LANE)) await announceLists(broker, context);
     lost.signal.throwIfAborted();
     const onError = (error: unknown) => {
       if (error instanceof DestinationOutageError) throw error;
@@ -129,8 +127,7 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
       ...shared,
       publishing: broker.publishing,
       interval: configuration.sweepInterval,
-      // Wait out the handler timeout, because consumers on release 1.3.0 or earlier don't claim their running attempts.
-      overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),
+      overdue: configuration.sweepOverdue,
       overdueInBacklog: Math.max(configuration.sweepOverdue, longestInFlight(configuration)),
     }),
     waitingCopiesTask({ ...shared, stop: tasks.signal }, context.copies),
@@ -159,16 +156,13 @@ function limitsOfQueue(lane: Lane, { kinds, lanes }: ConnectionsContext): Lane {
 }
 
 /** A limited lane takes no lists, because one consumer would hold many messages while the others are idle. */
-async function announceFormats({ publishing }: Broker, context: ConnectionsContext, closers: Closers): Promise<void> {
+async function announceLists({ publishing }: Broker, context: ConnectionsContext): Promise<void> {
   const takesLists = [...context.lanes.all.values()].map((lane) => {
     const { concurrency, rate } = limitsOfQueue(lane, context);
     return [lane.name, concurrency === Infinity && !rate] as const;
   });
-  const tasks = createTasks(context.logger);
-  closers.push('announcement of formats', tasks.stop);
-  const task = formatsTask(context.pool, publishing, new Map(takesLists));
-  await task.runOnce(context.cutOff);
-  tasks.start(task);
+  // During an alarm, the broker does not answer on this connection, which must not delay the shutdown.
+  await unlessAborted(bindListKeys(publishing, new Map(takesLists)), context.cutOff);
 }
 
 /** Returns the number of messages in a delivery. The count is capped, because any publisher can set the header. */

@@ -2,7 +2,6 @@ import { type Share, withRoom } from '../../db/budget.ts';
 import { Client } from '../../db/client.ts';
 import { TIMEOUTS } from '../../db/pool.ts';
 import { applySettings, isShared } from '../../db/session.ts';
-import { withFormat } from '../../rabbitmq/formats.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Task } from '../../runtime/tasks.ts';
@@ -24,7 +23,7 @@ async function receive(url: string, wakeUps: WakeUps, share: Share, stop: AbortS
   const { wakeUp, noteCancel } = wakeUps;
   const client = new Client({
     connectionString: url,
-    application_name: withFormat('consumer wake-ups'),
+    application_name: 'consumer wake-ups',
     connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,

@@ -54,14 +54,6 @@ const WRITE = `
 
 const WAS_USED = 'select from ingestion.messages where attempt > 0 limit 1';
 
-/**
- * Releases up to 1.4.0 leave no marker, so we can only check that a broker's consumers are also connected to this database. That is
- * impossible if the URL renames the sessions, including this one.
- */
-const LACKS_OLDER_CONSUMERS = `
-  select where starts_with(current_setting('application_name'), 'consumer (') and exists (${WAS_USED})
-           and not exists (select from pg_stat_activity where datname = current_database() and application_name = 'consumer')`;
-
 /** Processes may reach one database in several ways, such as directly and through a pooler. */
 const MAX_ADDRESSES = 20;
 
@@ -118,7 +110,7 @@ export async function readMarker(database: Database): Promise<{ marker: string; 
 
 export const LOCK_PAIRING = `select pg_advisory_xact_lock(hashtextextended('ingestion.pairing', 0))`;
 export const SHARE_PAIRING = `pg_advisory_xact_lock_shared(hashtextextended('ingestion.pairing', 0))`;
-/** Web processes and releases up to 1.4.0 store only their prefix. */
+/** A web process stores only its prefix, and leaves the pairing to a consumer. */
 export const USES_BROKER = '(exists (table ingestion.pairing) or exists (table ingestion.rabbitmq_prefix))';
 
 /** Whether a broker may hold messages for this destination. Inside a transaction, the answer holds until it ends. */
@@ -165,8 +157,7 @@ export async function pair(pool: Pool, markers: Markers, { logger, takesOver }: 
   return whileLocked(pool, markers, async (client, { stored, marker, marking, refusal }) => {
     if (refusal && !takesOver) throw refusal;
     const replaces = marking === 'other' || refusal !== undefined;
-    const expectsNoConsumers = replaces || (!stored && (await hasRow(client, LACKS_OLDER_CONSUMERS)));
-    if (expectsNoConsumers && (await markers.hasConsumers()))
+    if (replaces && (await markers.hasConsumers()))
       throw new CodedError(
         'BROKER_IN_USE',
         'consumers of another destination database are reading from this broker. Stop them, or use another virtual host in RABBITMQ_URL',
